@@ -74,8 +74,8 @@ class LivePeer:
     def put(self, key: str | bytes, value: bytes) -> Request[int]:
         """Stores `value` under `key` in the DHT. The result is the number of peers that took it."""
         if not isinstance(value, bytes | bytearray):
-            remedy = "pass bytes, such as value.encode()"
-            raise PeerglassError(f"cannot put {value!r}: {remedy}")
+            remedy = "pass bytes, such as str(value).encode()"
+            raise PeerglassError(f"cannot put the value {value!r}: {remedy}")
         return self._simulation._request(self, "put", key, bytes(value))
 
     def get(self, key: str | bytes) -> Request[bytes | None]:

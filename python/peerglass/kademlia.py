@@ -64,6 +64,7 @@ class Lookup:
     states: dict[Peer, str] = field(default_factory=dict)
     distances: dict[Peer, int] = field(default_factory=dict)
     hops: dict[Peer, int] = field(default_factory=dict)
+    holders: list[Peer] = field(default_factory=list)
     queries: int = 0
     is_storing: bool = False
 
@@ -199,6 +200,7 @@ class Kademlia(Protocol):
             self.consider(lookup, peer, lookup.hops[sender] + 1, cx)
         if lookup.job == "get" and answer.value:
             lookup.value = max(answer.value, lookup.value or answer.value)
+            lookup.holders.append(sender)
         self.advance(lookup, "answer", cx, peer=sender)
 
     def closest(self, lookup: Lookup) -> list[Peer]:
@@ -235,7 +237,10 @@ class Kademlia(Protocol):
     def end(self, lookup: Lookup, closest: list[Peer], cx: Context) -> None:
         del self.lookups[lookup.number]
         hops = lookup.hops[closest[0]] if closest else 0
-        self.trace(lookup, "done", closest, cx, job=lookup.job, hops=hops, requests=lookup.queries)
+        result: dict[str, Any] = {"hops": hops, "requests": lookup.queries}
+        if lookup.job == "get":
+            result["had_by"] = [cx.me] * (lookup.key in self.values) + lookup.holders
+        self.trace(lookup, "done", closest, cx, job=lookup.job, **result)
         if lookup.job == "join":
             cx.emit("joined", contacts=len(self.keys))
             for bits in range(max(self.buckets, default=0)):  # those beyond the closest contact

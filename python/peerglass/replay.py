@@ -62,6 +62,10 @@ class Replay:
         return json.loads(self._native.json([]))
 
     @property
+    def _staging(self) -> dict[str, Any]:
+        return json.loads(self._native.json(["staging"]))["staging"]
+
+    @property
     def title(self) -> str:
         """The scenario's title."""
         return self._heading["title"]
@@ -160,7 +164,7 @@ class Replay:
             raise PeerglassError(
                 f"a replay has no picture {picture!r}: choose from {', '.join(_PICTURES)}"
             )
-        if picture == "xor-tree" and not self._document["staging"]["xor_tree"]["rows"]:
+        if picture == "xor-tree" and not self._staging["xor_tree"]["rows"]:
             raise PeerglassError(
                 "the replay has no XOR tree, because it has no Kademlia lookup: choose another "
                 "window or picture"

@@ -95,7 +95,7 @@ class Request(Generic[T]):
     def _end(self) -> Reply | None:
         reply = self._reply()
         if reply is None and self._simulation._native.crashes(self.peer.number) > self._crashes:
-            return None, f"{self.peer} went down, and forgot it: call it again after a restart"
+            return None, f"{self.peer} went down, and forgot it: make a new call after a restart"
         return reply
 
     def _walk(self) -> tuple[list[str], str]:

@@ -371,7 +371,8 @@ class Simulation:
         self, peer: LivePeer, call: str, key: object, value: bytes = b"", size: str | None = None
     ) -> Request[Any]:
         if not isinstance(key, str | bytes):
-            what = 'a name, such as share("film", …).wait()' if call == "fetch" else "text or bytes"
+            what = 'a name, such as share("film", …).wait()'
+            what = what if call == "fetch" else "text or bytes as the key"
             raise PeerglassError(f"cannot {call} {key!r}: pass {what}")
         number = peer.peer.number
         if number in self._joins and peer.up and self._scenario._runs_kademlia:

@@ -279,7 +279,10 @@ class Swarm(Kademlia):
         return is_done
 
     def finish(self, file: File, result: bool | str, cx: Context) -> None:
-        cx.trace(file.operation, "done", result=result)
+        if result is True:
+            cx.trace(file.operation, "done", blocks=file.count)
+        else:
+            cx.trace(file.operation, "failed", why=result)
         while file.asks:
             cx.done(file.asks.pop(), result)
 

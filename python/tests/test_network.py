@@ -138,7 +138,7 @@ def test_a_restart_ends_a_request_and_keeps_blocks_and_values(lab: pg.Scenario) 
     sim.inject(pg.crash(range(12), back=sim.now + 2))
     sim.run_for(20)
     assert request.done
-    with pytest.raises(pg.PeerglassError, match="call it again"):
+    with pytest.raises(pg.PeerglassError, match="make a new call"):
         request.wait()
     start = sim.now
     sim.peers[1].fetch("film").wait()

@@ -169,6 +169,22 @@ def test_the_story_counts_the_downloads_that_do_not_end() -> None:
     assert any("3 peers without" in row["text"] for row in rows(sim.replay(), "story"))
 
 
+@pytest.mark.parametrize("protocol", ["files", pg.Swarm], ids=["built-in", "python"])
+def test_a_download_that_gets_no_block_says_why(protocol: Any) -> None:
+    sim = pg.Scenario(protocol=protocol, peers=5, duration=300).start(seed=1)
+    sim.run_for(20)
+    film = sim.peers[0].share("film", size="8 MiB").wait()
+    sim.peers[0].leave()
+    fetch = sim.peers[1].fetch(film)
+    with pytest.raises(pg.PeerglassError) as failure:
+        fetch.wait()
+    why, replay = str(failure.value).split(" s: ")[1], fetch.replay()
+    assert replay.operations[0]["result"] == f"failed: {why}"
+    story = [row["text"] for row in rows(replay, "story") if not row["operation"]]
+    assert "p1 looks for peers that have a file" in story[0]
+    assert story[-1].endswith(f"The download of p1 fails: {why}.")
+
+
 def test_with_disjoint_paths_the_story_names_the_closest_of_all() -> None:
     sim = pg.Scenario(peers=60, duration=99, kademlia={"k": 3, "disjoint_paths": 3}).start(seed=1)
     sim.run_for(20)

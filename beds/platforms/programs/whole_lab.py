@@ -11,6 +11,7 @@ import peerglass as pg
 from peerglass import course
 from peerglass.playground import _pages
 from peerglass.playground._worker import Worker
+from peerglass.swarm import File
 
 Results = Iterator[tuple[str, str]]
 
@@ -45,6 +46,11 @@ def labs() -> Results:
         yield file.stem, digest(pg.Scenario.from_file(file).simulate())
 
 
+class InOrder(pg.Swarm):
+    def next_block(self, offered: list[int], file: File, cx: pg.Context) -> int:
+        return min(offered)
+
+
 def tools() -> Results:
     lookups = pg.Scenario(peers=20, duration="20 s", lookup=[{"count": 5, "at": "10 s"}])
     measures = {"ended": "lookups.ended"}
@@ -60,6 +66,11 @@ def tools() -> Results:
     simulation.step()
     yield "stepping", str(simulation.in_flight)
     yield "history", str(course.load("quorums").run())
+    simulation = pg.Scenario(InOrder, peers=6, duration=60).start()
+    simulation.run_for(20)
+    fetch = simulation.peers[1].fetch(simulation.peers[0].share("film", size="4 MiB").wait())
+    fetch.wait()
+    yield "subclass", f"{fetch}\n{fetch.replay().still().svg}\n{digest(simulation.finish())}"
 
 
 parts = {"modules": modules, "pages": pages, "labs": labs, "tools": tools}

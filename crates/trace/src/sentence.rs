@@ -255,6 +255,11 @@ fn enumeration(items: &[&Value]) -> String {
     if items.len() > LISTED {
         words.push(format!("{} more", items.len() - LISTED));
     }
+    joined(&words)
+}
+
+/// Returns "a, b and c".
+pub(crate) fn joined(words: &[String]) -> String {
     match words.split_last() {
         Some((last, first)) if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => words.concat(),

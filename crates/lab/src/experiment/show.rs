@@ -174,7 +174,10 @@ impl Comparison {
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
         let reversed = self.cells.iter().flat_map(|cell| self.reversed(cell));
         let general = self.runs_to_tell().into_iter().chain(self.caveat());
-        general.chain(reversed)
+        let mut means = self.cells.iter().flat_map(|cell| &cell.means);
+        let never = "never: no run has this measure, as when no download ends within `duration`";
+        let never = means.any(|mean| mean.runs == 0).then(|| never.to_owned());
+        general.chain(never).chain(reversed)
     }
 
     /// Explains each stated difference that has the opposite direction of the means.

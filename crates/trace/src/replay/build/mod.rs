@@ -31,6 +31,7 @@ use peerglass_core::show::DRAWING;
 
 pub(super) use drawings::drawing;
 pub(super) use links::SHORTEST as SHORTEST_TRANSFER;
+pub(super) use peers::rounded;
 pub use selection::{ReplayError, Selection};
 
 use self::attribution::Attribution;

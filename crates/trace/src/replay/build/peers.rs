@@ -218,7 +218,7 @@ fn on_circle(turn: f64) -> (f64, f64) {
 }
 
 /// Rounding keeps the document short, and hides how platforms differ in sines and logarithms.
-pub(super) fn rounded(value: f64, scale: f64) -> f64 {
+pub(crate) fn rounded(value: f64, scale: f64) -> f64 {
     (value * scale).round() / scale
 }
 

@@ -19,7 +19,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let Some(lookup) = running.or(lookups.first()) else {
         return TOP;
     };
-    let tree = Tree::new(scene.replay, lookup);
+    let tree = Tree::new(lookup);
     let (width, height) = (WIDTH - 2.0 * MARGIN, ROW * tree.height() as f64);
     let point = |(x, y): Point| (MARGIN + x * width, TOP + 8.0 + y * height);
     let line = |at: Point| (point(at).0, point(at).1 + 5.0);

@@ -13,7 +13,7 @@ const FEATURED: usize = 20;
 pub(super) const ALIVE: &str = "hwsa";
 
 pub(crate) struct Lookup<'a> {
-    replay: &'a Replay,
+    pub(super) replay: &'a Replay,
     pub(crate) operation: &'a Row<Operation>,
     /// At least one.
     pub(crate) steps: Vec<&'a Row<Progress>>,

@@ -46,8 +46,8 @@ fn before(time: f64) -> Cursor {
     Cursor::new(time, Some(0))
 }
 
-/// Rounds a coordinate, which keeps the document short and the same on every platform.
+/// Rounds a coordinate.
 fn rounded(value: f64) -> f64 {
     // Adding zero turns -0 into 0.
-    (value * 1e6).round() / 1e6 + 0.0
+    super::build::rounded(value, 1e6) + 0.0
 }

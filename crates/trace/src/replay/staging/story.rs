@@ -12,9 +12,11 @@ use crate::replay::build::SHORTEST_TRANSFER;
 use crate::replay::drawings::Picture;
 use crate::replay::tables::{Link, Note, NoteKind, Row, State, StateValue};
 use crate::replay::{Cursor, FEW_PEERS, Replay, counted};
+use crate::sentence::joined;
 
-/// The most instants whose faults get a caption, and the most peers that a caption names.
+/// The most instants whose faults get a caption, and the most failed downloads that do.
 const FAULTS: usize = 3;
+/// The most peers that a caption names.
 const NAMED: usize = 4;
 
 /// A caption of the whole run, or of one operation.
@@ -73,9 +75,10 @@ impl Replay {
         if self.suggestion().is_none() {
             return Vec::new();
         }
-        let mut rows = self.sentences(None, self.tell_run());
-        for lookup in self.featured_lookups() {
-            rows.extend(self.sentences(Some(&lookup.operation.name), self.tell_lookup(&lookup)));
+        let lookups = self.featured_lookups();
+        let mut rows = self.sentences(None, self.tell_run(lookups.first()));
+        for lookup in &lookups {
+            rows.extend(self.sentences(Some(&lookup.operation.name), self.tell_lookup(lookup)));
         }
         table(rows)
     }
@@ -97,13 +100,12 @@ impl Replay {
         }))
     }
 
-    fn tell_run(&self) -> Vec<(f64, String)> {
+    fn tell_run(&self, lookup: Option<&Lookup<'_>>) -> Vec<(f64, String)> {
         let late = self.faults.iter().filter(|it| it.kind == "unstarted");
         let started = late.filter_map(|it| it.end).fold(self.start, f64::max);
         let mut texts = self.tell_swarm();
         let first = texts.first().map_or(self.end, |it| it.0);
-        let lookups = self.featured_lookups();
-        if !lookups.is_empty() && self.start < first {
+        if lookup.is_some() && self.start < first {
             let peers = match self.has_all_peers() {
                 true => counted(self.peers.len(), "peer"),
                 false => "The peers".to_owned(),
@@ -114,10 +116,7 @@ impl Replay {
                 texts.push((started, "All peers have started.".to_owned()));
             }
         }
-        if let Some(lookup) = lookups
-            .first()
-            .filter(|_| self.transfers().next().is_none())
-        {
+        if let Some(lookup) = lookup.filter(|_| self.transfers().next().is_none()) {
             texts.extend(
                 [Some(beginning(lookup)), ending(lookup)]
                     .into_iter()
@@ -134,6 +133,18 @@ impl Replay {
             };
             texts.push((faults[0].start, text));
         }
+        let downloads = self
+            .operations
+            .iter()
+            .filter(|it| it.call.starts_with("fetch"));
+        let failures = downloads.filter_map(|it| {
+            let why = it.result.as_deref()?.strip_prefix("failed: ")?;
+            Some((
+                it.end?,
+                format!("The download of p{} fails: {why}.", it.peer),
+            ))
+        });
+        texts.extend(failures.take(FAULTS));
         texts
     }
 
@@ -251,7 +262,9 @@ impl Replay {
 }
 
 fn beginning(lookup: &Lookup<'_>) -> (f64, String) {
-    let what = match lookup.operation.call.split(' ').next() {
+    let call = &lookup.operation.call;
+    let what = match call.split(' ').next() {
+        _ if call.starts_with("find providers") => "looks for peers that have a file",
         Some("join") => "joins: it looks up its own key",
         Some("put") => "stores a value: it looks for the peers closest to its key",
         Some("get") => "reads a value: it looks for the peers closest to its key",
@@ -286,8 +299,5 @@ fn listed(peers: &[u32]) -> String {
     if peers.len() > NAMED {
         names[NAMED - 1] = counted(peers.len() + 1 - NAMED, "other");
     }
-    match names.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
-    }
+    joined(&names)
 }

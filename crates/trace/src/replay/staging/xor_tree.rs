@@ -84,7 +84,7 @@ pub(crate) enum Mark {
 impl Replay {
     pub(crate) fn xor_trees(&self) -> Vec<Row<TreeRow>> {
         let lookups = self.featured_lookups();
-        let trees = lookups.iter().map(|lookup| Tree::new(self, lookup));
+        let trees = lookups.iter().map(Tree::new);
         table(trees.flat_map(|tree| tree.rows()).collect())
     }
 }
@@ -118,8 +118,8 @@ struct Leaf {
 }
 
 impl<'a> Tree<'a> {
-    pub(crate) fn new(replay: &'a Replay, lookup: &'a Lookup<'a>) -> Self {
-        let operation = lookup.operation;
+    pub(crate) fn new(lookup: &'a Lookup<'a>) -> Self {
+        let (replay, operation) = (lookup.replay, lookup.operation);
         // A join goes on filling its table after its lookup.
         let end = lookup
             .messages()
