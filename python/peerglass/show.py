@@ -174,12 +174,14 @@ class Show:
 
 def _numbers(peers: Iterable[SupportsIndex]) -> list[int]:
     try:
-        numbers = [operator.index(peer) for peer in peers]
+        numbers = [*map(operator.index, peers)]
     except TypeError as why:
         raise TypeError(f"cannot show {peers!r}: pass a list of peers, without None") from why
-    if unknown := [number for number in numbers if not 0 <= number < 2**32]:
-        raise PeerglassError(f"cannot show the unknown peer {unknown[0]}: pass one of cx.peers")
-    return sorted(numbers) if isinstance(peers, set | frozenset) else numbers
+    ordered = sorted(numbers)
+    if ordered and (ordered[0] < 0 or ordered[-1] >= 2**32):
+        unknown = min(ordered[0], 0) or ordered[-1]
+        raise PeerglassError(f"cannot show the unknown peer {unknown}: pass one of cx.peers")
+    return ordered if isinstance(peers, (set, frozenset)) else numbers
 
 
 def shows(method: Hook) -> Hook:

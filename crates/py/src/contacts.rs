@@ -14,6 +14,8 @@ use crate::protocol::Student;
 pub(crate) struct Contacts {
     /// The contacts that were recorded last, sorted.
     known: Vec<u32>,
+    /// The same as the method listed them. Sorting them after each handler would take long.
+    listed: Option<Vec<u32>>,
     /// Whether they are known to stay the same. Looking for the method takes as long as a handler.
     are_fixed: bool,
 }
@@ -29,8 +31,13 @@ impl Contacts {
         if self.are_fixed || !cx.watched() {
             return Ok(());
         }
-        let declared = declared(object)?;
-        self.are_fixed = declared.is_none();
+        let listed = listed(object)?;
+        self.are_fixed = listed.is_none();
+        if listed.is_some() && listed == self.listed {
+            return Ok(());
+        }
+        self.listed.clone_from(&listed);
+        let declared = listed.map(sorted);
         let now = declared.or_else(|| class.neighbours(cx.me().0).map(<[u32]>::to_vec));
         let Some(now) = now.filter(|now| *now != self.known) else {
             return Ok(());
@@ -48,17 +55,24 @@ impl Contacts {
 
 /// Returns the sorted result of the method that is marked with `@contacts`, if there is one.
 pub(crate) fn declared(object: &Bound<'_, PyAny>) -> PyResult<Option<Vec<u32>>> {
+    Ok(listed(object)?.map(sorted))
+}
+
+fn listed(object: &Bound<'_, PyAny>) -> PyResult<Option<Vec<u32>>> {
     let hook = intern!(object.py(), "__peerglass_contacts__");
     if !object.get_type().hasattr(hook)? {
         return Ok(None);
     }
     let listed = object.call_method0(hook)?;
-    let mut peers: Vec<u32> = listed.extract().map_err(|_| {
+    listed.extract().map(Some).map_err(|_| {
         PeerglassError::new_err(format!(
             "the method with @contacts returns {listed}: return a list of peers"
         ))
-    })?;
+    })
+}
+
+fn sorted(mut peers: Vec<u32>) -> Vec<u32> {
     peers.sort_unstable();
     peers.dedup();
-    Ok(Some(peers))
+    peers
 }
