@@ -19,7 +19,7 @@ use peerglass_trace::{By, Capture, Filter};
 use crate::routers::RouterArgs;
 use crate::settings::SettingsArgs;
 pub(crate) use limits::LimitArgs;
-pub(crate) use sharing::{GetArgs, Hash, ShareArgs};
+pub(crate) use sharing::{GetArgs, Hash, ShareArgs, duration};
 use values::filter;
 pub(crate) use values::{
     Contents, Export, Followed, GraphFormat, OperationName, Parity, ReplayFormat, Seeds,

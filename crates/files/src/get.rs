@@ -41,6 +41,8 @@ use crate::text::name;
 
 /// How long a cancelled fetch may take to flush and release its target.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
+/// How long a result waits for the sender's reply to its receipt, since the sender may have gone.
+const REPLY_WAIT: Duration = Duration::from_millis(500);
 
 /// A completed fetch.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -315,7 +317,11 @@ impl Fetcher<'_> {
                 Ok(_) => Outcome::Partial,
                 Err(_) => Outcome::Failed,
             };
-            let reply = finish(reporting, outcome).await;
+            let mut replying = Box::pin(finish(reporting, outcome));
+            let reply = match outcome == job.success {
+                true => tokio::time::timeout(REPLY_WAIT, &mut replying).await.ok(),
+                false => Some((&mut replying).await),
+            };
             if let To::Output(path) = to
                 && let Err(why) = forget_spooled(node, path).await
             {
@@ -333,11 +339,16 @@ impl Fetcher<'_> {
                 patience: self.launcher.timeout(),
             };
             let serving = async move {
+                let reply = match reply {
+                    Some(reply) => reply,
+                    None => replying.await,
+                };
                 if lingers {
                     lingering.run(node, &self.dir.reporter).await;
                 }
+                reply
             };
-            Ok((reply, serving))
+            Ok((reply.unwrap_or(Reply::Missing), serving))
         };
         lease.fetch_and_serve(fetching, job.is_last).await
     }

@@ -248,18 +248,17 @@ impl Lease {
     }
 
     /// Like [`Lease::run_fetch`], and then runs the serving that `fetch` returns. If the fetch
-    /// `is_last`, an interruption of the serving is no error.
+    /// `is_last`, an interruption of the serving is no error, and gives the value of the fetch.
     pub(crate) async fn fetch_and_serve<T: Copy>(
         &self,
-        fetch: impl Future<Output = Result<(T, impl Future<Output = ()>), Error>>,
+        fetch: impl Future<Output = Result<(T, impl Future<Output = T>), Error>>,
         is_last: bool,
     ) -> Result<T, Error> {
         let (fetch, mut complete) = (Box::pin(fetch), None);
         let work = async {
             let (value, serving) = fetch.await?;
             complete = is_last.then_some(value);
-            serving.await;
-            Ok(value)
+            Ok(serving.await)
         };
         match (self.run_fetch(work).await, complete) {
             (Err(why), Some(value)) if why.code() == Code::Interrupted => Ok(value),

@@ -136,6 +136,6 @@ pub struct ContactInfo {
 pub struct Uploads {
     /// The bytes of all blocks that it has begun to send.
     pub bytes: u64,
-    /// The number of connected members of swarms that want blocks from it.
+    /// The number of connected peers that are fetching from it.
     pub takers: usize,
 }

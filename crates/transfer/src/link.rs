@@ -12,7 +12,7 @@ mod deadlines;
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::protocol::SEND_BUFFER;
+use peerglass_core::protocol::{PROGRESS_INTERVAL, SEND_BUFFER};
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
@@ -45,6 +45,8 @@ pub(crate) struct Usual<'c> {
     leaf: Option<u64>,
     /// The rate of the fastest.
     rate: Option<u64>,
+    /// The sum of the rates of the blocks that are arriving, if there are several.
+    competing: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -440,7 +442,11 @@ impl<'c> Usual<'c> {
             .copied()
             .unwrap_or_default();
         let leaf = links.values().filter_map(Link::leaf).max();
+        let partials = links.values().filter_map(|link| link.partial);
+        let arriving = partials.filter(|it| now.since(it.at) < 2 * PROGRESS_INTERVAL);
+        let is_crowded = arriving.clone().count() > 1;
         Self {
+            competing: is_crowded.then(|| arriving.map(|it| it.rate).sum()),
             now,
             config,
             latency,

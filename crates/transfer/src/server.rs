@@ -33,7 +33,7 @@ use crate::ledger::Ledger;
 use crate::lookups::Lookups;
 use crate::outbox::Outbox;
 use crate::wantlist::{Line, Stock, Wantlist};
-use crate::{Block, Config, Presence, Transfer, Want, WantKind};
+use crate::{Block, Config, Presence, RAW, Transfer, Want, WantKind};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Server {
@@ -45,6 +45,9 @@ pub(crate) struct Server {
     /// Clients with a new block in their queue, or new room on their stream.
     busy: BTreeSet<Peer>,
     offers: Offers,
+    /// The clients outside a swarm that have asked for a leaf, each until when that counts. Their
+    /// lists are empty between two windows, and so do not show that they need more.
+    readers: BTreeMap<Peer, Time>,
     /// When the timer for the oldest offer fires.
     armed: Time,
 }
@@ -104,7 +107,23 @@ impl Server {
                 out.presence(from, Presence { cid, have }, is_busy, config);
             }
         }
+        let is_read = |it: &Want| !it.cancel && it.kind == WantKind::Block && it.cid.codec() == RAW;
+        if wants.iter().any(|it| is_read(it) && !it.is_of_member()) {
+            if self.readers.remove(&from).is_none() {
+                self.readers.retain(|_, until| *until > cx.now());
+            }
+            if self.readers.len() < config.clients {
+                self.readers.insert(from, cx.now() + config.patience);
+            }
+        }
         self.review(from);
+    }
+
+    /// Returns the members that want or receive a block, and the other clients that did lately.
+    pub(crate) fn takers(&self, now: Time) -> impl Iterator<Item = Peer> {
+        let readers = self.readers.iter().filter(move |(_, until)| **until > now);
+        let readers = readers.map(|(peer, _)| *peer);
+        BTreeSet::from_iter(self.offers.members().chain(readers)).into_iter()
     }
 
     /// Puts a want on its client's list and in the backlog of lookups. Says whether there was room.

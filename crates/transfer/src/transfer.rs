@@ -180,10 +180,10 @@ impl Transfer {
         self.client.in_flight()
     }
 
-    /// The members of swarms that want blocks from this peer, or are receiving one.
+    /// The peers that are fetching from this one.
     #[doc(hidden)]
-    pub fn takers(&self) -> impl Iterator<Item = Peer> {
-        self.server.members()
+    pub fn takers(&self, now: peerglass_core::Time) -> impl Iterator<Item = Peer> {
+        self.server.takers(now)
     }
 
     /// How many wants are kept for clients.

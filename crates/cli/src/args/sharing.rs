@@ -127,7 +127,7 @@ pub(crate) struct GetArgs {
 }
 
 /// Parses a number of seconds, or a time with a unit.
-fn duration(text: &str) -> Result<Duration, &'static str> {
+pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
     let whole = text.parse().ok().map(Duration::from_secs);
     whole
         .or_else(|| Duration::try_from_secs_f64(text.parse().ok()?).ok())

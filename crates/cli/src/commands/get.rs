@@ -14,7 +14,7 @@ use peerglass_files::{Fetched, GetOptions, Offer};
 use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;
 
-use crate::args::GetArgs;
+use crate::args::{GetArgs, duration};
 use crate::commands::piped;
 use crate::failure::{Code, Failure, While};
 use crate::output::{MAX_NAMED, Output, count};
@@ -30,7 +30,7 @@ const CONFIRMING: &str = "fetch without confirmation";
 
 /// Runs the command.
 pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
-    let seeding = seeding(args)?;
+    let seeding = seeding(args, output)?;
     let what = match &args.what {
         Some(what) => what.clone(),
         None => ask_for_code().await?,
@@ -53,13 +53,20 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
 }
 
 /// Returns how long to serve after the download, if at all.
-fn seeding(args: &GetArgs) -> Result<Option<Seeding>, Failure> {
+fn seeding(args: &GetArgs, output: Output) -> Result<Option<Seeding>, Failure> {
     if !args.seed && args.seed_time.is_none() && args.seed_ratio.is_none() {
         return Ok(None);
     }
     if args.out.as_deref().is_some_and(piped::is_meant) {
-        let why = "standard output cannot be read again: give -o a path, or leave out --seed";
+        let why = "standard output cannot be read again: give -o a path, or do not seed";
         return Err(Failure::new(Code::Usage, "seed", why));
+    }
+    let is_unit = |word: &&String| ["s", "min", "h"].contains(&word.as_str());
+    let is_time = |word: &&String| is_unit(word) || duration(word).is_ok();
+    if let Some(word) = args.inside.last().filter(is_time) {
+        output.warn(format_args!(
+            "`{word}` is taken as a path in the share: for a time, write --seed-time 10min"
+        ));
     }
     let mut seeding = Seeding::default();
     seeding.time = args.seed_time;

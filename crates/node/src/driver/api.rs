@@ -261,7 +261,9 @@ impl Driver {
         let is_connected = |peer: &Peer| self.dialer.connections().is_connected(*peer);
         Uploads {
             bytes: transfer.ledger().total().bytes_sent,
-            takers: transfer.takers().filter(is_connected).count(),
+            takers: (transfer.takers(self.env.log.now()))
+                .filter(is_connected)
+                .count(),
         }
     }
 

@@ -20,7 +20,8 @@
 //! ([`Link::is_overdue`]). Less would be impatience: every want that is moved although its answer
 //! is on the way is a block sent twice. A stream loses nothing and reports its progress, so there a
 //! want is overdue only if two reports have failed to come. If a block stops midway for [`STALL`],
-//! all wants are overdue, however long they would have taken.
+//! all wants are overdue, however long they would have taken. Both wait longer while several other
+//! blocks arrive slowly: the downlink may be full, and a second copy would then gain nothing.
 
 use core::time::Duration;
 
@@ -46,6 +47,8 @@ const LONGEST_BLOCK: Duration = Duration::from_secs(180);
 const SLOWEST: u64 = 500;
 /// A block that does not grow for this long, plus the time of a [`FRAME`], has stalled.
 const STALL: Duration = PROGRESS_INTERVAL.saturating_mul(4);
+/// On a full downlink, other streams can starve one for about the time that this many blocks take.
+const STARVED_BLOCKS: u64 = 2;
 /// Encrypted TCP hands on this many bytes at once.
 const FRAME: u64 = 64 << 10;
 
@@ -85,7 +88,9 @@ impl Link {
         let alive = self.heard.max(self.reported);
         let overdue = expected.max(alive.max(reached) + 2 * PROGRESS_INTERVAL) + margin;
         let stalled = (self.partial).map(|it| alive.max(ask.at) + STALL + span(FRAME, it.rate));
-        Some(overdue.min(stalled.unwrap_or(Time::MAX)))
+        let starved = |rate| span(STARVED_BLOCKS * self.expected_size(usual), rate);
+        let starved = usual.competing.map_or(Duration::ZERO, starved);
+        Some((overdue.min(stalled.unwrap_or(Time::MAX))).max(alive.max(ask.at) + starved))
     }
 
     pub(super) fn expected(&self, index: usize, ask: &Ask, usual: &Usual<'_>) -> Time {

@@ -137,3 +137,28 @@ fn a_block_that_waits_for_the_download_limit_is_not_overdue() {
         assert!(link.receiving(0, now));
     }
 }
+
+#[test]
+fn a_block_that_others_may_have_starved_is_overdue_later() {
+    let config = Config {
+        outstanding_bytes: Some(256 << 10),
+        ..Config::default()
+    };
+    // The block of peer 0 stops after a second, and the others go on at `rate`.
+    let is_overdue = |others: u32, rate: u64, seconds: u32| {
+        let now = Time::ZERO + Duration::from_secs(seconds.into());
+        let links = Links::from_iter((0..=others).map(|peer| {
+            let mut link = Link::new(Time::ZERO, &config);
+            link.learn_size(&leaf(peer), MIB.into());
+            link.ask(leaf(peer), Time::ZERO, &config);
+            for report in 1..=if peer == 0 { 2 } else { 2 * seconds } {
+                let at = Time::ZERO + PROGRESS_INTERVAL * report;
+                link.receiving(rate * u64::from(report) / 2, at);
+            }
+            (Peer(peer), link)
+        }));
+        links[&Peer(0)].is_overdue(0, &Usual::of(&links, now, &config))
+    };
+    assert!(is_overdue(1, 40_000, 6) && is_overdue(6, 150_000, 6));
+    assert!(!is_overdue(6, 40_000, 6) && is_overdue(6, 40_000, 11));
+}

@@ -36,10 +36,6 @@ const RECENT_ROUNDS: u64 = 2;
 const FIRST_UPLOADS: u32 = 3;
 
 impl Server {
-    pub(crate) fn members(&self) -> impl Iterator<Item = Peer> {
-        self.offers.members()
-    }
-
     /// Returns how long it takes us to upload 1 MiB to a member, as far as that is known.
     pub(crate) fn upload_time(&self) -> Option<Duration> {
         self.offers.upload_time()
