@@ -27,10 +27,10 @@ RETURNS = (
 class Action(NamedTuple):
     """Something that was done to a simulation. `Scenario.start` repeats a list of these.
 
-    `kind` is `inject`, `ask`, `add_peer`, `request`, `heal`, `fire`, `drop_in_flight`,
-    `delay_in_flight` or `duplicate_in_flight`, `position` is the number of events before it, and
-    `fingerprint` a hash of their records. Or `kind` is an interceptor's `drop`, `delay`,
-    `duplicate` or `replace`, and `position` is the number of the message.
+    `kind` is `inject`, `ask`, `add_peer`, `request`, `heal`, `fire`, `deliver_in_flight`,
+    `drop_in_flight`, `delay_in_flight` or `duplicate_in_flight`, `position` is the number of events
+    before it, and `fingerprint` a hash of their records. Or `kind` is an interceptor's `drop`,
+    `delay`, `duplicate` or `replace`, and `position` is the number of the message.
     """
 
     kind: str

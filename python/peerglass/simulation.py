@@ -41,6 +41,8 @@ _CALLS = "for a key of your own, call sim.peers[0].put(key, value), get(key) or 
 _INTERVENTIONS = {
     "heal": "cannot heal: there is no partition now",
     "fire": "cannot fire the timer: it is no longer pending: take it from sim.timers",
+    "deliver_in_flight": "cannot deliver the message: another is ahead of it on a FIFO link, or "
+    f"{_NOT_IN_FLIGHT}",
     "drop_in_flight": f"cannot drop the message: {_NOT_IN_FLIGHT}",
     "delay_in_flight": f"cannot delay the message: {_NOT_IN_FLIGHT}",
     "duplicate_in_flight": f"cannot duplicate the message: {_NOT_IN_FLIGHT}",
@@ -344,6 +346,10 @@ class Simulation:
         if not isinstance(timer, Timer):
             raise PeerglassError(f"cannot fire {timer!r}: pass one of sim.timers")
         self._take("fire", (timer._key, 0))
+
+    def deliver(self, packet: InFlight) -> None:
+        """Lets one of the messages `in_flight` arrive now, before all others."""
+        self._impair("deliver", packet)
 
     def drop(self, packet: InFlight) -> None:
         """Loses one of the messages `in_flight`."""

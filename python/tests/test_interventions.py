@@ -60,6 +60,19 @@ def test_a_message_in_flight_is_changed_and_fifo_links_stay_fifo(
     assert list(twin.finish().rows()) == list(run.rows())
 
 
+@pytest.mark.parametrize(("fifo", "got"), [(False, [3, 1, 2]), (True, [1, 2, 3])])
+def test_a_chosen_message_arrives_now_unless_it_would_overtake(fifo: bool, got: list[int]) -> None:
+    sim = relay(fifo=fifo)
+    if fifo:
+        with pytest.raises(pg.PeerglassError, match="ahead of it on a FIFO link"):
+            sim.deliver(sim.in_flight[2])
+    sim.deliver(sim.in_flight[got[0] - 1])
+    assert (sim.peers[1].state.got, sim.now, len(sim.in_flight)) == (got[:1], 3e-6, 2)
+    twin, run = sim.fork(), sim.finish()
+    assert run.states[1].got == got
+    assert list(twin.finish().rows()) == list(run.rows())
+
+
 def test_dropping_one_copy_leaves_the_other() -> None:
     sim = relay()
     sim.duplicate(sim.in_flight[0])

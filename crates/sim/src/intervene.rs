@@ -30,6 +30,8 @@ pub enum Intervention {
     Fire(Stamp),
     /// Lifts every rule that cuts links.
     Heal,
+    /// Delivers a message now, unless it would overtake another on a FIFO link.
+    Deliver(Stamp),
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
@@ -63,6 +65,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             Intervention::Delay(stamp, extra) => self.impair(stamp, LinkFault::Delay(extra)),
             Intervention::Duplicate(stamp) => self.impair(stamp, LinkFault::Duplicate(1.0)),
             Intervention::Fire(stamp) => self.expire(stamp),
+            Intervention::Deliver(stamp) => self.deliver_now(stamp),
             Intervention::Heal => {
                 let cuts = self.world.link_rules.cuts();
                 cuts.iter().for_each(|id| self.lift_rule(*id));
@@ -71,16 +74,38 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    fn impair(&mut self, stamp: Stamp, fault: LinkFault) -> bool {
+    fn deliver_now(&mut self, stamp: Stamp) -> bool {
+        let mut overtakes = false;
+        self.shard_of(Peer(stamp.dest))
+            .queue
+            .visit(&mut |it, pending| {
+                overtakes |= matches!(pending.input, Input::Packet(_))
+                    && (it.source, it.dest) == (stamp.source, stamp.dest)
+                    && it.order < stamp.order;
+            });
+        let may_arrive = !(self.world.fifo && overtakes);
+        let Some(pending) = may_arrive.then(|| self.take_packet(stamp)).flatten() else {
+            return false;
+        };
+        let time = self.now;
+        self.stage_of(Peer(stamp.dest))
+            .play(Stamp { time, ..stamp }, pending);
+        self.exchange();
+        true
+    }
+
+    /// Takes one message off the queue. Its duplicate has the same stamp.
+    fn take_packet(&mut self, stamp: Stamp) -> Option<Pending<P, H>> {
         let mut is_first = true;
         let mut taken = self.take_packets(&mut |it| *it == stamp && core::mem::take(&mut is_first));
-        let Some((
-            _,
-            Pending {
-                cause,
-                input: Input::Packet(parcel),
-            },
-        )) = taken.pop()
+        taken.pop().map(|(_, pending)| pending)
+    }
+
+    fn impair(&mut self, stamp: Stamp, fault: LinkFault) -> bool {
+        let Some(Pending {
+            cause,
+            input: Input::Packet(parcel),
+        }) = self.take_packet(stamp)
         else {
             return false;
         };

@@ -35,6 +35,7 @@ pub(super) fn intervention(kind: &str, key: Option<Key>, delay: u64) -> PyResult
     Ok(match (kind, stamp) {
         ("heal", None) => Intervention::Heal,
         ("fire", Some(stamp)) => Intervention::Fire(stamp),
+        ("deliver_in_flight", Some(stamp)) => Intervention::Deliver(stamp),
         ("drop_in_flight", Some(stamp)) => Intervention::Drop(stamp),
         ("delay_in_flight", Some(stamp)) => Intervention::Delay(stamp, Duration::from_nanos(delay)),
         ("duplicate_in_flight", Some(stamp)) => Intervention::Duplicate(stamp),
