@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import io
 import json
 import re
@@ -100,6 +101,32 @@ def test_teachers_have_a_report_as_pytest_writes_it(blank: Path) -> None:
     assert first["nodeid"] == "test_open.py::test_what_is_said_comes_back"
     assert second["nodeid"] == "test_hidden.py::test_all_that_is_said_comes_back"
     assert {"points": 1} in first["user_properties"] and first["call"]["longrepr"]
+
+
+def test_a_broken_submission_costs_only_its_own_row(
+    blank: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    folder, right = tmp_path_factory.mktemp("class"), ECHO.format("cx.send(sender, message)")
+    files = {
+        "=1+1.py": "def (",
+        ".DS_Store": "",
+        "ann.py": ECHO.format("os._exit(0)"),
+        "ben/upload/solution.py": right,
+        "cem.zip": "",
+        "dee/notes.txt": "",
+        "zoë.py": right,
+    }
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, "utf-8")
+    run("gradebook", folder, "--task", blank, "-o", folder / "grades.csv")
+    with (folder / "grades.csv").open(encoding="utf-8-sig", newline="") as file:
+        rows = {row["student"]: row for row in csv.DictReader(file)}
+    scores = {name: float(row["score"]) / float(row["max_score"]) for name, row in rows.items()}
+    assert scores == {"'=1+1": 0, "ann": 0, "ben": 1, "cem": 0, "dee": 0, "zoë": 1}
+    assert all(bool(row["note"]) == (scores[name] == 0) for name, row in rows.items()), rows
+    assert rows["ben"]["test_what_is_said_comes_back"] == "1"
+    assert "another place" in run("gradebook", blank / "hidden", "--task", blank, code=2)
 
 
 def test_a_narrow_encoding_still_shows_the_points(blank: Path) -> None:

@@ -9,10 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from peerglass import _platform
+from peerglass import _platform, _saving
 from peerglass._native import PeerglassError
 from peerglass._platform import path_argument
-from peerglass.assignment import _files, _mutation, _notebook, layout, reports
+from peerglass.assignment import _files, _gradebook, _mutation, _notebook, layout, reports
 from peerglass.assignment._files import STARTER
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task, submission
@@ -69,6 +69,12 @@ def add(commands: argparse._SubParsersAction[Any]) -> None:
         "--metadata", type=path_argument, help="read the student's ID from Gradescope's file"
     )
     grade.set_defaults(run=_grade)
+
+    book = verbs.add_parser("gradebook", help="grade a folder of submissions into a CSV file")
+    book.add_argument("folder", type=path_argument, help=f"has NAME.py or NAME/{STARTER} for each")
+    book.add_argument("--task", type=path_argument, default=Path(), help="default: this folder")
+    book.add_argument("-o", "--out", type=path_argument, help="default: FOLDER.csv")
+    book.set_defaults(run=_grade_folder)
 
 
 def _with_task(parser: argparse.ArgumentParser) -> None:
@@ -135,6 +141,25 @@ def _grade(args: argparse.Namespace) -> int:
         raise
     _write(reports.FORMATS[args.format](outcomes), args)
     return 0 if all(outcome.status == PASSED for outcome in outcomes) else 1
+
+
+def _grade_folder(args: argparse.Namespace) -> int:
+    task, rows = Task(args.task), []
+    out = args.out or Path(f"{args.folder.resolve()}.csv")
+    for path in (args.folder, out):
+        if path.resolve().is_relative_to(task.folder):
+            raise PeerglassError(
+                f"{path} is inside the task's folder, which students get: choose another place"
+            )
+    entries = [it for it in _gradebook.submissions(args.folder) if it.resolve() != out.resolve()]
+    for row in _gradebook.grade(task, entries):
+        rows.append(row)
+        # After each row, so that an interruption keeps the others. Excel needs the byte order mark.
+        _saving.write(out, "\ufeff" + _gradebook.to_csv(rows))
+        _print(f"{row['student']}: {row['score']:g} of {row['max_score']:g} {row['note']}".rstrip())
+    _warn_if_exposed(task)
+    _print(f"wrote {out}")
+    return 0
 
 
 def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import copy
 import glob
 import importlib.util
 import os
@@ -111,6 +112,12 @@ class Task:
         self._student = student or os.environ.get(marks.STUDENT)
         self._pool = Pool()
         self._tests: list[Test] = []
+
+    def _for_student(self, student: str) -> Task:
+        """Returns the task with this student's questions. It shares the runner processes."""
+        task = copy.copy(self)
+        task._student, task._tests = student, []
+        return task
 
     @property
     def title(self) -> str:
