@@ -23,7 +23,7 @@ class Case(NamedTuple):
     # The uplink of each seeder, and the downlink of each receiver.
     seeders: Sequence[float] = (20,)
     receivers: Sequence[float] = (20,)
-    # The rate of their other direction.
+    # The rate of their other direction. A seeder's is at least that of its uplink.
     mbit: float = 20
     rtt_ms: float = 50
     # The fraction of packets that are lost, in each direction.
@@ -38,7 +38,7 @@ class Case(NamedTuple):
 
     def links(self) -> list[tuple[float, float]]:
         """The uplink and the downlink of each host."""
-        seeders = [(up, self.mbit) for up in self.seeders]
+        seeders = [(up, max(up, self.mbit)) for up in self.seeders]
         return seeders + [(self.mbit, down) for down in self.receivers]
 
     def write_content(self, path: Path) -> None:
