@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import copy
-import difflib
 import sys
 import tomllib
 import warnings
@@ -15,12 +14,13 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from peerglass import (
     _arguments,
     _classes,
+    _counterexample,
     _graph,
     _guesses,
     _key_errors,
     _native,
     _platform,
-    _probes,
+    _search,
     discovery,
     show,
     slips,
@@ -29,15 +29,15 @@ from peerglass._native import PeerglassError
 from peerglass._on_demand import OnDemandRun
 from peerglass._outcome import Outcome, Setup
 from peerglass.faults import _warn_of_void_partitions, as_table
-from peerglass.found import Found, in_lines
+from peerglass.found import Found
 from peerglass.interception import Action, Interceptor
 from peerglass.kademlia import Kademlia
 from peerglass.keys import Changes, Fault, Invariant, Keys
 from peerglass.progress import Progress, shown
-from peerglass.protocol import Ask, Law, LawBroken, Protocol, survivors
+from peerglass.protocol import Ask, Law, LawBroken, Protocol, World, survivors
 from peerglass.run import Run
 from peerglass.simulation import Simulation
-from peerglass.units import as_text, nanoseconds
+from peerglass.units import Duration, as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
 """The faults that the model checker can inject."""
@@ -413,76 +413,86 @@ class Scenario:
         max_faults: int | None = None,
         kinds: Iterable[str] = KINDS,
         states: int = 2_000_000,
+        seconds: Duration | None = None,
+        events: int | None = None,
+        reach: str | Callable[[World], object] | None = None,
         fifo: bool | None = None,
         permanent_crashes: bool | None = None,
+        progress: Progress | bool | None = None,
     ) -> Found:
         """Model-checks the scenario: searches the interleavings for an invariant violation.
 
         `max_faults` is the fault budget of a run, by default 2. It can also be passed first, or by
         its older name `surprises`. `kinds` selects the faults: a `lost` or `copied`
         (duplicated) message, a `crash`, or a timer that fires `early`, while messages are in
-        flight. The counterexample has the fewest faults, and then the fewest events. The search
-        suits few peers, and stops after `states` states. If it skips runs, `Found.gaps` lists the
-        reasons, and `assert not found` fails.
+        flight. The counterexample has the fewest faults, and then the fewest events, unless the
+        search had to stop: after `states` states, or after `seconds`. If it skips runs,
+        `Found.gaps` lists the reasons, and `assert not found` fails. It suits few peers; use `hunt`
+        for larger systems.
 
+        `events` bounds the length of a run. `reach` is a goal: an event's name, or a function of
+        the world. The search then also ends with the shortest run that reaches it.
         `fifo` (no message overtakes another on its link) and `permanent_crashes` (no peer restarts)
-        override the scenario's `model`.
+        override the scenario's `model`. `progress` is as for `simulate`. Ctrl-C adds what was
+        covered to its `KeyboardInterrupt`.
         """
-        if self._protocol is None:
-            raise PeerglassError("`check` needs a user-defined Protocol: pass its class")
-        if self._has_workloads:
-            kind = "Kademlia" if self._shares_files else "Discovery"
-            raise PeerglassError(f"`check` runs no workloads: use `simulate` for a {kind}")
         max_faults = _arguments.renamed("max_faults", max_faults, "surprises", surprises, 2)
-        kinds = _several(kinds, str)
-        for unknown in set(kinds) - set(KINDS):
-            near = difflib.get_close_matches(unknown, KINDS, 1)
-            hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(KINDS)}"
-            raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
-        with self._naming_arguments():
-            text, file, protocol = self._for_engine()
-            assert protocol is not None
-            protocol = protocol._replace(at_rest=list(self._at_rest))
-            _native.check_scenario(text, file, protocol)
-        why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
-        _arguments.warn_of_unused(self._keys, _arguments.NOT_CHECKED, why)
-        given = _arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
-        own = tomllib.loads(text).get("model", {})
-        model = {"fifo": False, "permanent_crashes": False} | own | given
-        order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
-        holder = _platform.temporary_folder()
-        classes = [made for made, _ in (protocol.main, *protocol.others.values())]
-        with _probes.system_inputs(classes) as inputs:
-            answer = _native.search(
-                protocol,
-                self["peers"],
-                [(ask.peer, index) for index, ask in order],
-                max_faults,
-                list(kinds),
-                states,
-                Path(holder.name),
-                **model,
-            )
-        if inputs and "gaps" in answer:
-            answer |= {"gaps": [*answer["gaps"], *sorted(inputs)], "sampled": True}
-        if "says" in answer:
-            answer["run"] = Run(Path(holder.name), _holder=holder)
-            more = "".join(f", {name}={value}" for name, value in given.items())
-            options = f"kinds={list(kinds)}, states={states}{more}"
-            answer["again"] = f"check({answer['surprises']}, {options})"
+        request = _search.Request(
+            "check",
+            _search.count("max_faults", max_faults, 0),
+            _search.kinds(kinds, KINDS),
+            states=_search.count("states", states, 0, bits=64),
+            events=None if events is None else _search.count("events", events, 1),
+            goal=_search.goal(reach),
+            seconds=_search.time_limit(seconds),
+        )
+        model = _arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
+        return Found(_search.run(self, request, model, progress))
+
+    def hunt(
+        self,
+        seconds: Duration | None = None,
+        seed: int = 1,
+        *,
+        runs: int | None = None,
+        kinds: Iterable[str] = (*KINDS, "partition"),
+        max_faults: int = 8,
+        progress: Progress | bool | None = None,
+    ) -> Found:
+        """Searches random runs for an invariant violation, and shrinks the first that it finds.
+
+        It stops after `seconds` or `runs`, whichever comes first, and without either after 60 s.
+        With `runs` alone, the result is the same on every machine. A run has up to `max_faults`
+        faults of these `kinds`: those of `check`, and a `partition`, which may be one-way or last
+        for ever. A search that finds nothing proves nothing (docs/hunting.md).
+        """
+        request = _search.Request(
+            "hunt",
+            _search.count("max_faults", max_faults, 0),
+            _search.kinds(kinds, (*KINDS, "partition")),
+            seed=_search.count("seed", seed, 0, bits=64),
+            runs=None if runs is None else _search.count("runs", runs, 1),
+            seconds=_search.time_limit(60 if seconds is None and runs is None else seconds),
+        )
+        return Found(_search.run(self, request, {}, progress))
+
+    def recheck(self, counterexample: Found | str | Path) -> Found:
+        """Repeats the events of a counterexample, or of a file from `Found.save`, in this scenario.
+
+        `assert not corrected.recheck("bug.json")` is a regression test. Events that cannot happen
+        any more, such as the arrival of a message that is not sent, are left out and counted.
+        """
+        if isinstance(counterexample, Found):
+            example = counterexample._example()
         else:
-            holder.cleanup()
-        if raised := answer.get("raised"):
-            if isinstance(raised, Exception) and answer["path"]:  # not Ctrl-C
-                raised.add_note("\n".join(["after", *in_lines(answer["path"])]))
-            has_crashed = any(event["what"] == "crash" for event in answer["path"])
-            notes = getattr(raised, "__notes__", ())
-            is_of_law = not any(note.startswith("raised in") for note in notes)
-            if has_crashed and is_of_law and isinstance(raised, AttributeError):
-                raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the law")
-            raise raised
-        answer["has_laws"] = bool(self._laws or self._at_rest)
-        return Found(answer, has_rest_laws=bool(self._at_rest))
+            example = _counterexample.read(Path(counterexample))
+        if example.peers != self["peers"]:
+            raise PeerglassError(
+                f"the counterexample has {example.peers} peers, and the scenario {self['peers']}: "
+                "use the scenario in which it was found"
+            )
+        request = _search.Request("recheck", script=example.script)
+        return Found(_search.run(self, request, example.model, False))
 
     @property
     def protocol(self) -> type[Protocol] | None:

@@ -236,7 +236,7 @@ def test_the_topology_is_the_present_one(lab: pg.Scenario) -> None:
 @pytest.mark.parametrize(
     ("call", "remedy"),
     [
-        (lambda sim: sim.peers[0].put("colour", "blue"), r"value\.encode\(\)"),
+        (lambda sim: sim.peers[0].put("colour", "blue"), r"str\(value\)\.encode\(\)"),
         (lambda sim: sim.peers[0].get(7), "pass text or bytes"),
         (lambda sim: sim.peers[0].get("k" * 5000), "use at most"),
         (lambda sim: sim.peers[0].share("film"), "needs a size"),

@@ -179,7 +179,7 @@ def test_a_download_that_gets_no_block_says_why(protocol: Any) -> None:
     with pytest.raises(pg.PeerglassError) as failure:
         fetch.wait()
     why, replay = str(failure.value).split(" s: ")[1], fetch.replay()
-    assert replay.operations[0]["result"] == f"failed: {why}"
+    assert next(iter(replay.operations))["result"] == f"failed: {why}"
     story = [row["text"] for row in rows(replay, "story") if not row["operation"]]
     assert "p1 looks for peers that have a file" in story[0]
     assert story[-1].endswith(f"The download of p1 fails: {why}.")

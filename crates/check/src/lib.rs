@@ -24,6 +24,9 @@
 //! messages are in flight), and so on. Each round is breadth-first, so a counterexample has the
 //! fewest surprises and, among those, the fewest events.
 //!
+//! The first round of a protocol with a counter never ends. So a large search also makes a few
+//! random runs with faults, and returns their counterexample if it has to stop without one.
+//!
 //! # What a search proves
 //!
 //! A search that skips an execution within its limits reports the reason as a [`Gap`]. Only a
@@ -36,6 +39,8 @@
 //! |---|---|
 //! | [`system`] | [`System`], the interface of a checkable system |
 //! | [`search`] | [`explore`], [`Limits`] and the [`Report`]; livelocks |
+//! | [`hunt`] | the random search |
+//! | `script` | a run in a form that other runs can repeat |
 //! | `model` | [`Model`]: FIFO links and permanent crashes |
 //! | [`gap`] | [`Gap`], the reason why a search is incomplete |
 //! | [`path`] | [`Moment`], one event of a counterexample |
@@ -45,12 +50,15 @@
 //! | `timers` | the orders in which a peer's timers can fire |
 
 pub mod gap;
+pub mod hunt;
 mod local;
 mod model;
 pub mod native;
 pub mod path;
 mod quick;
 mod row;
+#[doc(hidden)]
+pub mod script;
 pub mod search;
 pub mod system;
 mod timers;

@@ -249,7 +249,6 @@ where
         self.handle_with_gaps(peer, state, now, event, &mut Gaps::new())
     }
 
-    /// A restart has a second outcome if the protocol restores nothing: it keeps its memory.
     fn handle_with_gaps(
         &self,
         peer: usize,
@@ -258,7 +257,20 @@ where
         event: Event<'_, Self>,
         gaps: &mut Gaps,
     ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        let place = self.place(peer, now, dice(peer, state, &event));
+        self.handle_salted(peer, state, now, event, 0, gaps)
+    }
+
+    /// A restart has a second outcome if the protocol restores nothing: it keeps its memory.
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&Life<P>>,
+        now: Duration,
+        event: Event<'_, Self>,
+        salt: u32,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
+        let place = self.place(peer, now, dice(peer, state, &event) ^ u64::from(salt));
         let input = || match event {
             Event::Start if state.is_some() => Input::Return((self.fresh)(peer)),
             Event::Start => Input::Start,

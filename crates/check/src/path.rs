@@ -2,6 +2,9 @@
 
 use crate::system::{Surprise, System};
 
+/// The events of a run, and their details.
+pub(crate) type Trace<S> = (Vec<Moment<S>>, Vec<Detail>);
+
 /// One event of a run: what happened, to whom, and what that peer did.
 #[derive(Debug)]
 pub struct Moment<S: System> {
@@ -56,4 +59,9 @@ pub struct Detail {
     /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)). That is part of the crash,
     /// and does not count as a surprise of its own.
     pub is_cut_off: bool,
+    /// For a lost message, whether a partition has dropped it. That is no fault of its own either.
+    pub is_partitioned: bool,
+    /// What the handler got as the salt of [`System::handle_salted`].
+    #[doc(hidden)]
+    pub salt: u32,
 }

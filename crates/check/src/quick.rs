@@ -1,4 +1,4 @@
-//! [`Quick`]: hashing for maps whose keys are numbers of our own.
+//! [`Quick`]: hashing for maps whose keys are numbers of our own, or states of the protocol.
 //!
 //! Nobody chooses them to do harm, so they need no better hash. It saves a third of a search.
 
@@ -35,5 +35,13 @@ impl Hasher for Mixed {
 
     fn write_u32(&mut self, number: u32) {
         self.add(u64::from(number) + 1);
+    }
+
+    fn write_u64(&mut self, number: u64) {
+        self.add(number.wrapping_add(1));
+    }
+
+    fn write_usize(&mut self, number: usize) {
+        self.write_u64(number as u64);
     }
 }

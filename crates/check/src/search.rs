@@ -9,13 +9,15 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
 use crate::gap::Gap;
+use crate::hunt;
 use crate::model::Model;
 use crate::quick::Quick;
 use crate::row::{Key, Packed, Row};
+use crate::script;
 use crate::system::{Surprise, System, View};
 use crate::world::{Happening, World};
 use graph::Edge;
-pub use report::{Aborted, Broken, Exploration, Failed, Report};
+pub use report::{Aborted, Broken, Exploration, Failed, Injected, Report};
 
 /// How far a search goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +79,8 @@ struct Node {
 }
 
 const ROOT: u32 = u32::MAX;
+/// A search that has not reached its last round after so many states tries random runs with faults.
+const PROBE_AT: usize = 1 << 14;
 
 /// A state that waits to be looked at.
 struct Waiting {
@@ -152,15 +156,20 @@ pub fn explore_under<'l, S: System>(
         is_cut: false,
         may_cycle: false,
         has_rested: false,
+        injected: Injected::default(),
+        has_later_rounds: false,
+        model,
+        probed: None,
         always,
         at_rest,
     };
-    search.run(go_on).map_err(|why| {
+    let explored = search.run(go_on).map_err(|why| {
         // What led there has gone well once, so it does again.
         let (path, details) = search.trace(search.at, &[]).unwrap_or_default();
         let failed = Failed { why, path };
         Aborted { failed, details }
-    })
+    })?;
+    search.with_probe(explored)
 }
 
 /// How a round ended.
@@ -199,6 +208,11 @@ struct Search<'s, 'l, S: System> {
     /// Whether an event of this round led to a state that is no deeper, as one in every cycle does.
     may_cycle: bool,
     has_rested: bool,
+    injected: Injected,
+    has_later_rounds: bool,
+    model: Model,
+    /// The result of the random runs, once they have been made.
+    probed: Option<Result<Exploration<S>, Aborted<S>>>,
     always: Law<'l, S>,
     at_rest: Option<Law<'l, S>>,
 }
@@ -214,7 +228,9 @@ impl<S: System> Search<'_, '_, S> {
         let (mut covered, mut events, mut is_closed) = (None, None, false);
         let (mut broken, mut details, mut cycle) = (None, Vec::new(), None);
         for surprises in 0..=most {
-            match self.round(core::mem::take(&mut first), &mut looked, go_on)? {
+            self.has_later_rounds = surprises < most;
+            let end = self.round(core::mem::take(&mut first), &mut looked, go_on);
+            match end.or_else(|why| self.interrupted(why))? {
                 End::Covered if surprises > 0 && looked.is_empty() => {
                     (covered, is_closed) = (Some(most), true);
                     break;
@@ -251,13 +267,45 @@ impl<S: System> Search<'_, '_, S> {
             events,
             is_capped: gaps.contains(&Gap::EqualMessages),
         };
+        let path = report.broken.as_ref().map_or(&[][..], |it| &it.path);
         Ok(Exploration {
+            script: script::of_path(path, &details),
             report,
             gaps,
             details,
             cycle,
             has_rested: self.has_rested,
+            injected: self.injected,
+            runs: 0,
+            skipped: Vec::new(),
         })
+    }
+
+    /// Ends the round if `why` is an interrupt, so that the search can say what it has covered.
+    fn interrupted(&mut self, why: S::Error) -> Result<End, S::Error> {
+        if !self.world.system.is_interrupt(&why) {
+            return Err(why);
+        }
+        self.world.gaps.insert(Gap::Interrupted);
+        let depth = self.nodes.last().map_or(0, |node| node.depth);
+        Ok(End::Stopped { depth })
+    }
+
+    /// Adds what the random runs have found to a search that has stopped before it found anything.
+    fn with_probe(self, mut explored: Exploration<S>) -> Result<Exploration<S>, Aborted<S>> {
+        let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
+        let Some(probed) = self.probed.filter(|_| has_stopped).transpose()? else {
+            return Ok(explored);
+        };
+        explored.injected.add(probed.injected);
+        explored.runs = probed.runs;
+        explored.gaps.extend(probed.gaps.get(&Gap::Clock));
+        let is_short = |it: &Broken<S>| it.path.len() <= self.limits.events as usize;
+        if let Some(broken) = probed.report.broken.filter(is_short) {
+            explored.report.broken = Some(broken);
+            (explored.details, explored.script) = (probed.details, probed.script);
+        }
+        Ok(explored)
     }
 
     /// All peers come up, one after the other: the order does not matter before anybody has asked
@@ -331,6 +379,7 @@ impl<S: System> Search<'_, '_, S> {
                     self.world.gaps.insert(gap);
                     return Ok(End::Stopped { depth });
                 }
+                self.injected.count(node.what.surprise());
                 self.nodes.push(node);
                 self.at = number;
                 row.unpack(&packed, self.world.system.peers());
@@ -357,14 +406,24 @@ impl<S: System> Search<'_, '_, S> {
 
     /// Returns why the search must stop before the next state, if it must.
     fn stop(
-        &self,
+        &mut self,
         go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
     ) -> Result<Option<Gap>, S::Error> {
         let visited = self.nodes.len();
-        if visited - self.again >= self.limits.states {
-            return Ok(Some(Gap::StateLimit));
+        let gap = if visited - self.again >= self.limits.states {
+            Some(Gap::StateLimit)
+        } else {
+            (visited.is_multiple_of(1024) && !go_on(visited)?).then_some(Gap::Interrupted)
+        };
+        let is_due = visited == PROBE_AT || gap == Some(Gap::StateLimit);
+        if is_due && self.has_later_rounds && self.probed.is_none() {
+            let probed = hunt::probe(self.world.system, self.model, &self.limits, self.always);
+            let is_interrupted =
+                (probed.as_ref()).is_ok_and(|it| it.gaps.contains(&Gap::Interrupted));
+            self.probed = Some(probed);
+            return Ok(gap.or(is_interrupted.then_some(Gap::Interrupted)));
         }
-        Ok((visited.is_multiple_of(4096) && !go_on(visited)?).then_some(Gap::Interrupted))
+        Ok(gap)
     }
 
     /// Evaluates the laws in a state and puts its successors into `next`. Returns how a law is
@@ -375,13 +434,10 @@ impl<S: System> Search<'_, '_, S> {
         number: u32,
         next: &mut Vec<Waiting>,
     ) -> Result<Option<String>, S::Error> {
-        if self.judged.insert(row.peers_key()) {
-            let (world, views) = (&self.world, self.world.views(row));
-            let asked = |peer: usize| world.local(row.peers[peer]).asked;
-            world.system.check_answers(&views, &asked)?;
-            if let Some(says) = (self.always)(&views)? {
-                return Ok(Some(says));
-            }
+        if self.judged.insert(row.peers_key())
+            && let Some(says) = self.world.judge(row, self.always)?
+        {
+            return Ok(Some(says));
         }
         if let Some(gap) = self.world.excess(row) {
             self.world.gaps.insert(gap);

@@ -57,6 +57,21 @@ pub trait System {
         self.handle(peer, state, now, event)
     }
 
+    /// Does the same as [`System::handle_with_gaps`]. Where that reports
+    /// [`Gap::Random`](crate::Gap::Random), each `salt` other than 0 draws other numbers.
+    #[doc(hidden)]
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&Self::State>,
+        now: Duration,
+        event: Event<'_, Self>,
+        _salt: u32,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, Self::Error> {
+        self.handle_with_gaps(peer, state, now, event, gaps)
+    }
+
     /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that
     /// the sender of a message to a crashed peer is notified, and that it is not.
     fn handles_unreachable(&self) -> bool {
@@ -103,6 +118,17 @@ pub trait System {
     ) -> Option<Self::Told> {
         None
     }
+
+    /// Returns whether `error` asks the search to stop, as Ctrl-C does. The search then reports
+    /// [`Gap::Interrupted`](crate::Gap::Interrupted) instead of the error.
+    #[doc(hidden)]
+    fn is_interrupt(&self, _error: &Self::Error) -> bool {
+        false
+    }
+
+    /// Says that states which invariants have seen are freed, so their addresses may be used again.
+    #[doc(hidden)]
+    fn forget(&self) {}
 
     /// What is left of `state` after a crash.
     fn survivor(

@@ -46,7 +46,7 @@ impl<T> Timers<T> {
     }
 
     /// Returns the indices of the timers that can be the next to fire.
-    pub(crate) fn enabled(&self) -> impl Iterator<Item = u32> + '_ {
+    pub(crate) fn enabled(&self) -> impl Iterator<Item = u32> + Clone + '_ {
         let can_precede = |timer: usize, other: usize| {
             let lead = self.bound(other + 1, timer + 1);
             lead > 0 || (lead == 0 && timer <= other)
@@ -73,10 +73,15 @@ impl<T> Timers<T> {
             self.bound(a, b).min(by_fired)
         });
         let (elapsed, timer) = self.pending.remove(index);
+        self.wait(elapsed);
+        (elapsed, timer)
+    }
+
+    /// Lets time pass on the peer's clock.
+    pub(crate) fn wait(&mut self, elapsed: Duration) {
         for (left, _) in &mut self.pending {
             *left = left.saturating_sub(elapsed);
         }
-        (elapsed, timer)
     }
 
     /// Adds the timers that one handler call set, and then lets any amount of time pass.

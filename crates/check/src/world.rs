@@ -1,8 +1,10 @@
 //! [`World`]: what the numbers of a [`Row`] stand for, and what may happen to it next.
 
 mod fifo;
+mod moments;
 
 use core::hash::Hash;
+use core::time::Duration;
 use std::collections::HashMap;
 use std::rc::Rc;
 
@@ -11,20 +13,21 @@ use crate::local::Local;
 use crate::model::Model;
 use crate::quick::Quick;
 use crate::row::Row;
+use crate::search::Law;
 use crate::system::{Event, Outcome, Surprise, System, View};
 use crate::timers::Timers;
 
 /// Things that are equal have the same number.
 struct Numbers<T> {
     all: Vec<Rc<T>>,
-    of: HashMap<Rc<T>, u32>,
+    of: HashMap<Rc<T>, u32, Quick>,
 }
 
 impl<T: Eq + Hash> Numbers<T> {
     fn new() -> Self {
         Self {
             all: Vec::new(),
-            of: HashMap::new(),
+            of: HashMap::default(),
         }
     }
 
@@ -49,6 +52,14 @@ pub(crate) struct Packet<M> {
     pub(crate) is_returned: bool,
     /// How many packets are ahead of it on a FIFO link; otherwise 0.
     place: u32,
+}
+
+impl<M> Packet<M> {
+    /// Returns whether it can be lost or duplicated. A message to oneself crosses no link. A notice
+    /// is optional anyway, and the driver gives at most one for a message.
+    pub(crate) fn can_fail(&self) -> bool {
+        !self.is_returned && self.from != self.to
+    }
 }
 
 /// What may happen next.
@@ -98,6 +109,14 @@ impl Happening {
 struct Effect {
     local: u32,
     sent: Rc<[u32]>,
+    /// Those of the timers that it set.
+    delays: Rc<[Duration]>,
+    /// Whether it drew random numbers of which only some were tried.
+    is_sampled: bool,
+}
+
+fn is_sampled(effects: &[Effect]) -> bool {
+    effects.first().is_some_and(|it| it.is_sampled)
 }
 
 /// What something does to the system.
@@ -117,10 +136,21 @@ impl Step {
         self.effects.as_ref().map_or(1, |effects| effects.len())
     }
 
+    /// Returns whether another salt can give other outcomes.
+    pub(crate) fn is_sampled(&self) -> bool {
+        self.effects.as_deref().is_some_and(is_sampled)
+    }
+
     /// Returns the messages that one outcome puts in flight.
     pub(crate) fn sent(&self, outcome: usize) -> &[u32] {
         let effects = self.effects.as_ref();
         effects.map_or(&[], |effects| &effects[outcome].sent)
+    }
+
+    /// Returns the delays of the timers that one outcome sets.
+    pub(crate) fn delays(&self, outcome: usize) -> &[Duration] {
+        let effects = self.effects.as_ref();
+        effects.map_or(&[], |effects| &effects[outcome].delays)
     }
 
     /// Makes `next` what `row` becomes by one outcome.
@@ -149,8 +179,8 @@ pub(crate) struct World<'s, S: System> {
     /// For FIFO links: the number of a packet at another place, and the way back to place 0.
     places: HashMap<(u32, u32), u32, Quick>,
     heads: HashMap<u32, u32, Quick>,
-    /// What came of a handler's call: it is made once.
-    calls: HashMap<(u32, Call), Rc<[Effect]>, Quick>,
+    /// What came of a handler's call with a salt: it is made once.
+    calls: HashMap<(u32, Call, u32), Rc<[Effect]>, Quick>,
     /// Why runs were skipped.
     pub(crate) gaps: Gaps,
 }
@@ -185,6 +215,11 @@ impl<'s, S: System> World<'s, S> {
         self.calls.len()
     }
 
+    /// Returns how many states of peers are known.
+    pub(crate) fn locals(&self) -> usize {
+        self.locals.all.len()
+    }
+
     pub(crate) fn local(&self, number: u32) -> &Local<S> {
         &self.locals.all[number as usize]
     }
@@ -209,6 +244,25 @@ impl<'s, S: System> World<'s, S> {
                 told: &local.told,
             })
             .collect()
+    }
+
+    /// Returns how `row` violates the invariant, if it does.
+    pub(crate) fn judge(&self, row: &Row, always: Law<'_, S>) -> Result<Option<String>, S::Error> {
+        let (views, asked) = (self.views(row), |peer: usize| {
+            self.local(row.peers[peer]).asked
+        });
+        self.system.check_answers(&views, &asked)?;
+        always(&views)
+    }
+
+    /// Advances the clock of `peer`, at most to its next deadline.
+    pub(crate) fn wait(&mut self, row: &mut Row, peer: u32, elapsed: Duration) {
+        if self.system.reads_clock() && !elapsed.is_zero() {
+            let mut local = self.local(row.peers[peer as usize]).clone();
+            local.clock += elapsed;
+            local.timers.wait(elapsed);
+            row.change(peer, self.locals.number(local));
+        }
     }
 
     /// Returns whether a peer has missed an ask while it was down, or has crashed for good before
@@ -274,8 +328,7 @@ impl<'s, S: System> World<'s, S> {
                 packet,
                 copy: false,
             });
-            // A notice is optional anyway, and the driver gives at most one per message.
-            let may = |surprise| may(surprise) && !self.packet(packet).is_returned;
+            let may = |surprise| may(surprise) && self.packet(packet).can_fail();
             if may(Surprise::Copied) {
                 all.push(Happening::Deliver { packet, copy: true });
             }
@@ -336,7 +389,7 @@ impl<'s, S: System> World<'s, S> {
 
     /// What something does to the system.
     pub(crate) fn step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
-        let step = self.unordered_step(row, what)?;
+        let step = self.unordered_step(row, what, 0)?;
         Ok(if self.model.fifo {
             self.in_order(row, step)
         } else {
@@ -344,7 +397,13 @@ impl<'s, S: System> World<'s, S> {
         })
     }
 
-    fn unordered_step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
+    /// Does the same for links that reorder. `salt` is for [`System::handle_salted`].
+    pub(crate) fn unordered_step(
+        &mut self,
+        row: &Row,
+        what: Happening,
+        salt: u32,
+    ) -> Result<Step, S::Error> {
         let only = |gone| Step {
             gone,
             moved: Vec::new(),
@@ -378,20 +437,25 @@ impl<'s, S: System> World<'s, S> {
             Call::Ask(_) => self.invoked(row, peer as usize),
             _ => row.peers[peer as usize],
         };
-        let effects = match self.calls.get(&(local, call)) {
-            Some(known) => Rc::clone(known),
-            None => {
-                let effects: Rc<[Effect]> = self.call(peer as usize, local, call)?.into();
-                self.calls.insert((local, call), Rc::clone(&effects));
-                effects
-            }
-        };
+        let mut effects = self.cached(peer, (local, call, 0))?;
+        if salt != 0 && is_sampled(&effects) {
+            effects = self.cached(peer, (local, call, salt))?;
+        }
         Ok(Step {
             gone,
             moved: Vec::new(),
             peer,
             effects: Some(effects),
         })
+    }
+
+    fn cached(&mut self, peer: u32, key: (u32, Call, u32)) -> Result<Rc<[Effect]>, S::Error> {
+        if let Some(known) = self.calls.get(&key) {
+            return Ok(Rc::clone(known));
+        }
+        let effects: Rc<[Effect]> = self.call(peer as usize, key)?.into();
+        self.calls.insert(key, Rc::clone(&effects));
+        Ok(effects)
     }
 
     /// Returns `peer` with the event of [`System::invocation`] for its next ask, if there is one.
@@ -409,11 +473,18 @@ impl<'s, S: System> World<'s, S> {
     }
 
     /// Calls a handler, for the first and last time with these arguments.
-    fn call(&mut self, peer: usize, number: u32, call: Call) -> Result<Vec<Effect>, S::Error> {
+    fn call(
+        &mut self,
+        peer: usize,
+        (number, call, salt): (u32, Call, u32),
+    ) -> Result<Vec<Effect>, S::Error> {
         let local = Rc::clone(&self.locals.all[number as usize]);
         let mut next = (*local).clone();
         let (system, state, now) = (self.system, local.state.as_ref(), local.clock);
-        let gaps = &mut self.gaps;
+        let gaps = &mut Gaps::new();
+        let handle = |now, event: Event<'_, S>, gaps: &mut Gaps| {
+            system.handle_salted(peer, state, now, event, salt, gaps)
+        };
         let outcomes = match call {
             Call::Crash(_) => {
                 let survivor = state.map(|state| system.survivor(peer, state));
@@ -423,7 +494,7 @@ impl<'s, S: System> World<'s, S> {
             }
             Call::Start(_) => {
                 next.up = true;
-                system.handle_with_gaps(peer, state, now, Event::Start, gaps)?
+                handle(now, Event::Start, gaps)?
             }
             Call::Ask(_) => {
                 next.asked += 1;
@@ -431,7 +502,7 @@ impl<'s, S: System> World<'s, S> {
                     next.has_missed_ask = true;
                     return Ok(vec![self.silent(next)]);
                 }
-                system.handle_with_gaps(peer, state, now, Event::Ask(local.asked), gaps)?
+                handle(now, Event::Ask(local.asked), gaps)?
             }
             Call::Message(packet) => {
                 let packet = Rc::clone(&self.packets.all[packet as usize]);
@@ -443,26 +514,31 @@ impl<'s, S: System> World<'s, S> {
                     }
                     Some(_) => {
                         let event = Event::Message { from, message };
-                        system.handle_with_gaps(peer, state, now, event, gaps)?
+                        handle(now, event, gaps)?
                     }
                 }
             }
             Call::Timer(_, timer) => {
                 let (elapsed, timer) = next.timers.fire(timer as usize);
                 next.clock += elapsed;
-                system.handle_with_gaps(peer, state, next.clock, Event::Timer(&timer), gaps)?
+                handle(next.clock, Event::Timer(&timer), gaps)?
             }
         };
-        let outcomes = outcomes.into_iter();
-        Ok(outcomes
-            .map(|outcome| self.effect(peer, &next, outcome))
-            .collect())
+        let is_sampled = gaps.contains(&Gap::Random);
+        self.gaps.append(gaps);
+        let effect = |outcome| Effect {
+            is_sampled,
+            ..self.effect(peer, &next, outcome)
+        };
+        Ok(outcomes.into_iter().map(effect).collect())
     }
 
     fn silent(&mut self, local: Local<S>) -> Effect {
         Effect {
             local: self.locals.number(local),
-            sent: Rc::new([]),
+            sent: Rc::default(),
+            delays: Rc::default(),
+            is_sampled: false,
         }
     }
 
@@ -478,6 +554,8 @@ impl<'s, S: System> World<'s, S> {
         let effect = |sent: &[u32]| Effect {
             local,
             sent: sent.into(),
+            delays: Rc::default(),
+            is_sampled: false,
         };
         vec![effect(&[]), effect(&[notice])]
     }
@@ -485,6 +563,7 @@ impl<'s, S: System> World<'s, S> {
     fn effect(&mut self, from: usize, before: &Local<S>, outcome: Outcome<S>) -> Effect {
         let mut local = before.clone();
         local.state = Some(outcome.state);
+        let delays = outcome.timers.iter().map(|timer| timer.0).collect();
         local.timers.set(outcome.timers, self.system.reads_clock());
         local.told.extend(outcome.told);
         let sent = outcome.sent.into_iter().map(|(to, message)| {
@@ -500,6 +579,8 @@ impl<'s, S: System> World<'s, S> {
         Effect {
             local: self.locals.number(local),
             sent,
+            delays,
+            is_sampled: false,
         }
     }
 }

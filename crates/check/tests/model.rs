@@ -1,9 +1,11 @@
 //! FIFO links and permanent crashes, against a brute-force enumeration of all orders of events.
 
+use core::cell::Cell;
 use core::convert::Infallible;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
+use peerglass_check::hunt::{Hunt, follow, hunt};
 use peerglass_check::{Event, Gap, Limits, Model, Outcome, Surprise, System, View, explore_under};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -66,14 +68,22 @@ impl System for Script {
     }
 }
 
+fn seen(views: &[View<'_, Script>]) -> Seen {
+    let peer = |view: &View<'_, Script>| (view.up, view.state.cloned().unwrap_or_default());
+    views.iter().map(peer).collect()
+}
+
+fn options(model: Model, faults: u32) -> Hunt {
+    let mut options = Hunt::default();
+    (options.model, options.max_faults, options.has_partitions) = (model, faults, false);
+    options
+}
+
 /// Returns what the checker's laws see: in all states, and in those at rest.
 fn searched(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2] {
     let (mut always, mut at_rest) = (BTreeSet::new(), BTreeSet::new());
     let note = |set: &mut BTreeSet<Seen>, views: &[View<'_, Script>]| {
-        let peers = views
-            .iter()
-            .map(|view| (view.up, view.state.cloned().unwrap_or_default()));
-        set.insert(peers.collect());
+        set.insert(seen(views));
         Ok(None)
     };
     let limits = Limits {
@@ -114,11 +124,15 @@ impl Run {
             };
             if is_clear(&self.flying[..at]) {
                 change(0, &|run| run.deliver(at, false));
-                change(1, &|run| run.deliver(at, true));
+                if from != to {
+                    change(1, &|run| run.deliver(at, true));
+                }
             }
             let is_free =
                 model.permanent_crashes && !self.peers[from].0 && is_clear(&self.flying[at + 1..]);
-            change(u32::from(!is_free), &|run| _ = run.flying.remove(at));
+            if is_free || from != to {
+                change(u32::from(!is_free), &|run| _ = run.flying.remove(at));
+            }
         }
         for (peer, (is_up, _)) in self.peers.iter().enumerate() {
             if *is_up || !model.permanent_crashes {
@@ -184,6 +198,61 @@ proptest! {
     ) {
         let (script, model) = (Script(sent), model(fifo, permanent));
         prop_assert_eq!(searched(&script, model, surprises), enumerated(&script, model, surprises));
+    }
+
+    #[test]
+    fn a_hunt_reaches_exactly_the_states_of_all_orders(
+        sent in vec((0..2usize, 0..PEERS, 0..3u8), 1..3),
+        fifo: bool,
+        permanent: bool,
+        faults in 0..2u32,
+    ) {
+        let (script, model) = (Script(sent), model(fifo, permanent));
+        let [all, at_rest] = enumerated(&script, model, faults);
+        let (mut reached, mut rested) = (BTreeSet::new(), BTreeSet::new());
+        let missing = Cell::new(all.len());
+        let explored = hunt(
+            &script,
+            &options(model, faults),
+            &mut |views| {
+                missing.set(missing.get() - usize::from(reached.insert(seen(views))));
+                Ok(None)
+            },
+            Some(&mut |views| {
+                rested.insert(seen(views));
+                Ok(None)
+            }),
+            &mut |runs| Ok(runs < 100 || (missing.get() > 0 && runs < 50_000)),
+        );
+        prop_assert!(explored.unwrap().report.broken.is_none());
+        prop_assert_eq!(reached, all);
+        prop_assert!(!rested.is_empty() && rested.is_subset(&at_rest));
+    }
+
+    /// Each search looks for one state of the enumeration.
+    #[test]
+    fn the_script_of_a_counterexample_repeats_it(
+        sent in vec((0..2usize, 0..PEERS, 0..3u8), 1..3),
+        fifo: bool,
+        permanent: bool,
+        index: prop::sample::Index,
+    ) {
+        let (script, model) = (Script(sent), model(fifo, permanent));
+        let [all, _] = enumerated(&script, model, 1);
+        let goal = all.iter().nth(index.index(all.len())).unwrap();
+        let law = &mut |views: &[View<'_, Script>]| Ok((seen(views) == *goal).then(String::new));
+        let options = options(model, 1);
+        let shortest = explore_under(&script, model, &Limits::default(), law, None, &mut |_| Ok(true));
+        let shrunk = hunt(&script, &options, law, None, &mut |runs| Ok(runs < 50_000));
+        let mut lengths = Vec::new();
+        for found in [shortest.unwrap(), shrunk.unwrap()] {
+            let again = follow(&script, &options, &found.script, law, None).unwrap();
+            prop_assert!(again.skipped.is_empty());
+            let [found, again] = [found, again].map(|it| it.report.broken.unwrap());
+            prop_assert_eq!(format!("{found:?}"), format!("{again:?}"));
+            lengths.push((found.surprises, found.path.len()));
+        }
+        prop_assert!(lengths[0] <= lengths[1]);
     }
 }
 

@@ -3,15 +3,17 @@
 mod handlers;
 mod order;
 mod probes;
+pub(crate) mod request;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use peerglass_check::hunt::{follow, hunt};
 use peerglass_check::path::{Detail, What};
 use peerglass_check::search::{Aborted, Exploration, Law};
-use peerglass_check::{Gap, Limits, Model, Moment, Surprise, View, explore_under};
+use peerglass_check::{Gap, Model, Moment, Surprise, View, explore_under};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
@@ -21,6 +23,13 @@ use crate::data::Data;
 use crate::error::PeerglassError;
 use crate::laws::{judge, seen, world};
 use crate::protocol::Told;
+use request::{Method, Request};
+
+/// How the text about a run that reaches the goal begins.
+const GOAL: &str = "the goal";
+/// A random search tests only its first handler calls for nondeterminism, and whether laws change
+/// their results. Both tests take longer than the calls.
+const PROBED_CALLS: u64 = 2000;
 
 /// Peers of a class, each with the numbers of what it is asked for.
 pub(crate) struct Students {
@@ -31,6 +40,8 @@ pub(crate) struct Students {
     shown: RefCell<Option<Shown>>,
     /// Whether the clock is a part of the state: that makes many more of them.
     reads_clock: bool,
+    /// Whether a handler has read it although it is not.
+    lacks_clock: Cell<bool>,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
     /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
@@ -41,33 +52,32 @@ pub(crate) struct Students {
     lacks_history: Cell<bool>,
     /// The gaps that only Python code can have, in words.
     gaps: RefCell<BTreeSet<String>>,
+    /// How many more handler calls are repeated, to test that they are deterministic.
+    probes: Cell<u64>,
+    /// Whether a law had changed a peer that is no longer in `shown`.
+    has_changed_views: Cell<bool>,
+    /// The most random runs that an attempt has needed, including those that had to start over.
+    runs: Cell<u64>,
+    /// The exception that has stopped the search, such as that of Ctrl-C.
+    interrupt: RefCell<Option<PyErr>>,
 }
 
-/// Peers with their digests, by number and by the addresses of their state and events. Many states
+/// Peers with their digests, if any, by number and by the addresses of their state and events. Many states
 /// of the system share each.
 type Shown = BTreeMap<(u32, usize, usize), (Py<PyAny>, Option<u64>)>;
 
-/// Searches every order of events. Gives what was found as a dict, or the exception that ended the
+/// Searches the orders of events. Gives what was found as a dict, or the exception that ended the
 /// search as `raised`, with the path that led to it. A run that breaks a law is recorded in `folder`.
 /// `asks` holds the peer and the index of each command, in the order of time.
 #[pyfunction]
-#[pyo3(signature = (protocol, peers, asks, surprises, kinds, states, folder, *, fifo, permanent_crashes))]
-#[allow(
-    clippy::too_many_arguments,
-    reason = "the package gives them all, once"
-)]
-pub(crate) fn search<'py>(
-    py: Python<'py>,
+pub(crate) fn search(
+    py: Python<'_>,
     protocol: Setup,
     peers: usize,
     asks: Vec<(usize, usize)>,
-    surprises: u32,
-    kinds: Vec<String>,
-    states: usize,
+    request: Request,
     folder: PathBuf,
-    fifo: bool,
-    permanent_crashes: bool,
-) -> PyResult<Bound<'py, PyDict>> {
+) -> PyResult<Bound<'_, PyDict>> {
     let mut of = vec![Vec::new(); peers];
     for (peer, number) in asks {
         let Some(own) = of.get_mut(peer) else {
@@ -87,32 +97,31 @@ pub(crate) fn search<'py>(
         let handler = of.getattr("on_unreachable");
         handler.is_ok_and(|handler| !handler.is(&inherited))
     };
-    let mut model = Model::default();
-    (model.fifo, model.permanent_crashes) = (fifo, permanent_crashes);
+    let method = request.method()?;
     let mut system = Students {
-        model,
+        model: request.model(),
         class: Arc::clone(&class),
         asks: of,
         shown: RefCell::new(Some(Shown::new())),
         reads_clock: false,
+        lacks_clock: Cell::new(false),
+        runs: Cell::new(0),
         handles_unreachable: class.classes(py).iter().any(overrides),
         has_ended_asks: Cell::new(false),
         histories: None,
         lacks_history: Cell::new(false),
         gaps: RefCell::default(),
+        probes: Cell::new(match method {
+            Method::Hunt(_) => PROBED_CALLS,
+            _ => u64::MAX,
+        }),
+        has_changed_views: Cell::new(false),
+        interrupt: RefCell::default(),
     };
-    let mut limits = Limits {
-        surprises,
-        states,
-        ..Limits::default()
-    };
-    limits
-        .kinds
-        .retain(|kind| kinds.iter().any(|name| name == kind.name()));
-    match system.search(py, &limits, &class.laws, &class.at_rest) {
+    match system.search(py, &request, &method) {
         Ok(explored) => {
             system.check_shared(&snapshot)?;
-            system.answer(py, explored, &limits, &folder)
+            system.answer(py, explored, &method, &folder)
         }
         Err(Aborted {
             mut failed,
@@ -133,54 +142,105 @@ impl Students {
     fn search(
         &mut self,
         py: Python<'_>,
-        limits: &Limits,
-        always: &[Py<PyAny>],
-        at_rest: &[Py<PyAny>],
+        request: &Request,
+        method: &Method,
     ) -> Result<Exploration<Self>, Aborted<Self>> {
         loop {
-            let hold = |laws: &[Py<PyAny>], views: &[View<'_, Self>]| {
-                if laws.is_empty() {
-                    return Ok(None);
-                }
-                let world = world(py, self.views(py, views)?)?;
-                if let Some(history) = self.history(py, views)? {
-                    world.setattr(intern!(py, "_asks"), history)?;
-                }
-                let broken = judge(laws, &world, &mut |law| self.note_untimed(law));
-                // Even if the law has caught the error.
-                if world
-                    .getattr(intern!(py, "_has_lacked_asks"))?
-                    .is_truthy()?
-                {
-                    self.lacks_history.set(true);
-                    return Err(PeerglassError::new_err("the search must start over"));
-                }
-                Ok(broken?.map(|(law, says)| format!("the invariant `{law}` is violated: {says}")))
-            };
-            let resting: Law<'_, Self> = &mut |views| hold(at_rest, views);
-            let explored = explore_under(
-                &*self,
-                self.model,
-                limits,
-                &mut |views| hold(always, views),
-                (!at_rest.is_empty()).then_some(resting),
-                &mut |_| py.check_signals().map(|()| true),
-            );
+            let explored = self.search_once(py, request, method);
             match &explored {
                 Err(end) if probes::is_interrupt(&end.failed.why) => return explored,
-                _ if self.lacks_history.take() => {
-                    self.histories = Some(RefCell::default());
-                    self.shown.get_mut().iter_mut().for_each(Shown::clear);
-                }
+                _ if self.interrupt.get_mut().is_some() => return explored,
+                _ if self.lacks_history.take() => self.histories = Some(RefCell::default()),
                 _ if self.are_views_changed(py) => *self.shown.get_mut() = None,
                 // What was found holds only where time stands still.
-                Ok(found) if !self.reads_clock && found.gaps.contains(&Gap::Clock) => {
-                    self.reads_clock = true;
-                    self.shown.get_mut().iter_mut().for_each(Shown::clear);
-                }
+                Ok(_) if self.lacks_clock.take() => self.reads_clock = true,
+                Ok(found) if self.needs_cache(py, request, method, found) => {}
                 _ => return explored,
             }
+            self.has_changed_views.set(false);
+            self.lacks_clock.set(false);
+            self.shown.get_mut().iter_mut().for_each(Shown::clear);
         }
+    }
+
+    /// Turns the cache of peers off, and returns whether the counterexample of a random search then
+    /// passes. A law has then changed a peer that had no digest.
+    fn needs_cache(
+        &self,
+        py: Python<'_>,
+        request: &Request,
+        method: &Method,
+        found: &Exploration<Self>,
+    ) -> bool {
+        let (Method::Hunt(options), Some(_)) = (method, &found.report.broken) else {
+            return false;
+        };
+        let again = Method::Follow(options.clone(), found.script.clone());
+        self.shown.take().is_some()
+            && (self.search_once(py, request, &again)).is_ok_and(|it| it.report.broken.is_none())
+    }
+
+    fn search_once(
+        &self,
+        py: Python<'_>,
+        request: &Request,
+        method: &Method,
+    ) -> Result<Exploration<Self>, Aborted<Self>> {
+        let (class, goal) = (&self.class, request.goal.as_ref());
+        let always: Law<'_, Self> = &mut |views| self.hold(py, &class.laws, goal, views);
+        let resting: Law<'_, Self> = &mut |views| self.hold(py, &class.at_rest, None, views);
+        let at_rest = (!class.at_rest.is_empty()).then_some(resting);
+        let go_on = |count: u64| request.go_on.call1(py, (count,))?.is_truthy(py);
+        // A search that has to start over stops at once, while there is still time.
+        match method {
+            Method::Check(limits) => {
+                let go_on = &mut |states| Ok(!self.lacks_clock.get() && go_on(states as u64)?);
+                explore_under(self, self.model, limits, always, at_rest, go_on)
+            }
+            Method::Hunt(options) => hunt(self, options, always, at_rest, &mut |runs| {
+                let goes_on =
+                    !(runs.is_power_of_two() && self.are_views_changed(py)) && go_on(runs)?;
+                self.runs.update(|most| most.max(runs + u64::from(goes_on)));
+                Ok(goes_on)
+            }),
+            Method::Follow(options, cues) => follow(self, options, cues, always, at_rest),
+        }
+    }
+
+    /// Returns how the peers violate one of `laws`, or that they have reached the `goal`.
+    fn hold(
+        &self,
+        py: Python<'_>,
+        laws: &[Py<PyAny>],
+        goal: Option<&Py<PyAny>>,
+        views: &[View<'_, Self>],
+    ) -> PyResult<Option<String>> {
+        if laws.is_empty() && goal.is_none() {
+            return Ok(None);
+        }
+        let world = world(py, self.views(py, views)?)?;
+        if let Some(history) = self.history(py, views)? {
+            world.setattr(intern!(py, "_asks"), history)?;
+        }
+        let verdict = || {
+            if let Some((law, says)) = judge(laws, &world, &mut |law| self.note_untimed(law))? {
+                return Ok(Some(format!("the invariant `{law}` is violated: {says}")));
+            }
+            match goal.map(|goal| goal.bind(py)) {
+                Some(goal) if goal.call1((&world,))?.is_truthy()? => {
+                    let name = goal.getattr("__name__").unwrap_or_else(|_| goal.clone());
+                    Ok(Some(format!("{GOAL} `{name}` is reached")))
+                }
+                _ => Ok(None),
+            }
+        };
+        let verdict = verdict();
+        // Even if the law has caught the error.
+        if (world.getattr(intern!(py, "_has_lacked_asks"))?).is_truthy()? {
+            self.lacks_history.set(true);
+            return Err(PeerglassError::new_err("the search must start over"));
+        }
+        verdict
     }
 
     /// Returns the result of a search as the dict that `Found` reads.
@@ -188,33 +248,55 @@ impl Students {
         &self,
         py: Python<'py>,
         explored: Exploration<Self>,
-        limits: &Limits,
+        method: &Method,
         folder: &Path,
     ) -> PyResult<Bound<'py, PyDict>> {
-        let (found, own) = (PyDict::new(py), self.gaps.take());
+        let (found, own, interrupt) = (PyDict::new(py), self.gaps.take(), self.interrupt.take());
         found.set_item("sampled", explored.is_sampled() || !own.is_empty())?;
-        let gaps = explored.gaps.iter().map(|gap| match gap {
-            Gap::StateLimit => format!("{gap}: raise `states`, or use fewer peers or faults"),
-            Gap::Random => format!("{gap}: cx.choose with at most 8 options is tried in full"),
-            _ => gap.to_string(),
+        let is_exhaustive = matches!(method, Method::Check(_));
+        let gaps = explored.gaps.iter().filter_map(|gap| match gap {
+            // The other searches never claim to have tried every value.
+            Gap::Random | Gap::Clock if !is_exhaustive => None,
+            Gap::Random => Some(format!(
+                "{gap}: cx.choose with at most 8 options is tried in full"
+            )),
+            Gap::StateLimit => Some(format!(
+                "{gap}: raise `states`, or use fewer peers or faults"
+            )),
+            Gap::Interrupted if interrupt.is_none() => {
+                Some("the time limit was reached: raise `seconds`, or use `hunt`".to_owned())
+            }
+            _ => Some(gap.to_string()),
         });
         found.set_item("gaps", gaps.chain(own).collect::<Vec<_>>())?;
-        let kinds = limits.kinds.iter().map(|kind| kind.name());
-        found.set_item("kinds", kinds.collect::<Vec<_>>())?;
+        found.set_item("interrupt", interrupt.map(|why| why.into_value(py)))?;
         found.set_item("assumed", self.model.to_string())?;
-        let report = explored.report;
+        let (report, all) = (explored.report, explored.injected);
+        let injected = [all.lost, all.copied, all.crash, all.early, all.partition];
+        let kinds = ["lost", "copied", "crash", "early", "partition"];
+        found.set_item(
+            "injected",
+            BTreeMap::from_iter(kinds.into_iter().zip(injected)),
+        )?;
         found.set_item("states", report.states)?;
         found.set_item("calls", report.calls)?;
+        found.set_item("runs", explored.runs)?;
+        found.set_item("needed_runs", self.runs.get().max(explored.runs))?;
+        found.set_item("skipped", explored.skipped)?;
         found.set_item("covered", report.covered)?;
         found.set_item("complete", report.is_complete)?;
         found.set_item("rested", explored.has_rested)?;
         if let Some(mut broken) = report.broken {
             order::hide(&mut broken.path);
             crate::found::record(self, &broken.path, &explored.details, &broken.says, folder)?;
+            let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
+            found.set_item("shortest", is_exhaustive && !has_stopped)?;
+            found.set_item("reached", broken.says.starts_with(GOAL))?;
             found.set_item("says", broken.says)?;
             found.set_item("surprises", broken.surprises)?;
             found.set_item("path", self.path(py, &broken.path, &explored.details)?)?;
             found.set_item("cycle", explored.cycle)?;
+            found.set_item("script", request::to_json(&explored.script))?;
         }
         Ok(found)
     }
@@ -245,7 +327,8 @@ impl Students {
             let told = told.collect::<PyResult<_>>()?;
             let shown = seen(py, peer, state.map(Bound::unbind), view.up, told)?;
             if let Some(cache) = cache.as_mut() {
-                cache.insert(place, (shown.clone().unbind(), probes::digest(&shown)));
+                let digest = (self.probes.get() > 0).then(|| probes::digest(&shown));
+                cache.insert(place, (shown.clone().unbind(), digest.flatten()));
             }
             Ok(shown)
         };
@@ -297,7 +380,8 @@ impl Students {
         dict.set_item("from", from)?;
         dict.set_item("value", value)?;
         let surprise = moment.surprise.filter(|_| !detail.is_cut_off);
-        dict.set_item("surprise", surprise.map(Surprise::name))?;
+        let partition = detail.is_partitioned.then_some("partition");
+        dict.set_item("surprise", partition.or(surprise.map(Surprise::name)))?;
         let sent = moment
             .sent
             .iter()

@@ -140,7 +140,10 @@ impl Run {
             Said::of(packet.2),
         );
         let bytes = self.wire.wire_len(&said);
-        let lost = (surprise == Some(Surprise::Lost)).then_some(DropCause::Loss);
+        let lost = (surprise == Some(Surprise::Lost)).then_some(match detail.is_partitioned {
+            true => DropCause::Fault,
+            false => DropCause::Loss,
+        });
         let lost = lost.or((!self.is_up[to.index()]).then_some(DropCause::PeerDown));
         let at = if lost.is_some() { from } else { to };
         self.journal.note(self.now, at, cause, |words| {

@@ -76,7 +76,7 @@ mod _native {
     #[pymodule_export]
     use super::call::completions::Completions;
     #[pymodule_export]
-    use super::check::search;
+    use super::check::{request::check_script, search};
     #[cfg(feature = "command")]
     #[pymodule_export]
     use super::command::run_command;

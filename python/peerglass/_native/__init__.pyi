@@ -326,17 +326,9 @@ class Message:
     def join(self, parts: tuple[Any, ...]) -> Any: ...
 
 def search(
-    protocol: Setup,
-    peers: int,
-    asks: list[tuple[int, int]],
-    surprises: int,
-    kinds: list[str],
-    states: int,
-    folder: Path,
-    *,
-    fifo: bool,
-    permanent_crashes: bool,
+    protocol: Setup, peers: int, asks: list[tuple[int, int]], request: object, folder: Path
 ) -> dict[str, Any]: ...
+def check_script(json: str) -> None: ...
 def as_text(value: object) -> str: ...
 def as_field(value: object) -> Any: ...
 def protocol_names() -> list[str]: ...

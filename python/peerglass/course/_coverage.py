@@ -26,9 +26,13 @@ def of_check(scenario: Scenario, found: Found, surprises: int) -> str:
     """Describes a search of the model checker."""
     subject = _subject([scenario], f"{found.states:,} states")
     if found.broken is not None:
-        return f"the model checker's shortest counterexample for {subject}"
+        shortest = "shortest " if found._answer["shortest"] else ""
+        return f"the model checker's {shortest}counterexample for {subject}"
     links, _, crashes = found.assumed.partition("; ")
-    kinds, budget = found._answer["kinds"], found._answer["covered"]
+    kinds, budget = (
+        [kind for kind, count in found.faults.items() if count],
+        found._answer["covered"],
+    )
     budget = min(surprises, budget or 0)
     if budget == 0 or not kinds:
         faults = f"without faults; {links}"

@@ -4,7 +4,8 @@ use core::fmt::{self, Debug};
 
 use crate::gap::Gaps;
 use crate::path::{Detail, Moment};
-use crate::system::System;
+use crate::script::Cue;
+use crate::system::{Surprise, System};
 
 /// The result of [`explore`](super::explore).
 #[derive(Debug)]
@@ -21,6 +22,56 @@ pub struct Exploration<S: System> {
     pub cycle: Option<usize>,
     /// Whether some run came to rest.
     pub has_rested: bool,
+    /// The faults that the search has injected, in all of its runs.
+    pub injected: Injected,
+    /// The number of random runs.
+    pub runs: u64,
+    /// The counterexample, for [`follow`](crate::hunt::follow).
+    #[doc(hidden)]
+    pub script: Vec<Cue>,
+    /// The indices of the cues that `follow` could not perform.
+    #[doc(hidden)]
+    pub skipped: Vec<usize>,
+}
+
+/// A number of faults of each kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Injected {
+    /// Lost messages.
+    pub lost: u64,
+    /// Duplicated messages.
+    pub copied: u64,
+    /// Crashes.
+    pub crash: u64,
+    /// Timers that fired while messages were in flight.
+    pub early: u64,
+    /// Partitions.
+    pub partition: u64,
+}
+
+impl Injected {
+    pub(crate) fn count(&mut self, fault: Option<Surprise>) {
+        match fault {
+            Some(Surprise::Lost) => self.lost += 1,
+            Some(Surprise::Copied) => self.copied += 1,
+            Some(Surprise::Crash) => self.crash += 1,
+            Some(Surprise::Early) => self.early += 1,
+            None => {}
+        }
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        self.lost += other.lost;
+        self.copied += other.copied;
+        self.crash += other.crash;
+        self.early += other.early;
+        self.partition += other.partition;
+    }
+
+    pub(crate) fn total(self) -> u64 {
+        self.lost + self.copied + self.crash + self.early + self.partition
+    }
 }
 
 impl<S: System> Exploration<S> {
@@ -49,7 +100,8 @@ impl<S: System<Error: Debug> + Debug> Debug for Aborted<S> {
 /// What a search found.
 #[derive(Debug)]
 pub struct Report<S: System> {
-    /// The shortest run that breaks a law, if there is one.
+    /// A run that breaks a law, if one was found. It is the shortest unless the search stopped early
+    /// or was random.
     pub broken: Option<Broken<S>>,
     /// States that were looked at.
     pub states: usize,

@@ -32,8 +32,8 @@ impl<S: System> World<'_, S> {
                 all.push(self.placed(packet, ahead as u32));
             }
             Effect {
-                local: effect.local,
                 sent: all[left.len()..].into(),
+                ..effect.clone()
             }
         };
         step.effects = step

@@ -87,7 +87,8 @@ pub type Searcher =
 /// The result of a model check.
 #[derive(Clone, Debug)]
 pub struct Searched {
-    /// The shortest run that violates an invariant or reaches the requested event.
+    /// A run that violates an invariant or reaches the requested event: the shortest, unless the
+    /// search had to stop.
     pub found: Option<Found>,
     /// The number of states explored.
     pub states: usize,
@@ -327,10 +328,12 @@ where
 
 /// Describes what a search has covered, and its gaps.
 fn covered<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits) -> String {
+    let mut text = bounds(explored, limits);
+    if explored.report.broken.is_some() && explored.gaps.iter().any(|gap| gap.is_stop()) {
+        text += "; a random run found this one, so a shorter one may exist";
+    }
     let gaps = explored.gaps.iter();
-    gaps.fold(bounds(explored, limits), |text, gap| {
-        format!("{text}{GAP}{gap}")
-    })
+    gaps.fold(text, |text, gap| format!("{text}{GAP}{gap}"))
 }
 
 fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits) -> String {

@@ -11,7 +11,7 @@ use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use super::{Students, order, probes};
+use super::{Shown, Students, order, probes};
 use crate::context::{Context, Deed, Dice, not_issued};
 use crate::data::Data;
 use crate::error::PeerglassError;
@@ -24,6 +24,7 @@ pub(super) struct Call<'a> {
     state: Option<&'a Data>,
     now: Duration,
     input: Input<'a>,
+    salt: u32,
     /// The gaps that the call causes.
     gaps: RefCell<&'a mut Gaps>,
     /// Collects the steps of each outcome, if they are wanted. They are no part of a state.
@@ -42,7 +43,10 @@ impl Students {
     /// Returns the outcomes of a call, after testing that they depend on nothing else.
     fn call(&self, call: &Call<'_>) -> PyResult<Vec<Outcome<Self>>> {
         let outcomes = self.outcomes(call, false)?;
-        self.repeat(call, &outcomes)?;
+        if let Some(left) = self.probes.get().checked_sub(1) {
+            self.probes.set(left);
+            self.repeat(call, &outcomes)?;
+        }
         Ok(outcomes)
     }
 
@@ -66,6 +70,7 @@ impl Students {
             state: moment.before.as_ref(),
             now: Duration::ZERO,
             input,
+            salt: detail.salt,
             gaps: RefCell::new(&mut gaps),
             steps: Some(RefCell::default()),
         };
@@ -113,7 +118,7 @@ impl Students {
         let dice = Dice::Tried {
             plan,
             among: Vec::new(),
-            rest: Rng::new(throw(call)),
+            rest: Rng::new(throw(call) ^ u64::from(call.salt)),
             has_thrown: false,
         };
         let mut context = Context::new(&self.class, me, call.now, dice);
@@ -137,6 +142,7 @@ impl Students {
         let mut context = context.borrow_mut();
         let mut gaps = call.gaps.borrow_mut();
         gaps.extend(context.has_read_clock.then_some(Gap::Clock));
+        (self.lacks_clock).update(|it| it || (context.has_read_clock && !self.reads_clock));
         let among = match &mut context.dice {
             Dice::Tried {
                 among, has_thrown, ..
@@ -267,7 +273,7 @@ fn state_of(object: &Bound<'_, PyAny>, peer: usize) -> PyResult<Data> {
 /// A number for the dice of a handler call: another one for each state and event, and the same for the
 /// same.
 fn throw(call: &Call<'_>) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = Portable(DefaultHasher::new());
     (call.peer, call.state).hash(&mut hasher);
     match &call.input {
         Input::Event(Event::Start) => {}
@@ -276,6 +282,23 @@ fn throw(call: &Call<'_>) -> u64 {
         Input::Event(Event::Ask(number)) | Input::Unreachable(number) => number.hash(&mut hasher),
     }
     hasher.finish()
+}
+
+/// Hashes lengths and variants as 64 bits, also in a browser.
+struct Portable(DefaultHasher);
+
+impl Hasher for Portable {
+    fn finish(&self) -> u64 {
+        self.0.finish()
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.write(bytes);
+    }
+
+    fn write_usize(&mut self, number: usize) {
+        self.write_u64(number as u64);
+    }
 }
 
 /// A handler, and what it was given.
@@ -333,11 +356,24 @@ impl System for Students {
         event: Event<'_, Self>,
         gaps: &mut Gaps,
     ) -> PyResult<Vec<Outcome<Self>>> {
+        self.handle_salted(peer, state, now, event, 0, gaps)
+    }
+
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&Data>,
+        now: Duration,
+        event: Event<'_, Self>,
+        salt: u32,
+        gaps: &mut Gaps,
+    ) -> PyResult<Vec<Outcome<Self>>> {
         self.call(&Call {
             peer,
             state,
             now,
             input: Input::Event(event),
+            salt,
             gaps: RefCell::new(gaps),
             steps: None,
         })
@@ -360,6 +396,7 @@ impl System for Students {
             state: Some(state),
             now,
             input: Input::Unreachable(other),
+            salt: 0,
             gaps: RefCell::new(gaps),
             steps: None,
         })
@@ -396,6 +433,21 @@ impl System for Students {
     ) -> Option<Said> {
         let is_tracked = self.histories.is_some();
         is_tracked.then(|| order::invocation(self.asks[peer][ask] + 1, told))
+    }
+
+    fn is_interrupt(&self, why: &PyErr) -> bool {
+        let is_interrupt = probes::is_interrupt(why);
+        if is_interrupt {
+            *self.interrupt.borrow_mut() = Some(Python::attach(|py| why.clone_ref(py)));
+        }
+        is_interrupt
+    }
+
+    fn forget(&self) {
+        self.has_changed_views
+            .set(Python::attach(|py| self.are_views_changed(py)));
+        self.shown.borrow_mut().iter_mut().for_each(Shown::clear);
+        self.histories.iter().for_each(|it| it.borrow_mut().clear());
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {

@@ -73,7 +73,8 @@ impl Students {
     pub(super) fn are_views_changed(&self, py: Python<'_>) -> bool {
         let shown = self.shown.borrow();
         let mut views = shown.iter().flatten();
-        views.any(|(_, (view, before))| digest(view.bind(py)) != *before)
+        self.has_changed_views.get()
+            || views.any(|(_, (view, before))| before.is_some() && digest(view.bind(py)) != *before)
     }
 
     /// Notes that a law was skipped because it needs what states do not hold.

@@ -1,0 +1,106 @@
+//! [`Corpus`]: the beginnings of runs that have reached something rare.
+//!
+//! A deep bug needs several unlikely steps. A run that starts after one of them has to find only
+//! the next. What counts is a pair: the state of a peer, with a message that it has in flight.
+//! A message that has outlived its sender's memory of it, for example, makes a new pair.
+
+use std::collections::{BTreeMap, HashMap};
+use std::rc::Rc;
+
+use peerglass_core::Rng;
+
+use super::runner::Runner;
+use crate::quick::Quick;
+use crate::script::Cue;
+use crate::system::System;
+
+/// The part of the runs that start from the beginning.
+const FRESH: f64 = 0.2;
+/// The number of entries of which the best is chosen, or the worst is replaced.
+const CONTESTANTS: usize = 8;
+/// The most entries of one stage, the longest entry, and the most pairs.
+const MAX_ENTRIES: usize = 256;
+const MAX_CUES: usize = 200;
+const MAX_PAIRS: usize = 1 << 20;
+
+/// The number of a peer's state, and that of a message.
+type Pair = (u32, u32);
+type Counts = HashMap<Pair, u32, Quick>;
+/// The asks and the faults that a run has had.
+type Stage = (usize, u64);
+
+struct Entry {
+    cues: Rc<[Cue]>,
+    pair: Pair,
+}
+
+impl Entry {
+    /// Lower is better. Most pairs of long runs are rare, so those of short runs mean more.
+    fn cost(&self, counts: &Counts) -> u64 {
+        u64::from(counts[&self.pair]) * (self.cues.len() as u64).pow(3)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Corpus {
+    /// How often each pair has been seen, or chosen.
+    counts: Counts,
+    /// Late stages have the most states and the fewest options, and would displace the others.
+    stages: BTreeMap<Stage, Vec<Entry>>,
+    /// The new pairs of the present run, each with the number of cues that lead there.
+    found: Vec<(Pair, Stage, usize)>,
+}
+
+impl Corpus {
+    /// Returns the cues with which the next run begins.
+    pub(super) fn choose(&mut self, rng: &mut Rng) -> Rc<[Cue]> {
+        if self.stages.is_empty() || rng.chance(FRESH) {
+            return Rc::new([]);
+        }
+        let earlier = rng
+            .index(self.stages.len())
+            .min(rng.index(self.stages.len()));
+        let stage = self.stages.values().nth(earlier);
+        let drawn = (0..CONTESTANTS).filter_map(|_| rng.pick(stage?));
+        let Some(entry) = drawn.min_by_key(|it| it.cost(&self.counts)) else {
+            return Rc::new([]);
+        };
+        (self.counts.entry(entry.pair)).and_modify(|it| *it = it.saturating_add(1));
+        Rc::clone(&entry.cues)
+    }
+
+    /// Counts the pairs of `peer`, to which the latest event has happened.
+    pub(super) fn see<S: System>(&mut self, runner: &Runner<'_, '_, S>, peer: u32) {
+        let run = &runner.run;
+        if run.cues.len() > MAX_CUES || self.counts.len() >= MAX_PAIRS {
+            return;
+        }
+        let own = (run.flights.iter()).filter(|it| it.from == peer);
+        let mut new = None;
+        for packet in [u32::MAX].into_iter().chain(own.map(|it| it.packet)) {
+            let pair = (run.row.peers[peer as usize], packet);
+            let count = self.counts.entry(pair).or_default();
+            new = new.or((*count == 0).then_some(pair));
+            *count = count.saturating_add(1);
+        }
+        if let Some(pair) = new {
+            let asked = (0..runner.peers()).map(|it| runner.local(it).asked).sum();
+            self.found
+                .push((pair, (asked, run.faults.total()), run.cues.len()));
+        }
+    }
+
+    /// Adds what the run with these `cues` has found.
+    pub(super) fn keep(&mut self, cues: &[Cue], rng: &mut Rng) {
+        for (pair, stage, length) in self.found.drain(..) {
+            let entries = self.stages.entry(stage).or_default();
+            if entries.len() >= MAX_ENTRIES {
+                let drawn = (0..CONTESTANTS).map(|_| rng.index(entries.len()));
+                let worst = drawn.max_by_key(|at| entries[*at].cost(&self.counts));
+                entries.swap_remove(worst.unwrap_or_default());
+            }
+            let cues = cues[..length].into();
+            entries.push(Entry { cues, pair });
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Shrinking: removes cues and weakens faults, for as long as the run fails in the same way.
+//!
+//! The result has no cue that can be left out alone, unless the work runs out. It need not be the
+//! shortest counterexample.
+
+use core::mem::discriminant;
+use std::rc::Rc;
+
+use super::runner::{Runner, Stop};
+use crate::gap::Gap;
+use crate::script::{Act, Cue, Partition};
+use crate::search::Injected;
+use crate::system::System;
+
+/// The most events, and the most handler calls, that shrinking takes.
+const MAX_STEPS: u64 = 3_000_000;
+const MAX_CALLS: usize = 30_000;
+
+/// Shrinks the present run of `runner`, which has ended with `stop`.
+pub(super) fn shrink<S: System>(
+    runner: &mut Runner<'_, '_, S>,
+    stop: Stop<S::Error>,
+) -> (Stop<S::Error>, Vec<Cue>) {
+    let (steps, states) = (runner.totals.steps, runner.totals.states);
+    let mut shrinker = Shrinker {
+        cues: runner.script(Some(&stop)),
+        faults: runner.run.faults,
+        is_interrupted: stop.is_interrupt(runner.world.system),
+        stop,
+        last_step: steps + MAX_STEPS,
+        last_call: runner.world.calls() + MAX_CALLS,
+        runner,
+    };
+    while shrinker.remove() | shrinker.weaken() {}
+    let Shrinker {
+        stop,
+        cues,
+        is_interrupted,
+        ..
+    } = shrinker;
+    (runner.world.gaps).extend(is_interrupted.then_some(Gap::Interrupted));
+    (runner.totals.steps, runner.totals.states) = (steps, states);
+    (stop, cues)
+}
+
+struct Shrinker<'r, 's, 'l, S: System> {
+    runner: &'r mut Runner<'s, 'l, S>,
+    /// The smallest run so far.
+    cues: Vec<Cue>,
+    stop: Stop<S::Error>,
+    faults: Injected,
+    last_step: u64,
+    last_call: usize,
+    is_interrupted: bool,
+}
+
+impl<S: System> Shrinker<'_, '_, '_, S> {
+    /// Tries to remove ever shorter ranges of cues, and returns whether it has removed any.
+    fn remove(&mut self) -> bool {
+        let (first, before) = (self.runner.peers() as usize, self.size());
+        let mut length = self.cues.len();
+        while length > 1 {
+            length = if length > 8 { length / 2 } else { length - 1 };
+            let mut start = first;
+            while start < self.cues.len() {
+                let cues = self.cues.iter().enumerate();
+                let range = start..start + length;
+                let kept = cues.map(|(at, cue)| (!range.contains(&at)).then(|| cue.clone()));
+                if !self.attempt(&kept.collect::<Vec<_>>()) {
+                    start += if length > 8 { length } else { 1 };
+                }
+            }
+        }
+        self.size() < before
+    }
+
+    /// Tries to replace each fault by a milder event, and returns whether it has replaced any.
+    fn weaken(&mut self) -> bool {
+        let before = self.size();
+        for at in (0..self.cues.len()).rev() {
+            let act = match self.cues.get(at).map(|cue| &cue.act) {
+                Some(Act::Copy(origin) | Act::Lose(origin)) => Act::Deliver(*origin),
+                Some(Act::Partition(Some(it))) if it.is_lasting => {
+                    Act::Partition(Some(Rc::new(Partition {
+                        is_lasting: false,
+                        ..Partition::clone(it)
+                    })))
+                }
+                _ => continue,
+            };
+            let mut cues = self.cues.clone();
+            cues[at].act = act;
+            self.attempt(&Vec::from_iter(cues.into_iter().map(Some)));
+        }
+        self.size() < before
+    }
+
+    fn size(&self) -> (u64, usize, usize) {
+        size(self.faults, &self.cues)
+    }
+
+    /// Makes a run with `cues`, and keeps it if it is smaller and fails in the same way.
+    fn attempt(&mut self, cues: &[Option<Cue>]) -> bool {
+        let runner = &mut *self.runner;
+        if self.is_interrupted
+            || runner.totals.steps > self.last_step
+            || runner.world.calls() > self.last_call
+        {
+            return false;
+        }
+        let mut ended = runner.follow(cues.iter().map(Option::as_ref), &mut Vec::new());
+        if !matches!(self.stop, Stop::Unsafe(_)) {
+            ended = ended.and_then(|()| runner.settle());
+        }
+        let Err(stop) = ended else {
+            return false;
+        };
+        self.is_interrupted = stop.is_interrupt(runner.world.system);
+        let (cues, faults) = (runner.script(Some(&stop)), runner.run.faults);
+        // Without its sender's crash, a message that was cut off would be a fault of another kind.
+        let is_better = discriminant(&stop) == discriminant(&self.stop)
+            && !self.is_interrupted
+            && faults.lost <= self.faults.lost
+            && size(faults, &cues) < self.size();
+        if is_better {
+            (self.cues, self.stop, self.faults) = (cues, stop, faults);
+        }
+        is_better
+    }
+}
+
+fn size(faults: Injected, cues: &[Cue]) -> (u64, usize, usize) {
+    let is_lasting = |cue: &&Cue| matches!(&cue.act, Act::Partition(Some(it)) if it.is_lasting);
+    let lasting = cues.iter().filter(is_lasting).count();
+    (faults.total(), cues.len(), lasting)
+}

@@ -1,0 +1,337 @@
+//! [`Strategy`]: how one run chooses its events. Each run draws its own.
+//!
+//! | what is drawn | why |
+//! |---|---|
+//! | a subset of the kinds of faults | one fault often hides another (Groce et al., *Swarm Testing*, 2012) |
+//! | which messages are held back | most bugs need a few very late messages, and many prompt ones |
+//! | how often an ask, timer or fault interrupts the prompt messages | with many interruptions, the run is a random walk |
+//! | how often an interruption stays at the peer of the last | a bug often needs several events at one peer |
+//! | priorities of the peers, which change a few times | one peer gets far ahead (Burckhardt et al., *PCT*, 2010) |
+
+use core::ops::Range;
+use core::time::Duration;
+use std::rc::Rc;
+
+use peerglass_core::Rng;
+
+use super::runner::{Flight, Runner};
+use crate::script::{Act, Cue, Partition};
+use crate::system::{Surprise, System};
+
+/// Longer timers do not fire, or one that backs off without a bound would overflow.
+const LONGEST_TIMER: Duration = Duration::from_secs(1 << 30);
+
+pub(super) struct Strategy {
+    /// The number of events that are left.
+    steps: u32,
+    /// The most faults of the whole run.
+    max_faults: u64,
+    kinds: Vec<Kind>,
+    /// The probability that messages are held back, and which of them share that decision.
+    holding: f64,
+    together: Together,
+    /// Mixed into those decisions. For links it changes from time to time.
+    salt: u64,
+    /// The messages of the cues before this one are held back, or released.
+    first_prompt: u32,
+    interrupting: f64,
+    /// The peer of the last interruption, and the probability that the next is tried there first.
+    focus: u32,
+    sticking: f64,
+    /// The weights of [`Choice`]s.
+    weights: [u64; 6],
+    /// The peers, in the order in which they get their turn. Empty if all are equal.
+    priorities: Vec<u32>,
+    /// The probability that the peer whose turn it is drops to the lowest priority.
+    demoting: f64,
+    is_timely: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Of(Surprise),
+    Partition,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Together {
+    Never,
+    Handler,
+    Link,
+    /// All that an interruption sends, and nothing else.
+    Interruption,
+}
+
+/// What can happen instead of a prompt message.
+#[derive(Clone, Copy)]
+enum Choice {
+    Release,
+    Ask,
+    Timer,
+    Restart,
+    Fault,
+    Heal,
+}
+
+const CHOICES: [Choice; 6] = {
+    use Choice::{Ask, Fault, Heal, Release, Restart, Timer};
+    [Release, Ask, Timer, Restart, Fault, Heal]
+};
+
+fn one_of<T: Copy, const N: usize>(options: [T; N], rng: &mut Rng) -> T {
+    options[rng.index(N)]
+}
+
+/// Returns one of `options`, each with the same probability.
+fn any<T>(mut options: impl Iterator<Item = T> + Clone, rng: &mut Rng) -> Option<T> {
+    let count = Some(options.clone().count()).filter(|count| *count > 0)?;
+    options.nth(rng.index(count))
+}
+
+impl Strategy {
+    /// Draws a strategy with which the present run of `runner` goes on.
+    pub(super) fn draw<S: System>(runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Self {
+        let (options, peers) = (runner.options, runner.peers());
+        let mut kinds = Vec::from_iter(options.kinds.iter().copied().map(Kind::Of));
+        kinds.extend((options.has_partitions && peers > 1).then_some(Kind::Partition));
+        rng.shuffle(&mut kinds);
+        kinds.truncate(1 + rng.index(kinds.len().max(1)));
+        let mut priorities = Vec::from_iter(0..peers * u32::from(rng.chance(0.15)));
+        rng.shuffle(&mut priorities);
+        let steps = match runner.run.cues.is_empty() {
+            true => peers * one_of([5, 10, 20, 60], rng),
+            false => peers * one_of([2, 4, 6, 8, 16], rng),
+        };
+        let most = u64::from(options.max_faults);
+        Self {
+            steps,
+            max_faults: one_of([most, most, rng.below(most + 1)], rng),
+            kinds,
+            holding: one_of([0.0, 0.1, 0.2, 0.35, 0.5], rng),
+            together: match rng.chance(0.5) {
+                true => Together::Interruption,
+                false => one_of([Together::Never, Together::Handler, Together::Link], rng),
+            },
+            salt: rng.bits(),
+            first_prompt: runner.run.cues.len() as u32 * u32::from(rng.chance(0.9)),
+            interrupting: one_of([0.0, 0.0, 0.05, 0.3], rng),
+            focus: runner.run.cues.last().map_or(0, |cue| cue.peer),
+            sticking: one_of([0.0, 0.5, 0.7], rng),
+            weights: [
+                one_of([1, 4, 12], rng),
+                4,
+                one_of([1, 4, 16], rng),
+                one_of([4, 100, 100], rng),
+                one_of([2, 4, 8], rng),
+                one_of([0, 1, 2], rng),
+            ],
+            priorities,
+            demoting: f64::from(one_of([1, 2, 4], rng)) / f64::from(steps).min(40.0),
+            is_timely: !options.is_replayable && rng.chance(0.5),
+        }
+    }
+
+    /// Returns the next event, unless the run is over.
+    pub(super) fn next<S: System>(
+        &mut self,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<Cue> {
+        let started = runner.run.cues.len() as u32;
+        let (peer, act) = if started < runner.peers() {
+            (started, Act::Start)
+        } else {
+            self.steps = self.steps.checked_sub(1)?;
+            let first = (rng.chance(self.interrupting)).then(|| self.interrupt(runner, rng));
+            (first.flatten())
+                .or_else(|| self.prompt(runner, rng))
+                .or_else(|| self.interrupt(runner, rng))?
+        };
+        let mut cue = Cue::drawn(peer, act, rng);
+        if runner.options.is_replayable {
+            cue.salt = 0;
+        }
+        Some(cue)
+    }
+
+    fn is_held(&self, flight: &Flight) -> bool {
+        let parts = match self.together {
+            Together::Never => [flight.origin.cue, flight.to, flight.origin.nth],
+            Together::Handler => [flight.origin.cue, 0, 0],
+            Together::Link => [flight.from, flight.to, 0],
+            Together::Interruption => return flight.origin.cue < self.first_prompt,
+        };
+        let which = parts
+            .into_iter()
+            .fold(0, |all, it| all << 20 ^ u64::from(it));
+        flight.origin.cue < self.first_prompt || Rng::new(self.salt ^ which).chance(self.holding)
+    }
+
+    /// Chooses a message that is not held back. With priorities, an ask competes with them.
+    fn prompt<S: System>(
+        &mut self,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        let flights = &runner.run.flights;
+        let arriving = (0..flights.len()).filter(|at| runner.can_arrive(*at));
+        if self.priorities.is_empty() {
+            let at = any(arriving.filter(|at| !self.is_held(&flights[*at])), rng)?;
+            return Some(deliver(runner, at, rng));
+        }
+        let (rank, event) = self
+            .priorities
+            .iter()
+            .enumerate()
+            .find_map(|(rank, peer)| {
+                let own = arriving.clone().filter(|at| flights[*at].to == *peer);
+                let can_ask = runner.local(*peer).up && runner.has_ask(*peer);
+                let event = match any(own.map(Some).chain(can_ask.then_some(None)), rng)? {
+                    Some(at) => deliver(runner, at, rng),
+                    None => (*peer, Act::Ask),
+                };
+                Some((rank, event))
+            })?;
+        if rng.chance(self.demoting) {
+            self.priorities[rank..].rotate_left(1);
+        }
+        Some(event)
+    }
+
+    /// Chooses any event other than a prompt message.
+    fn interrupt<S: System>(
+        &mut self,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        if self.together == Together::Link && rng.chance(0.3) {
+            self.salt = rng.bits();
+        }
+        let focus = rng
+            .chance(self.sticking)
+            .then_some(self.focus..self.focus + 1);
+        let event = (focus.and_then(|focus| self.weighted(focus, runner, rng)))
+            .or_else(|| self.weighted(0..runner.peers(), runner, rng))?;
+        self.focus = event.0;
+        if self.together == Together::Interruption && rng.chance(0.5) {
+            self.first_prompt = runner.run.cues.len() as u32 + 1;
+        }
+        Some(event)
+    }
+
+    /// Chooses an interruption at one of `peers`.
+    fn weighted<S: System>(
+        &self,
+        peers: Range<u32>,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        let mut weights = self.weights;
+        loop {
+            let mut rest = rng.below(Some(weights.iter().sum()).filter(|sum| *sum > 0)?);
+            let index = weights.iter().position(|weight| {
+                let is_chosen = rest < *weight;
+                rest = rest.saturating_sub(*weight);
+                is_chosen
+            })?;
+            if let Some(event) = self.choose(CHOICES[index], peers.clone(), runner, rng) {
+                return Some(event);
+            }
+            weights[index] = 0;
+        }
+    }
+
+    fn choose<S: System>(
+        &self,
+        choice: Choice,
+        peers: Range<u32>,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        let run = &runner.run;
+        let up = peers.clone().filter(|peer| runner.local(*peer).up);
+        let is_own = |at: &usize| peers.contains(&run.flights[*at].to);
+        let arriving = (0..run.flights.len()).filter(|at| is_own(at) && runner.can_arrive(*at));
+        match choice {
+            Choice::Release => Some(deliver(runner, any(arriving, rng)?, rng)),
+            Choice::Ask => Some((any(up.filter(|it| runner.has_ask(*it)), rng)?, Act::Ask)),
+            Choice::Timer if run.flights.is_empty() => self.timer(peers.clone(), runner, rng),
+            Choice::Restart => Some((
+                any((0..runner.peers()).filter(|it| runner.can_start(*it)), rng)?,
+                Act::Start,
+            )),
+            Choice::Heal => run.partition.as_ref().map(|_| (0, Act::Partition(None))),
+            Choice::Fault if run.faults.total() < self.max_faults => {
+                let fail = |act: fn(_) -> Act, rng: &mut Rng| {
+                    let at = any(arriving.clone().filter(|at| run.flights[*at].can_fail), rng)?;
+                    Some((run.flights[at].to, act(run.flights[at].origin)))
+                };
+                match rng.pick(&self.kinds)? {
+                    Kind::Of(Surprise::Lost) => fail(Act::Lose, rng),
+                    Kind::Of(Surprise::Copied) => fail(Act::Copy, rng),
+                    Kind::Of(Surprise::Crash) => Some((any(up, rng)?, Act::Crash)),
+                    Kind::Of(Surprise::Early) => self.timer(peers.clone(), runner, rng),
+                    Kind::Partition => Some((0, partition(runner.peers(), rng))),
+                }
+            }
+            Choice::Timer | Choice::Fault => None,
+        }
+    }
+
+    fn timer<S: System>(
+        &self,
+        peers: Range<u32>,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        let is_timely = self.is_timely;
+        let (peer, timer) = if is_timely && rng.chance(0.8) {
+            runner.next_timer().map(|(_, peer, timer)| (peer, timer))?
+        } else {
+            let peers = peers.filter(|it| runner.local(*it).timers.len() > 0);
+            let peer = any(peers, rng)?;
+            (peer, any(runner.local(peer).timers.enabled(), rng)?)
+        };
+        if runner.run.timers[peer as usize][timer as usize] > LONGEST_TIMER {
+            return None;
+        }
+        Some((
+            peer,
+            Act::Fire {
+                timer,
+                is_timely,
+                is_early: true,
+            },
+        ))
+    }
+}
+
+/// Delivers the message at the index `at`, or loses it with a sender that has crashed for good.
+fn deliver<S: System>(runner: &Runner<'_, '_, S>, at: usize, rng: &mut Rng) -> (u32, Act) {
+    let flight = &runner.run.flights[at];
+    match runner.can_be_cut_off(at) && rng.chance(0.5) {
+        true => (flight.to, Act::Lose(flight.origin)),
+        false => (flight.to, Act::Deliver(flight.origin)),
+    }
+}
+
+/// Separates up to half of the peers from the others, or from some of them.
+fn partition(peers: u32, rng: &mut Rng) -> Act {
+    let mut from = Vec::from_iter(0..peers);
+    rng.shuffle(&mut from);
+    let mut to = from.split_off(1 + rng.index(peers as usize / 2));
+    if rng.chance(0.3) {
+        to.truncate(1 + rng.index(to.len()));
+    }
+    if rng.chance(0.5) {
+        core::mem::swap(&mut from, &mut to);
+    }
+    from.sort_unstable();
+    to.sort_unstable();
+    Act::Partition(Some(Rc::new(Partition {
+        from,
+        to,
+        is_one_way: rng.chance(0.5),
+        is_lasting: rng.chance(0.5),
+    })))
+}

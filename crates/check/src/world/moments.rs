@@ -1,0 +1,75 @@
+//! A step of the system as a [`Moment`], which has values instead of numbers.
+
+use super::{Happening, Step, World};
+use crate::path::{Detail, Moment, Trace, What};
+use crate::row::Row;
+use crate::system::{Surprise, System};
+
+impl<S: System> World<'_, S> {
+    /// Appends to `trace` the `outcome` of a step that leads from `row` to `next`.
+    pub(crate) fn note(
+        &self,
+        trace: &mut Trace<S>,
+        [row, next]: [&Row; 2],
+        what: Happening,
+        step: &Step,
+        outcome: usize,
+    ) {
+        trace
+            .0
+            .push(self.moment(row, next, what, step.sent(outcome)));
+        trace.1.push(self.detail(what, outcome));
+    }
+
+    fn moment(&self, row: &Row, next: &Row, happening: Happening, sent: &[u32]) -> Moment<S> {
+        let local = |peer: u32| self.local(row.peers[peer as usize]);
+        let (peer, what) = match happening {
+            Happening::Start { peer } => (peer as usize, What::Start),
+            Happening::Crash { peer } => (peer as usize, What::Crash),
+            Happening::Ask { peer } => (peer as usize, What::Ask(local(peer).asked)),
+            Happening::Fire { peer, timer, .. } => {
+                let timer = local(peer).timers.get(timer as usize).clone();
+                (peer as usize, What::Timer(timer))
+            }
+            Happening::Deliver { packet, .. }
+            | Happening::Lose { packet }
+            | Happening::CutOff { packet } => {
+                let packet = self.packet(packet);
+                let (from, message) = (packet.from, packet.message.clone());
+                (packet.to, What::Message { from, message })
+            }
+        };
+        let (before, after) = (local(peer as u32), self.local(next.peers[peer]));
+        let sent = sent.iter().map(|number| self.packet(*number));
+        let sent = sent.filter(|packet| !packet.is_returned);
+        let sent = sent.map(|packet| (packet.to, packet.message.clone()));
+        Moment {
+            peer,
+            what,
+            surprise: match happening {
+                Happening::CutOff { .. } => Some(Surprise::Lost),
+                other => other.surprise(),
+            },
+            before: before.state.clone(),
+            after: after.state.clone(),
+            sent: sent.collect(),
+            told: after.told[before.told.len()..].to_vec(),
+        }
+    }
+
+    fn detail(&self, happening: Happening, outcome: usize) -> Detail {
+        let (timer, is_unreachable) = match happening {
+            Happening::Fire { timer, .. } => (timer as usize, false),
+            Happening::Deliver { packet, .. } => (0, self.packet(packet).is_returned),
+            _ => (0, false),
+        };
+        Detail {
+            outcome,
+            timer,
+            is_unreachable,
+            is_cut_off: matches!(happening, Happening::CutOff { .. }),
+            is_partitioned: false,
+            salt: 0,
+        }
+    }
+}
