@@ -172,6 +172,12 @@ def test_an_assignment_runs_its_open_tests_and_saves_the_solution(tab: Tab, tmp_
     assert saved.read_text("utf-8") == solution
 
 
+def test_a_subclass_of_the_swarm_runs(tab: Tab) -> None:
+    assert tab.visit("assignment-block-picker.html") == "ready"
+    tab.paste((TASKS / "block-picker/hidden/reference.py").read_text("utf-8"))
+    assert tab.use("Run tests") == "passed"
+
+
 def test_a_teacher_adds_a_module_that_fits_a_phone(native: System) -> None:
     shutil.copytree(SITE / "play", native.cwd / "site/play")
     for path in [native.cwd / "site/play", *native.cwd.glob("site/play/*")]:

@@ -59,6 +59,7 @@ def tools() -> Results:
     yield "operations", str(lookups.simulate().operations)
     mutex = course.load("mutex")
     yield "check", str(mutex.check())
+    yield "hunt", str(mutex.scenario().hunt(runs=100))
     yield "picture", mutex.run().replay().still().svg
     simulation = mutex.scenario().start()
     simulation.run_until(0.15)

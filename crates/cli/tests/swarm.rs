@@ -166,22 +166,6 @@ fn a_complete_receiver_stays_for_another_if_the_sender_has_gone() {
 }
 
 #[test]
-fn a_complete_receiver_stays_for_one_that_reads_in_order() {
-    let (here, fast, slow) = (Home::new(), Home::new(), Home::new());
-    let content = "0123456789abcde\n".repeat(3);
-    let content = String::from_iter((0..180_000).map(|line| format!("{line}{content}")));
-    std::fs::write(here.path("file"), &content).unwrap();
-    let (mut sender, shared) = here.share(&["file", "--up", "4M"]);
-    let piped = ["get", field(&shared, "ticket"), "-o", "-", "--down=1200K"];
-    let second = slow.start(&[&piped[..], &["--timeout=20"], &ALONE].concat());
-    let first = get(&fast, &shared, &[]);
-    sent_for_receipt(&mut sender);
-    sender.interrupt().fine();
-    assert!(second.end().fine().out == content);
-    first.end().fine();
-}
-
-#[test]
 fn a_source_that_exits_during_an_upload_is_not_waited_for() {
     let (here, there) = (Home::new(), Home::new());
     here.file("file", 8 * MIB);

@@ -72,6 +72,19 @@ fn a_single_receiver_gets_the_blocks_in_order_and_sends_no_more_than_outside_a_s
 }
 
 #[test]
+fn a_receiver_outside_a_swarm_counts_as_a_taker_for_a_while_after_its_last_want() {
+    for swarms in [true, false] {
+        let mut net = swarm(&Dag::file(4, 1 << 20, 100), &[Fault::None]);
+        net.swarms = swarms;
+        net.run(Duration::from_secs(10));
+        assert_eq!(net.hosts[1].done.len(), 1);
+        let takers = |now| net.hosts[0].transfer.takers(now).count();
+        assert_eq!(takers(net.now), usize::from(!swarms));
+        assert_eq!(takers(net.now + net.config.patience), 0);
+    }
+}
+
+#[test]
 fn a_member_that_offers_everything_and_sends_nothing_delays_the_others_by_little() {
     let [honest, lying] = [Fault::None, Fault::Boastful].map(|fault| {
         let faults = [&[Fault::None; 7][..], &[fault]].concat();
