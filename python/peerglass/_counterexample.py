@@ -55,7 +55,9 @@ def _parse(text: str) -> Counterexample:
     if not isinstance(saved, dict) or saved.get("format") != FORMAT:
         raise ValueError(f"its `format` is not {FORMAT}")
     if saved.get("version") != VERSION:
-        raise ValueError(f"it has version {saved.get('version')!r}, and this package reads {VERSION}")
+        raise ValueError(
+            f"it has version {saved.get('version')!r}, and this package reads {VERSION}"
+        )
     peers, model, events = (saved.get(name) for name in ("peers", "model", "events"))
     is_model = isinstance(model, dict) and {it: type(value) for it, value in model.items()} == {
         "fifo": bool,

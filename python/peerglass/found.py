@@ -30,7 +30,8 @@ class Found:
 
     def __init__(self, answer: dict[str, Any], has_rest_laws: bool = False) -> None:
         # The second parameter is released. Searches put its value into `answer`.
-        self._answer = answer = {"has_rest_laws": has_rest_laws} | answer
+        answer.setdefault("has_rest_laws", has_rest_laws)
+        self._answer = answer
         self.rested: bool = answer["rested"]
         """Whether some run became quiescent: no message in flight, and no timer with an effect.
         For `hunt` and `recheck`, whether the `at_rest` invariants were evaluated."""

@@ -144,8 +144,9 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
 
     pub(super) fn can_start(&self, peer: u32) -> bool {
         let has_started = |cue: &Cue| cue.peer == peer && cue.act == Act::Start;
-        !self.local(peer).up
-            && !(self.options.model.permanent_crashes && self.run.cues.iter().any(has_started))
+        let is_gone =
+            || self.options.model.permanent_crashes && self.run.cues.iter().any(has_started);
+        !(self.local(peer).up || is_gone())
     }
 
     pub(super) fn has_ask(&self, peer: u32) -> bool {
