@@ -209,6 +209,7 @@ struct Search<'s, 'l, S: System> {
     may_cycle: bool,
     has_rested: bool,
     injected: Injected,
+    /// Whether the fault budget allows a round after this one.
     has_later_rounds: bool,
     model: Model,
     /// The result of the random runs, once they have been made.

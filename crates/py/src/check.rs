@@ -40,7 +40,7 @@ pub(crate) struct Students {
     shown: RefCell<Option<Shown>>,
     /// Whether the clock is a part of the state: that makes many more of them.
     reads_clock: bool,
-    /// Whether a handler has read it although it is not.
+    /// Whether a handler has read the clock although `reads_clock` is false.
     lacks_clock: Cell<bool>,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
@@ -62,8 +62,8 @@ pub(crate) struct Students {
     interrupt: RefCell<Option<PyErr>>,
 }
 
-/// Peers with their digests, if any, by number and by the addresses of their state and events. Many states
-/// of the system share each.
+/// Peers with their digests, if any, by number and by the addresses of their state and events. Many
+/// states of the system share each.
 type Shown = BTreeMap<(u32, usize, usize), (Py<PyAny>, Option<u64>)>;
 
 /// Searches the orders of events. Gives what was found as a dict, or the exception that ended the

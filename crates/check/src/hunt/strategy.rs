@@ -30,15 +30,15 @@ pub(super) struct Strategy {
     /// The probability that messages are held back, and which of them share that decision.
     holding: f64,
     together: Together,
-    /// Mixed into those decisions. For links it changes from time to time.
-    salt: u64,
-    /// The messages of the cues before this one are held back, or released.
+    /// For links it changes from time to time.
+    holding_seed: u64,
+    /// The messages of the cues before this one arrive only if they are released.
     first_prompt: u32,
     interrupting: f64,
     /// The peer of the last interruption, and the probability that the next is tried there first.
     focus: u32,
     sticking: f64,
-    /// The weights of [`Choice`]s.
+    /// Those of the [`CHOICES`].
     weights: [u64; 6],
     /// The peers, in the order in which they get their turn. Empty if all are equal.
     priorities: Vec<u32>,
@@ -112,7 +112,7 @@ impl Strategy {
                 true => Together::Interruption,
                 false => one_of([Together::Never, Together::Handler, Together::Link], rng),
             },
-            salt: rng.bits(),
+            holding_seed: rng.bits(),
             first_prompt: runner.run.cues.len() as u32 * u32::from(rng.chance(0.9)),
             interrupting: one_of([0.0, 0.0, 0.05, 0.3], rng),
             focus: runner.run.cues.last().map_or(0, |cue| cue.peer),
@@ -164,7 +164,8 @@ impl Strategy {
         let which = parts
             .into_iter()
             .fold(0, |all, it| all << 20 ^ u64::from(it));
-        flight.origin.cue < self.first_prompt || Rng::new(self.salt ^ which).chance(self.holding)
+        flight.origin.cue < self.first_prompt
+            || Rng::new(self.holding_seed ^ which).chance(self.holding)
     }
 
     /// Chooses a message that is not held back. With priorities, an ask competes with them.
@@ -205,7 +206,7 @@ impl Strategy {
         rng: &mut Rng,
     ) -> Option<(u32, Act)> {
         if self.together == Together::Link && rng.chance(0.3) {
-            self.salt = rng.bits();
+            self.holding_seed = rng.bits();
         }
         let focus = rng
             .chance(self.sticking)
