@@ -4,7 +4,7 @@
 //! still applies after some of its events have been removed, or the protocol has been corrected.
 
 use std::collections::BTreeSet;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use peerglass_core::Rng;
 
@@ -13,6 +13,7 @@ use crate::system::{Surprise, System};
 
 /// One event of a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Cue {
     /// To whom it happens. A partition ignores it.
     pub peer: u32,
@@ -25,10 +26,9 @@ pub struct Cue {
 }
 
 impl Cue {
-    /// Returns a cue with a random outcome.
-    pub(crate) fn drawn(peer: u32, act: Act, rng: &mut Rng) -> Self {
-        let bits = rng.bits();
-        let (outcome, salt) = (bits as u32, (bits >> 32) as u32);
+    /// Returns a cue with these fields.
+    #[must_use]
+    pub const fn new(peer: u32, act: Act, outcome: u32, salt: u32) -> Self {
         Self {
             peer,
             act,
@@ -36,10 +36,17 @@ impl Cue {
             salt,
         }
     }
+
+    /// Returns a cue with a random outcome.
+    pub(crate) fn drawn(peer: u32, act: Act, rng: &mut Rng) -> Self {
+        let bits = rng.bits();
+        Self::new(peer, act, bits as u32, (bits >> 32) as u32)
+    }
 }
 
 /// What a [`Cue`] does.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Act {
     /// The peer starts or restarts.
     Start,
@@ -63,11 +70,12 @@ pub enum Act {
     /// A message is lost.
     Lose(Origin),
     /// A partition replaces the present one. `None` heals it.
-    Partition(Option<Rc<Partition>>),
+    Partition(Option<Arc<Partition>>),
 }
 
 /// Identifies a message to a given peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Origin {
     /// The index of the cue that sent it.
     pub cue: u32,
@@ -75,8 +83,17 @@ pub struct Origin {
     pub nth: u32,
 }
 
+impl Origin {
+    /// Returns the origin with these fields.
+    #[must_use]
+    pub const fn new(cue: u32, nth: u32) -> Self {
+        Self { cue, nth }
+    }
+}
+
 /// Links that drop all messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Partition {
     /// Messages from these peers are dropped.
     pub from: Vec<u32>,

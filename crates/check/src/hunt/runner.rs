@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::{BTreeMap, HashSet};
-use std::rc::Rc;
+use std::sync::Arc;
 
 use peerglass_core::Rng;
 
@@ -55,7 +55,7 @@ pub(super) struct Run {
     pub(super) flights: Vec<Flight>,
     /// How long each pending timer of each peer has left.
     pub(super) timers: Vec<Vec<Duration>>,
-    pub(super) partition: Option<Rc<Partition>>,
+    pub(super) partition: Option<Arc<Partition>>,
     pub(super) cues: Vec<Cue>,
     /// The number of events. A cue can cause several, if a partition drops what it sends.
     pub(super) events: usize,

@@ -4,7 +4,7 @@
 //! shortest counterexample.
 
 use core::mem::discriminant;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::runner::{Runner, Stop};
 use crate::gap::Gap;
@@ -81,7 +81,7 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
             let act = match self.cues.get(at).map(|cue| &cue.act) {
                 Some(Act::Copy(origin) | Act::Lose(origin)) => Act::Deliver(*origin),
                 Some(Act::Partition(Some(it))) if it.is_lasting => {
-                    Act::Partition(Some(Rc::new(Partition {
+                    Act::Partition(Some(Arc::new(Partition {
                         is_lasting: false,
                         ..Partition::clone(it)
                     })))

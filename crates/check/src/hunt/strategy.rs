@@ -10,7 +10,7 @@
 
 use core::ops::Range;
 use core::time::Duration;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use peerglass_core::Rng;
 
@@ -329,7 +329,7 @@ fn partition(peers: u32, rng: &mut Rng) -> Act {
     }
     from.sort_unstable();
     to.sort_unstable();
-    Act::Partition(Some(Rc::new(Partition {
+    Act::Partition(Some(Arc::new(Partition {
         from,
         to,
         is_one_way: rng.chance(0.5),

@@ -1,6 +1,6 @@
 //! [`Request`]: which search the package asks for, and the JSON form of a script.
 
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_check::hunt::Hunt;
@@ -124,9 +124,15 @@ pub(super) fn to_json(script: &[Cue]) -> String {
                 timely,
                 early,
             },
-            Act::Deliver(Origin { cue: sent_by, nth }) => What::Deliver { sent_by, nth },
-            Act::Copy(Origin { cue: sent_by, nth }) => What::Duplicate { sent_by, nth },
-            Act::Lose(Origin { cue: sent_by, nth }) => What::Lose { sent_by, nth },
+            Act::Deliver(Origin {
+                cue: sent_by, nth, ..
+            }) => What::Deliver { sent_by, nth },
+            Act::Copy(Origin {
+                cue: sent_by, nth, ..
+            }) => What::Duplicate { sent_by, nth },
+            Act::Lose(Origin {
+                cue: sent_by, nth, ..
+            }) => What::Lose { sent_by, nth },
             Act::Partition(Some(it)) => What::Partition {
                 from: it.from.clone(),
                 to: it.to.clone(),
@@ -134,6 +140,7 @@ pub(super) fn to_json(script: &[Cue]) -> String {
                 lasting: it.is_lasting,
             },
             Act::Partition(None) => What::Heal,
+            other => unreachable!("{other:?} has no saved form"),
         },
         peer: cue.peer,
         outcome: cue.outcome,
@@ -161,28 +168,23 @@ fn parse(json: &str) -> PyResult<Vec<Cue>> {
                 is_timely,
                 is_early,
             },
-            What::Deliver { sent_by: cue, nth } => Act::Deliver(Origin { cue, nth }),
-            What::Duplicate { sent_by: cue, nth } => Act::Copy(Origin { cue, nth }),
-            What::Lose { sent_by: cue, nth } => Act::Lose(Origin { cue, nth }),
+            What::Deliver { sent_by: cue, nth } => Act::Deliver(Origin::new(cue, nth)),
+            What::Duplicate { sent_by: cue, nth } => Act::Copy(Origin::new(cue, nth)),
+            What::Lose { sent_by: cue, nth } => Act::Lose(Origin::new(cue, nth)),
             What::Partition {
                 from,
                 to,
-                one_way: is_one_way,
-                lasting: is_lasting,
-            } => Act::Partition(Some(Rc::new(Partition {
-                from,
-                to,
-                is_one_way,
-                is_lasting,
-            }))),
+                one_way,
+                lasting,
+            } => {
+                let mut partition = Partition::default();
+                (partition.from, partition.to) = (from, to);
+                (partition.is_one_way, partition.is_lasting) = (one_way, lasting);
+                Act::Partition(Some(Arc::new(partition)))
+            }
             What::Heal => Act::Partition(None),
         };
-        Ok(Cue {
-            peer: saved.peer,
-            act,
-            outcome: saved.outcome,
-            salt: saved.salt,
-        })
+        Ok(Cue::new(saved.peer, act, saved.outcome, saved.salt))
     };
     events.into_iter().zip(0..).map(cue).collect()
 }
