@@ -6,7 +6,7 @@ import difflib
 import math
 import operator
 import tomllib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
@@ -58,10 +58,9 @@ class Request:
         return elapsed < self.seconds and count < (self.runs or math.inf)
 
 
-def kinds(given: str | Iterable[str], known: Sequence[str]) -> list[str]:
+def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
     """Returns the kinds of faults, in the order of `known`."""
-    chosen = {given} if isinstance(given, str) else set(given)
-    for unknown in sorted(chosen - set(known)):
+    for unknown in sorted(set(chosen) - set(known)):
         near = difflib.get_close_matches(unknown, known, 1)
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(known)}"
         if unknown == "partition":

@@ -45,6 +45,7 @@ KINDS = ("lost", "copied", "crash", "early")
 PYTHON_KEYS = ("parameters", "classes", "graph", "every_event", "simulate_at_rest")
 """The keys that only a scenario about a `Protocol` class has, and no scenario file."""
 
+_HUNTED = (*KINDS, "partition")
 _UNTITLED = "a scenario"
 _NEEDS_A_CLASS = (
     "`asks` and `at_rest` need a user-defined Protocol: pass its class. A built-in protocol takes "
@@ -440,7 +441,7 @@ class Scenario:
         request = _search.Request(
             "check",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(kinds, KINDS),
+            _search.kinds(_several(kinds, str), KINDS),
             states=_search.count("states", states, 0, bits=64),
             events=None if events is None else _search.count("events", events, 1),
             goal=_search.goal(reach),
@@ -455,7 +456,7 @@ class Scenario:
         seed: int = 1,
         *,
         runs: int | None = None,
-        kinds: Iterable[str] = (*KINDS, "partition"),
+        kinds: Iterable[str] = _HUNTED,
         max_faults: int = 8,
         progress: Progress | bool | None = None,
     ) -> Found:
@@ -469,7 +470,7 @@ class Scenario:
         request = _search.Request(
             "hunt",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(kinds, (*KINDS, "partition")),
+            _search.kinds(_several(kinds, str), _HUNTED),
             seed=_search.count("seed", seed, 0, bits=64),
             runs=None if runs is None else _search.count("runs", runs, 1),
             seconds=_search.time_limit(60 if seconds is None and runs is None else seconds),

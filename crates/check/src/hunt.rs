@@ -34,7 +34,7 @@ use strategy::Strategy;
 const MAX_LOCALS: usize = 20_000;
 const MAX_CALLS: usize = 300_000;
 const MAX_STATES: usize = 1_500_000;
-/// If one run in so many is cut at a limit, the search reports that as a gap.
+/// The search reports a gap if at least `1 / CUT_PART` of its runs are cut at a limit.
 const CUT_PART: u64 = 10;
 
 /// The options of [`hunt`].

@@ -79,7 +79,7 @@ struct Node {
 }
 
 const ROOT: u32 = u32::MAX;
-/// A search that has not reached its last round after so many states tries random runs with faults.
+/// The state count at which a search that is not in its last round tries random runs with faults.
 const PROBE_AT: usize = 1 << 14;
 
 /// A state that waits to be looked at.

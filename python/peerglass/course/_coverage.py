@@ -29,11 +29,8 @@ def of_check(scenario: Scenario, found: Found, surprises: int) -> str:
         shortest = "shortest " if found._answer["shortest"] else ""
         return f"the model checker's {shortest}counterexample for {subject}"
     links, _, crashes = found.assumed.partition("; ")
-    kinds, budget = (
-        [kind for kind, count in found.faults.items() if count],
-        found._answer["covered"],
-    )
-    budget = min(surprises, budget or 0)
+    kinds = [kind for kind, count in found.faults.items() if count]
+    budget = min(surprises, found._answer["covered"] or 0)
     if budget == 0 or not kinds:
         faults = f"without faults; {links}"
     else:
