@@ -8,8 +8,15 @@
 //! Bulk data waits for room on its stream, so such a response is caused by the response before it
 //! and not by its request. It answers the oldest waiting request of the same type that lists one
 //! of the same texts, such as a CID. Without recorded contents, the type alone has to do.
+//!
+//! A one-way message can cause a request to its sender. Without ids, that looks exactly like a
+//! response, so such types are listed in [`ONE_WAY`].
 
 use crate::{Row, fingerprint};
+
+/// The protocols and types of messages that have no response, but cause a request to their sender.
+/// A Raft leader that receives `PROPOSE` sends `APPEND` to every follower, the proposer included.
+const ONE_WAY: [(&str, &str); 1] = [("raft", "PROPOSE")];
 
 /// The properties of a request that identify its response.
 #[derive(Clone, Debug)]
@@ -19,15 +26,19 @@ pub(crate) struct Question {
     /// The hashes of the texts in its lists.
     listed: Vec<u64>,
     response_type: Option<u64>,
+    is_one_way: bool,
 }
 
 impl Question {
     pub(crate) fn new(request: &Row) -> Self {
+        let protocol = request.protocol.as_deref().unwrap_or_default();
+        let name = request.name.as_deref().unwrap_or_default();
         Self {
             id: fingerprint::number(request),
             request_type: fingerprint::type_of(request),
             listed: fingerprint::listed(request).collect(),
             response_type: None,
+            is_one_way: ONE_WAY.contains(&(protocol, name)),
         }
     }
 
@@ -42,6 +53,7 @@ impl Question {
         let ids = self.id.zip(fingerprint::number(sent));
         // Both sides count their requests, so equal ids alone prove nothing.
         ids.is_none_or(|(asked, answered)| asked == answered)
+            && !self.is_one_way
             && kind != self.request_type
             && self.response_type.is_none_or(|known| known == kind)
     }

@@ -29,3 +29,19 @@ fn elections_are_sentences_and_a_partition_shows_two_leaders() {
         assert!(dot.contains(part), "{part} in {dot}");
     }
 }
+
+#[test]
+fn an_append_that_a_proposal_causes_is_a_request_and_appended_is_its_response() {
+    let home = Home::new();
+    let summary = home.json(&["sim", SCENARIO, "--out", "run", "--json"]);
+    let trips = home.json(&["inspect", "run", "--round-trips", "--json"]);
+    let types = trips["types"].as_array().unwrap();
+    let names: Vec<&str> = types.iter().filter_map(|it| it["name"].as_str()).collect();
+    assert_eq!(names, ["raft APPEND", "raft PROPOSE", "raft REQUEST_VOTE"]);
+    let (append, propose, messages) = (&types[0], &types[1], &summary["messages"]);
+    assert_eq!(append["count"], messages["APPEND"]["sent"]);
+    assert_eq!(append["answered"], messages["APPENDED"]["delivered"]);
+    assert_eq!(propose["answered"], 0);
+    let odd = home.out(&["inspect", "run", "--odd"]);
+    assert!(!odd.contains("unanswered"), "{odd}");
+}
