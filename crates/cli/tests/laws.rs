@@ -44,6 +44,16 @@ fn breaks(ended: &Ended) {
 }
 
 #[test]
+fn a_change_of_size_and_the_verdict_stand_between_the_title_and_the_metrics() {
+    let text = home().out(&["sim", "sound.toml", "--peers", "40", "--check"]);
+    let lines: Vec<&str> = text.lines().collect();
+    let resized = "  resized    to 40 peers by --peers; the scenario is written for 30";
+    assert_eq!(lines[1], resized, "{text}");
+    assert_eq!(lines[2], "  invariants all: held", "{text}");
+    assert!(lines[3].starts_with("  seed "), "{text}");
+}
+
+#[test]
 fn laws_that_are_kept_are_said_to_be() {
     let home = home();
     let text = home.out(&["sim", "sound.toml", "--check"]);

@@ -30,6 +30,21 @@ pub enum Findings {
 }
 
 impl Findings {
+    /// Returns the scenario's title, which is the first line of the text.
+    #[must_use]
+    pub fn title(&self) -> &str {
+        match self {
+            Findings::Files(summary) => &summary.title,
+            Findings::Other(report) => &report.title,
+        }
+    }
+
+    /// Returns the lines of the text that follow the title.
+    #[must_use]
+    pub fn metrics(&self) -> impl fmt::Display + '_ {
+        Metrics(self)
+    }
+
     /// The same with what was watched besides.
     #[must_use]
     pub(crate) fn with(mut self, watched: Watched) -> Self {
@@ -46,6 +61,18 @@ impl fmt::Display for Findings {
         match self {
             Findings::Files(summary) => summary.fmt(f),
             Findings::Other(report) => report.fmt(f),
+        }
+    }
+}
+
+/// The text of [`Findings`] without the title.
+struct Metrics<'a>(&'a Findings);
+
+impl fmt::Display for Metrics<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Findings::Files(summary) => summary.write_metrics(f),
+            Findings::Other(report) => report.write_metrics(f),
         }
     }
 }

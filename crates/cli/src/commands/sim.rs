@@ -54,8 +54,8 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     });
     let unmet = outcome.unmet.iter().map(|unmet| format!("\n  {unmet}"));
     // The verdicts come first, between the title and the metrics.
-    let summary = outcome.summary.to_string();
-    let (title, metrics) = summary.split_once('\n').unwrap_or((&summary, ""));
+    let title = heading(outcome.summary.title(), scenario.peers, args.peers);
+    let metrics = outcome.summary.metrics();
     let text = format_args!(
         "{title}{laws}{}\n{metrics}{}{}",
         unmet.collect::<String>(),
@@ -110,7 +110,11 @@ fn record_violation(scenario: Scenario, options: &Options, outcome: &Outcome, ou
 
 /// Has real peers carry the scenario out.
 fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
-    let scenario = load(&args.scenario, args.peers)?;
+    let mut scenario = load(&args.scenario, None)?;
+    let written_for = scenario.peers;
+    if let Some(peers) = args.peers {
+        scenario = resize(scenario, peers)?;
+    }
     for warning in scenario.live_warnings() {
         output.warn(warning);
     }
@@ -124,10 +128,11 @@ fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     .map_err(of_run)?;
     drop(bar);
     let unmet = outcome.unmet.iter().map(|unmet| format!("\n  {unmet}"));
-    let summary = &outcome.summary;
+    let title = heading(outcome.summary.title(), written_for, args.peers);
+    let metrics = outcome.summary.metrics();
     output.result(
         &outcome,
-        format_args!("{summary}{}", unmet.collect::<String>()),
+        format_args!("{title}{}\n{metrics}", unmet.collect::<String>()),
     )?;
     if let Some(out) = out {
         output.say(format_args!(
@@ -140,6 +145,18 @@ fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     } else {
         Code::Broken.into()
     })
+}
+
+/// Returns a report's title. It may name the number of peers, so a change by `--peers` follows it.
+fn heading(title: &str, written_for: u32, peers: Option<u32>) -> String {
+    let title = one_line(title);
+    match peers {
+        Some(peers) if peers != written_for => format!(
+            "{title}\n  resized    to {} by --peers; the scenario is written for {written_for}",
+            count(peers.into(), "peer")
+        ),
+        _ => title.to_string(),
+    }
 }
 
 /// The scenario of a file, with another number of peers if one is given.

@@ -391,6 +391,13 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", one_line(&self.title))?;
+        self.write_metrics(f)
+    }
+}
+
+impl Summary {
+    /// Writes the lines that follow the title.
+    pub(crate) fn write_metrics(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
             "  seed {}, {} of virtual time",
@@ -398,7 +405,7 @@ impl fmt::Display for Summary {
             seconds(self.seconds)
         )?;
         for content in &self.contents {
-            content.fmt(f)?;
+            write!(f, "{content}")?;
         }
         if let Some(library) = &self.library {
             write!(
@@ -416,10 +423,10 @@ impl fmt::Display for Summary {
             )?;
         }
         if let Some(lookups) = &self.lookups {
-            lookups.fmt(f)?;
+            write!(f, "{lookups}")?;
         }
         if let Some(values) = &self.values {
-            values.fmt(f)?;
+            write!(f, "{values}")?;
         }
         write_peers(f, self.peers, self.crashes, self.down_at_end)?;
         let contacts = self.mean_contacts;
@@ -428,7 +435,9 @@ impl fmt::Display for Summary {
             "{MORE}a routing table has {contacts:.0} contacts on average"
         )?;
         write_traffic(f, &self.messages, &self.dropped)?;
-        self.watched.iter().try_for_each(|watched| watched.fmt(f))
+        self.watched
+            .iter()
+            .try_for_each(|watched| write!(f, "{watched}"))
     }
 }
 

@@ -119,6 +119,13 @@ impl OperationReport {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", one_line(&self.title))?;
+        self.write_metrics(f)
+    }
+}
+
+impl Report {
+    /// Writes the lines that follow the title.
+    pub(crate) fn write_metrics(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
             "  seed {}, {} of {} time",
@@ -135,7 +142,9 @@ impl fmt::Display for Report {
         write_peers(f, self.peers, self.crashes, self.down_at_end)?;
         writeln!(f)?;
         write_traffic(f, &self.messages, &self.dropped)?;
-        self.watched.iter().try_for_each(|watched| watched.fmt(f))
+        self.watched
+            .iter()
+            .try_for_each(|watched| write!(f, "{watched}"))
     }
 }
 
