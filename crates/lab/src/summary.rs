@@ -183,6 +183,11 @@ pub(crate) fn seconds(value: f64) -> String {
     format!("{:.2?}", Duration::from_secs_f64(value.max(0.0)))
 }
 
+/// Returns a number with its noun, in the singular or the plural.
+pub(crate) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
 /// Begins a further line of the same topic, below the text of the first.
 pub(crate) const MORE: &str = "\n             ";
 
@@ -197,9 +202,10 @@ pub(crate) fn write_rest(
         write!(f, ", {under_way} still running at the end")?;
     }
     if absent > 0 {
+        let whose = if absent == 1 { "its" } else { "their" };
         write!(
             f,
-            "{MORE}{absent} more never started, because their peer was down"
+            "{MORE}{absent} more never started, because {whose} peer was down"
         )?;
     }
     Ok(())
@@ -208,6 +214,7 @@ pub(crate) fn write_rest(
 /// Ends a topic with the durations of its operations.
 pub(crate) fn write_quantiles(f: &mut fmt::Formatter<'_>, of: Option<&Quantiles>) -> fmt::Result {
     match of {
+        Some(s) if s.max <= 0.0 => writeln!(f, "{MORE}each completed immediately"),
         Some(s) => writeln!(
             f,
             "{MORE}half took at most {}, 90 % at most {}, the slowest {}",

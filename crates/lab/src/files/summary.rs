@@ -18,7 +18,7 @@ use crate::run::{Run, SimulationOf};
 use crate::scenario::{Operation, Scenario};
 use crate::study::{CommandOf, Study};
 use crate::summary::{
-    MORE, MessageSummary, Quantiles, dropped, mean, messages, seconds, write_peers,
+    MORE, MessageSummary, Quantiles, count, dropped, mean, messages, seconds, write_peers,
     write_quantiles, write_rest, write_traffic,
 };
 use crate::units::Size;
@@ -452,13 +452,17 @@ impl fmt::Display for ContentSummary {
         write_incomplete(f, self.down_at_end, self.failed)?;
         write_rest(f, self.under_way, self.absent)?;
         write_times(f, self.seconds.as_ref(), self.under_way, self.at_least)?;
-        let (size, blocks) = (Size(self.bytes), self.blocks);
-        let (publishers, replicas) = (self.publishers, self.mean_replicas);
+        let (size, blocks) = (Size(self.bytes), count(self.blocks, "block"));
+        write!(f, "  content    {size} in {blocks}")?;
+        if self.blocks > 1 {
+            f.write_str(", counting both the data and the index that links it")?;
+        }
+        write!(f, "{MORE}CID {}{MORE}", self.cid)?;
         writeln!(
             f,
-            "  content    {size} in {blocks} blocks{MORE}{}{MORE}publishers: {publishers}, \
-             each with a provider record at {replicas:.1} peers on average",
-            self.cid
+            "{} announced it; an announcement is stored at {:.1} peers on average",
+            count(self.publishers, "publisher"),
+            self.mean_replicas
         )
     }
 }

@@ -303,20 +303,20 @@ fn success<S: Subject>(seen: &Seen<'_, S>, ends: &HashMap<u64, (Time, Located)>)
             "found",
             hops.len() as f64,
             f64::from(counted),
-            "share of the finds that led to who has it",
+            "fraction of the finds that located a holder of the item",
         ),
         Measure {
             name: "time",
             amount: Amount::Seconds(Quantiles::of(seconds)),
-            says: "until it was found",
+            says: "duration of a successful find",
         },
     ];
     for (name, values, says) in [
-        ("hops", hops, "peers that a question passed"),
+        ("hops", hops, "mean hops of a successful find"),
         (
             "stretch",
             stretch,
-            "times as long as a question to who has it, and the answer, would take",
+            "duration of a find, divided by the round trip to the nearest holder found",
         ),
     ] {
         let amount = Amount::Mean(mean(&values));
@@ -364,35 +364,40 @@ fn cost<S: Subject>(seen: &Seen<'_, S>, searching: &[&str]) -> Vec<Measure> {
     let states = || seen.peers.iter().map(|peer| f64::from(held(peer.state)));
     let (all, most) = (received().sum::<f64>(), received().fold(0.0, f64::max));
     vec![
-        ratio("messages", finding.sent as f64, finds, "sent for a find"),
-        ratio("bytes", finding.bytes as f64, finds, "sent for a find"),
+        ratio(
+            "messages",
+            finding.sent as f64,
+            finds,
+            "messages sent per find",
+        ),
+        ratio("bytes", finding.bytes as f64, finds, "bytes sent per find"),
         ratio(
             "upkeep",
             others as f64,
             minutes,
-            "other messages, for each minute that a peer is there",
+            "maintenance messages per peer and minute online",
         ),
         ratio(
             "total",
             (finding.sent + others) as f64,
             minutes,
-            "messages of every kind, for each minute that a peer is there",
+            "all messages per peer and minute online",
         ),
         ratio(
             "busiest",
             most,
             all / peers,
-            "times the average is what the busiest peer has to answer",
+            "messages that the busiest peer received, divided by the mean",
         ),
         number(
             "state",
             states().sum::<f64>() / peers,
-            "peers that a peer remembers, once for each thing it knows of them",
+            "references to other peers that a peer stores, on average",
         ),
         number(
             "largest_state",
             states().fold(0.0, f64::max),
-            "the same for the peer that remembers most",
+            "the most such references at one peer",
         ),
     ]
 }

@@ -29,7 +29,7 @@ use serde::Serialize;
 use super::breaking::Breaking;
 use super::healing::{Healing, Wound};
 use super::load::Spread;
-use crate::summary::{Quantiles, mean, seconds};
+use crate::summary::{MORE, Quantiles, mean, seconds};
 
 /// Paths are measured from so many peers at most.
 const SOURCES: usize = 500;
@@ -310,68 +310,96 @@ fn random_path(peers: f64, chance: f64) -> f64 {
 impl fmt::Display for ContactReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(graph) = &self.graph else {
-            return writeln!(f, "  contacts   this protocol tells of none");
+            return writeln!(f, "  contacts   none are recorded between live peers");
         };
         write!(
             f,
-            "  contacts   a peer knows {:.1} others, {:.0} at most; {:.1} % are down",
+            "  contacts   at the end, a peer has {:.1} on average and {:.0} at most; \
+             {:.1} % of them are down",
             self.contacts.mean,
             self.contacts.max,
             self.stale * 100.0
         )?;
         for (what, times) in [
-            ("the first", &self.first_contact),
-            ("enough", &self.enough_contacts),
+            ("its first contact", &self.first_contact),
+            (
+                "`watch.enough` contacts (default 20)",
+                &self.enough_contacts,
+            ),
         ] {
             if let Some(times) = times {
-                write!(f, "; {what} after {}", seconds(times.p50))?;
+                let median = seconds(times.p50);
+                write!(f, "{MORE}a new peer had {what} after {median} (median)")?;
             }
         }
-        writeln!(f, " (median)")?;
+        writeln!(f)?;
         if let Some(times) = &self.forgotten {
             writeln!(
                 f,
-                "  forgotten  some who went down, after {} (median), {} at most; {} are still known",
+                "  forgotten  all peers dropped a contact {} after it went down (median), {} at \
+                 most{MORE}peers that are down but still a contact at the end: {}",
                 seconds(times.p50),
                 seconds(times.max),
                 self.remembered
             )?;
         }
         if let Some(healing) = &self.partition {
-            let Healing {
-                before,
-                left,
-                after,
-                ..
-            } = healing;
-            let healed = healing.seconds.map_or_else(
-                || "never half of them again".to_owned(),
-                |after| format!("half of them again {} later", seconds(after)),
-            );
-            writeln!(
-                f,
-                "  partition  {before} contacts led across when it began, {left} when it ended, {after} at \
-                 the end of the run; {healed}"
-            )?;
+            write_healing(f, healing)?;
         }
-        let small = graph.small_world.map_or_else(String::new, |sigma| {
-            format!(", small world {sigma:.1} (1 is a random graph)")
-        });
-        writeln!(
-            f,
-            "  graph      {} parts, {:.1} % of the peers in the largest; {:.2} steps on average; \
-             clustering {:.3}{small}",
-            graph.parts,
-            graph.largest * 100.0,
-            graph.path,
-            graph.clustering
-        )?;
-        writeln!(
-            f,
-            "             falls apart when {:.0} % of the peers go by chance, or {:.0} % of those \
-             with most neighbours",
-            graph.breaks.chance * 100.0,
-            graph.breaks.hubs * 100.0
-        )
+        write_graph(f, graph)
     }
+}
+
+fn write_healing(f: &mut fmt::Formatter<'_>, healing: &Healing) -> fmt::Result {
+    let (before, left, after) = (healing.before, healing.left, healing.after);
+    write!(
+        f,
+        "  partition  contacts across it: {before} at its start, {left} at its end, {after} at the \
+         end of the run"
+    )?;
+    match healing.seconds {
+        _ if 2 * left >= before => writeln!(f),
+        Some(time) => writeln!(
+            f,
+            "{MORE}they were back at half of the first number {} after its end",
+            seconds(time)
+        ),
+        None => writeln!(f, "{MORE}they never got back to half of the first number"),
+    }
+}
+
+fn write_graph(f: &mut fmt::Formatter<'_>, graph: &GraphReport) -> fmt::Result {
+    match graph.parts {
+        1 => f.write_str("  graph      all live peers are connected through their contacts")?,
+        parts => write!(
+            f,
+            "  graph      the live peers form {parts} separate groups; the largest has {:.1} % of \
+             them",
+            graph.largest * 100.0
+        )?,
+    }
+    write!(
+        f,
+        "{MORE}a shortest path between two peers has {:.2} hops on average\
+         {MORE}clustering {:.3}: the fraction of a peer's neighbours that know each other",
+        graph.path, graph.clustering
+    )?;
+    if let Some(sigma) = graph.small_world {
+        write!(
+            f,
+            "{MORE}small-world index {sigma:.1}: a random graph has 1, a small world much more"
+        )?;
+    }
+    for (order, fraction) in [
+        ("peers fail at random", graph.breaks.chance),
+        ("hubs fail first", graph.breaks.hubs),
+    ] {
+        write!(f, "{MORE}if {order}, most of the rest stay connected")?;
+        if fraction < 1.0 {
+            write!(f, " until {:.0} % of all have failed", fraction * 100.0)?;
+        } else {
+            f.write_str(", however many fail")?;
+        }
+    }
+    writeln!(f)
 }

@@ -14,6 +14,7 @@ use peerglass_core::Peer;
 use peerglass_trace::{Record, What};
 use serde::Serialize;
 
+use crate::summary::MORE;
 use crate::units::Size;
 
 /// What one peer sent and received.
@@ -114,23 +115,31 @@ impl Load {
 
 impl fmt::Display for LoadReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (what, messages, bytes) in [
-            ("sent", &self.sent, &self.bytes_sent),
-            ("received", &self.received, &self.bytes_received),
+        write!(
+            f,
+            "  load       {:<22} {:>10} {:>10} {:>12}",
+            "per peer", "mean", "maximum", "imbalance"
+        )?;
+        for (what, spread, is_size) in [
+            ("messages sent", self.sent, false),
+            ("messages received", self.received, false),
+            ("bytes sent", self.bytes_sent, true),
+            ("bytes received", self.bytes_received, true),
         ] {
-            writeln!(
-                f,
-                "  load       a peer {what} {:.0} messages and {} on average; one {:.0} and {}; Gini {:.2} \
-                 and {:.2}",
-                messages.mean,
-                Size(bytes.mean as u64),
-                messages.max,
-                Size(bytes.max as u64),
-                messages.gini,
-                bytes.gini
-            )?;
+            let [mean, max] = [spread.mean, spread.max].map(|amount: f64| {
+                if is_size {
+                    Size(amount as u64).to_string()
+                } else {
+                    format!("{amount:.0}")
+                }
+            });
+            let gini = spread.gini;
+            write!(f, "{MORE}{what:<22} {mean:>10} {max:>10} {gini:>12.2}")?;
         }
-        Ok(())
+        writeln!(
+            f,
+            "{MORE}imbalance (Gini coefficient): 0 for equal loads, near 1 if one peer has it all"
+        )
     }
 }
 

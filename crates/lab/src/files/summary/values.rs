@@ -121,16 +121,17 @@ impl fmt::Display for ValueSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "  values     {} of {} puts stored, at {:.1} peers on average",
+            "  values     {} of {} puts were stored, each at {:.1} peers on average",
             self.stored, self.puts, self.mean_replicas
         )?;
         let stale = self.found - self.right;
+        let none = self.gets.saturating_sub(self.found + self.unanswered);
         write!(
             f,
-            "  gets       {} of {} found a value, {} the right one, {stale} a stale one",
+            "  gets       {} of {} found a value ({} current, {stale} stale), {none} found none",
             self.found, self.gets, self.right
         )?;
-        write!(f, "; {} unanswered", self.unanswered)?;
+        write!(f, ", {} got no answer", self.unanswered)?;
         write_unfinished(f, self.under_way)?;
         write_rest(f, 0, self.absent)?;
         write_quantiles(f, self.seconds.as_ref())
