@@ -97,7 +97,7 @@ class LivePeer:
         return self._simulation._request(self, "fetch", name)
 
     def leave(self) -> None:
-        """Stops the peer without notice, as `sim.inject(pg.crash(peer))` does."""
+        """Stops the peer at once, with no farewell, as `sim.inject(pg.crash(peer))` does."""
         if not self.up:
             raise PeerglassError(f"{self} cannot leave: it is down, or has not joined yet")
         self._simulation.inject(crash(self.peer))

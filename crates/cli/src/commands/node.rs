@@ -158,22 +158,21 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
                 .map(|item| format!("\n  {item}"))
                 .collect::<String>()
         };
-        let lines = |shares: &[Share]| {
+        let section = |heading: &str, shares: &[Share]| {
+            if shares.is_empty() {
+                return String::new();
+            }
             let line = |share: &Share| format!("{}  {}", share.cid, one_line(&share.path));
-            list(shares.iter().map(line).collect())
-        };
-        let unfinished = if shown.unfinished.is_empty() {
-            String::new()
-        } else {
-            format!("\nunfinished downloads:{}", lines(&shown.unfinished))
+            format!("\n{heading}:{}", list(shares.iter().map(line).collect()))
         };
         output.result(
             &shown,
             format_args!(
-                "peer {}\naddresses (others join with --bootstrap ADDRESS):{}\nshares:{}{unfinished}",
+                "peer {}\naddresses (others join with --bootstrap ADDRESS):{}{}{}",
                 shown.peer,
                 list(shown.addresses.clone()),
-                lines(&shown.shares)
+                section("shares", &shown.shares),
+                section("unfinished downloads", &shown.unfinished)
             ),
         )?;
         tell_of_relaying(&shown.relay, output);

@@ -3,7 +3,7 @@
 //! ```text
 //! p12 kad#7, from 3.204000 s
 //!   +0.000 s  begin job=get value target=3fa0b1c2… key=3fa0b1c2…
-//!               shortlist  heard: p4, p9
+//!               shortlist  unasked: p4, p9
 //!   +0.000 s  query peer=p4 distance=00ab…
 //!               GET_VALUE to p4, 71 B: answered after 0.093 s
 //!   +0.093 s  answer peer=p4 closer=2
@@ -11,8 +11,8 @@
 //!   …
 //!   +0.311 s  done job=get value hops=2 requests=3 failures=0 had_by=[p31]
 //!               result     the value, which p31 had
-//! cost: 0.311 s, 3 requests (3 answered, 0 lost), 213 bytes asked
-//! words: …
+//! cost: 0.311 s, 3 requests (3 answered, 0 lost), 213 bytes sent
+//! key: …
 //! ```
 //!
 //! A shortlist is shown whole once, and then what changes in it, as far as the step does not say so
@@ -29,14 +29,14 @@ use crate::{Row, sentence};
 /// The key to the text of an operation with a shortlist.
 const KEY: &str = "
 key: the shortlist holds the closest known peers, in order of distance
-  heard    named by another peer, and not queried yet
-  waiting  queried
+  unasked  known, but not queried yet
+  waiting  queried, and has not answered yet
   slow     so late that other peers are queried meanwhile
   failed   did not answer
   new      entered the shortlist, at the position in brackets
   out      displaced by closer peers
   closer   the number of peers that an answer names
-  hops     the length of the chain of referrals to the closest peer found";
+  hops     1 if the closest peer found was known at the start, 2 if such a peer named it, and so on";
 
 impl fmt::Display for Walk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -71,9 +71,10 @@ impl fmt::Display for Walk {
         let time = time.as_secs_f64();
         write!(f, "cost: {time:.3} s")?;
         if requests > 0 {
+            let noun = if requests == 1 { "request" } else { "requests" };
             write!(
                 f,
-                ", {requests} requests ({answered} answered, {lost} lost), {bytes} bytes asked"
+                ", {requests} {noun} ({answered} answered, {lost} lost), {bytes} bytes sent"
             )?;
         }
         if !shown.candidates.is_empty() {
@@ -160,8 +161,8 @@ impl Shortlist {
         let result = match (peers(row, "had_by"), peers(row, "found")) {
             (Some(holders), _) if holders.is_empty() => "nobody had the value".to_owned(),
             (Some(holders), _) => format!("the value, which {} had", list(&holders)),
-            (_, Some(found)) if found.is_empty() => "nobody was named who has it".to_owned(),
-            (_, Some(found)) => format!("who has it: {}", list(&found)),
+            (_, Some(found)) if found.is_empty() => "no provider was found".to_owned(),
+            (_, Some(found)) => format!("providers: {}", list(&found)),
             _ if answered.is_empty() => "nobody answered".to_owned(),
             _ => format!("the nearest that answered: {}", list(&answered)),
         };
@@ -197,7 +198,7 @@ fn peers(row: &Row, field: &str) -> Option<Vec<Peer>> {
 /// Where a candidate stands, by the letter in which a shortlist tells it.
 fn state_name(letter: char) -> &'static str {
     match letter {
-        'h' => "heard",
+        'h' => "unasked",
         'w' => "waiting",
         's' => "slow",
         'a' => "answered",
@@ -255,7 +256,7 @@ mod tests {
     #[test]
     fn a_shortlist_is_shown_once_and_then_what_changes() {
         let nearest = told(&[]);
-        let expected = "p1 kad#7, from 1.000000 s\n  +0.000 s  begin\n              shortlist  heard: \
+        let expected = "p1 kad#7, from 1.000000 s\n  +0.000 s  begin\n              shortlist  unasked: \
                         p4, p9\n  +0.010 s  query peer=p4\n  +0.100 s  answer peer=p4\n              \
                         shortlist  new: p31 (1); out: p9\n  +0.110 s  done\n              result     \
                         the nearest that answered: p4\ncost: 0.110 s\nkey: ";
@@ -271,8 +272,8 @@ mod tests {
         for (field, who, result) in [
             ("had_by", &[7, 8][..], "the value, which p7, p8 had"),
             ("had_by", &[], "nobody had the value"),
-            ("found", &[7], "who has it: p7"),
-            ("found", &[], "nobody was named who has it"),
+            ("found", &[7], "providers: p7"),
+            ("found", &[], "no provider was found"),
         ] {
             let told = told(&[(field, list(who))]);
             assert!(told.contains(&format!("result     {result}\n")), "{told}");

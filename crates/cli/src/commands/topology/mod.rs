@@ -17,7 +17,7 @@ use serde::Serialize;
 use crate::args::{GraphFormat, TopologyArgs};
 use crate::destination::Destination;
 use crate::failure::{Code, Failure};
-use crate::output::{Output, name};
+use crate::output::{Output, count, name};
 use crate::recording::{self, Recorded};
 
 /// From so many peers at most paths are measured: a thousand give the mean of a large network to a
@@ -332,15 +332,20 @@ impl ShownGraph {
         });
         let components = match (self.components, self.largest_component) {
             (1, peers) => format!("1: all {peers} peers are connected"),
-            (parts, peers) => format!("{parts} unconnected parts; the largest has {peers} peers"),
+            (parts, peers) => {
+                format!("{parts}, counting each peer without links; the largest has {peers} peers")
+            }
         };
         format!(
-            "\n{what}: {} links{to_down}\n  components   {components}\n  \
+            "\n{what}: {}{to_down}\n  components   {components}\n  \
              per peer     {least} to {most} outgoing links ({mean:.1} on average), {in_least} to \
              {in_most} incoming\n  \
              hops         a shortest path has {:.2} on average, {} at most{sampled}\n  \
              clustering   {:.3}: the fraction of a peer's neighbours that are linked{complete}",
-            self.links, self.mean_path, self.longest_path, self.clustering
+            count(self.links as u64, "link"),
+            self.mean_path,
+            self.longest_path,
+            self.clustering
         )
     }
 }
@@ -383,7 +388,10 @@ fn show(
     let overlays = overlays.map(|(name, graph)| graph.text(&format!("contacts of {name}"), up, k));
     let links = [
         ("connections", &shown.connections),
-        ("transfers", &shown.transfers),
+        (
+            "transfers (only peers that exchanged blocks are linked)",
+            &shown.transfers,
+        ),
     ];
     let links = links
         .into_iter()
