@@ -403,3 +403,32 @@ fn write_graph(f: &mut fmt::Formatter<'_>, graph: &GraphReport) -> fmt::Result {
     }
     writeln!(f)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_tells_a_graph_that_splits_from_one_that_never_does() {
+        let graph = GraphReport {
+            parts: 1,
+            breaks: Breaking {
+                chance: 1.0,
+                hubs: 0.25,
+            },
+            ..GraphReport::default()
+        };
+        let report = ContactReport {
+            graph: Some(graph),
+            ..ContactReport::default()
+        };
+        let text = report.to_string();
+        for sentence in [
+            "all live peers are connected",
+            "at random, most of the rest stay connected, however many fail\n",
+            "hubs fail first, most of the rest stay connected until 25 % of all have failed\n",
+        ] {
+            assert!(text.contains(sentence), "{text}");
+        }
+    }
+}

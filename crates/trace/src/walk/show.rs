@@ -36,7 +36,7 @@ key: the shortlist holds the closest known peers, in order of distance
   new      entered the shortlist, at the position in brackets
   out      displaced by closer peers
   closer   the number of peers that an answer names
-  hops     1 if the closest peer found was known at the start, 2 if such a peer named it, and so on";
+  hops     1 if the closest peer found was known at the start, plus 1 for each referral to it";
 
 impl fmt::Display for Walk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -256,10 +256,16 @@ mod tests {
     #[test]
     fn a_shortlist_is_shown_once_and_then_what_changes() {
         let nearest = told(&[]);
-        let expected = "p1 kad#7, from 1.000000 s\n  +0.000 s  begin\n              shortlist  unasked: \
-                        p4, p9\n  +0.010 s  query peer=p4\n  +0.100 s  answer peer=p4\n              \
-                        shortlist  new: p31 (1); out: p9\n  +0.110 s  done\n              result     \
-                        the nearest that answered: p4\ncost: 0.110 s\nkey: ";
+        let expected = "p1 kad#7, from 1.000000 s
+  +0.000 s  begin
+              shortlist  unasked: p4, p9
+  +0.010 s  query peer=p4
+  +0.100 s  answer peer=p4
+              shortlist  new: p31 (1); out: p9
+  +0.110 s  done
+              result     the nearest that answered: p4
+cost: 0.110 s
+key: ";
         assert!(nearest.starts_with(expected), "{nearest}");
     }
 

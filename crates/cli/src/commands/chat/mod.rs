@@ -37,10 +37,9 @@ use crate::output::Output;
 const LOOK: Duration = Duration::from_millis(1_500);
 /// The same on the mesh, where scanning and connecting take seconds.
 const MESH_LOOK: Duration = Duration::from_secs(10);
-const OPEN_TO_ALL: &str = "What you say to other programs of this kind (LSNP) can be read by all on \
-                           this LAN. Between two peerglass chats everything is signed and \
-                           encrypted, but anyone on the LAN can read your profile, and \
-                           see who writes to whom.";
+const OPEN_TO_ALL: &str = "Anyone on this LAN can read what you say to other LSNP programs. \
+                           Messages between two peerglass chats are signed and encrypted, but the \
+                           LAN still sees your profile, and who writes to whom.";
 const OFF_THE_LAN: &str = "This chat announces nothing on the LAN: INVITE and MEET connect you \
                            with friends.";
 const COVERT_ON_THE_LAN: &str = "this covert chat still announces your name and key on the LAN, \

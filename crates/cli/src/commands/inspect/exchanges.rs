@@ -14,6 +14,14 @@ use crate::recording::{Recorded, filter};
 /// Messages and what sets them off: all that pairs are made of.
 const MESSAGES: &str = "kind in {sent, received, dropped, command, event}";
 
+/// The key to the table of round trips.
+const KEY: &str = "
+key: each row counts the requests of one type; the times are round trips in milliseconds
+  lost     the request or its response was dropped
+  silent   arrived and got no response, which is normal for a one-way message
+  open     still in flight when the records end
+  repeats  retransmissions of an unanswered request";
+
 /// Shows round trips by type of question.
 pub(super) fn round_trips(recorded: &Recorded, output: Output) -> Result<(), Failure> {
     let (mut pairs, mut over, mut summary) = (Pairs::new(HORIZON), Vec::new(), Summary::default());
@@ -31,7 +39,7 @@ pub(super) fn round_trips(recorded: &Recorded, output: Output) -> Result<(), Fai
             .map(|(name, of)| ShownType::new(name, of))
             .collect(),
     };
-    output.result(&shown, summary)
+    output.result(&shown, format_args!("{summary}{KEY}"))
 }
 
 #[derive(Serialize)]
