@@ -88,8 +88,8 @@ class Playground {
     const isEdited = Object.keys(this.#editor.edits).length > 0;
     if (page.kind === "module" && !isEdited) {
       const { scenario, seed } = this.#toolbar.choice;
-      const isFirst = !named && !seed && scenario === `demo:${page.demos[0]}`;
-      const preview = isFirst && embedded("preview");
+      const isCover = !named && !seed && scenario === `demo:${page.cover}`;
+      const preview = isCover && embedded("preview");
       return preview ? this.#preview(preview) : this.#run(named ? link.action : "preview");
     }
     const restored = isEdited && !link.code ? "Your edits are restored. " : "";

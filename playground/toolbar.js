@@ -29,7 +29,8 @@ export class Toolbar {
     this.#stop = button("button", onStop, "Stop");
     Object.assign(this.#seed, { placeholder: "seed", inputMode: "numeric", pattern: SEED.source });
     this.#seed.value = link.seed ?? "";
-    this.offer(page, link.scenario);
+    // A link that names no scenario means the first demonstration.
+    this.offer(page, location.hash ? link.scenario : `demo:${page.cover}`);
     this.node = element(
       "div.toolbar",
       [...this.actions.values(), this.#stop],

@@ -91,6 +91,14 @@ def test_a_chapter_gets_its_outputs_and_hides_what_is_to_be_predicted(
         assert answer in page and answer not in text
 
 
+def test_a_section_opens_on_the_cover_of_its_module(tmp_path: Path) -> None:
+    (book := tmp_path / "book").mkdir()
+    (book / "01-empty.ipynb").write_text(json.dumps({"cells": []}))
+    (book / "01-empty.html").write_text("<!-- replay two-generals -->")
+    subprocess.run(RUN_BOOK, cwd=tmp_path, check=True)
+    assert "the last acknowledgement is lost" in (book / "01-empty.html").read_text("utf-8")
+
+
 def test_a_failing_cell_stops_the_build(tmp_path: Path) -> None:
     (tmp_path / "book").mkdir()
     cells = [{"cell_type": "code", "source": ["assert 1 > 2, 'a wrong claim'"]}]

@@ -182,6 +182,14 @@ def test_a_module_has_its_first_replay_and_a_thumbnail_until_it_raises(
     assert preview is None and not thumbnail.exists() and "<img" not in index.read_text("utf-8")
 
 
+def test_a_page_opens_on_its_cover_and_the_default_stays(site: Path, pages: Pages) -> None:
+    page = pages["dht"]
+    assert (page.demos[0], page.cover) == ("stabilization", "fingers")
+    assert page.files[0].name == "fingers.py" and pages["mutex"].cover == pages["mutex"].demos[0]
+    _site.add(site / "play", [page])
+    assert all("K54" in (site / f"play/dht.{it}").read_text("utf-8") for it in ("html", "svg"))
+
+
 def test_a_released_module_and_assignment_become_pages(site: Path, worker: Worker) -> None:
     shutil.copy(RELEASED / "playground/relay.py", ".")
     shutil.copytree(RELEASED / "assignments/own", "own")

@@ -48,11 +48,11 @@ def fill(chapter: Path, outputs: dict[str, str]) -> None:
 
 
 def opening(name: str) -> str:
-    """Returns the player of a module's first demonstration."""
+    """Returns the player of a module's cover."""
     module = course.load(name)
     # Some figures take hundreds of further runs.
-    module = replace(module, demos=[replace(module.demos[0], figures=None)])
-    return player(module.run().replay(), name)
+    module = replace(module, demos=[replace(it, figures=None) for it in module.demos])
+    return player(module.run(module.cover).replay(), name)
 
 
 def outputs(notebook: Path) -> dict[str, str]:

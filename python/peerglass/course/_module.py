@@ -72,6 +72,8 @@ class Module:
     bugs: Sequence[Bug]
     searches: Sequence[Search] = ()
     """Further searches of `check`, for mistakes that no bug of the module plants."""
+    cover: str | None = None
+    """The demonstration that the module's web pages open on, if it is not the first."""
 
     def scenario(self, demo: str | None = None, /, **changes: Any) -> Scenario:
         """Returns the scenario of a demonstration, to step through or to use in an experiment."""

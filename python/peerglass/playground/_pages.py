@@ -31,6 +31,7 @@ class Page:
     paper: str = ""
     demos: Sequence[str] = ()
     bugs: Sequence[str] = ()
+    cover: str = ""
 
 
 def included() -> Iterator[Page]:
@@ -51,12 +52,13 @@ def of_module(lesson: Path, name: str) -> Page:
     with closing(Sources(files)) as sources:
         try:
             module = sources.course_module()
-            protocol = module.scenario().protocol
+            cover = module._demo(module.cover).name
+            protocol = module.scenario(cover).protocol
         except Exception as why:
             raise PeerglassError(f"correct this error first\n{sources.explain(why)}") from why
     if type(module.number) is not int:
         raise PeerglassError(f"its number is {module.number!r}: give `Module` an integer")
-    # The editor opens the first file, which should be one that the first demonstration runs.
+    # The editor opens the first file, which should be one that the cover runs.
     running = {base.__module__ for base in getattr(protocol, "__mro__", ())}
     files[:-1] = sorted(files[:-1], key=lambda file: file.module not in running)
     # Indented paragraphs are tables or drawings.
@@ -71,6 +73,7 @@ def of_module(lesson: Path, name: str) -> Page:
         paper=module.paper,
         demos=[demo.name for demo in module.demos],
         bugs=[bug.name for bug in module.bugs],
+        cover=cover,
     )
 
 

@@ -115,7 +115,7 @@ def _write(play: Path, entries: dict[str, Any], pages: Iterable[Page]) -> None:
 
 def _write_page(play: Path, page: Page) -> None:
     """Writes a page, and for a module its first replay and its thumbnail."""
-    reply, picture = (page.kind == "module" and preview(page.files)) or (None, None)
+    reply, picture = (page.kind == "module" and preview(page.files, page.cover)) or (None, None)
     body = _PAGE.format(data=_inert(asdict(page)), preview=_inert(reply))
     _write_html(play / f"{page.name}.html", page.title, body)
     thumbnail = play / f"{page.name}.svg"

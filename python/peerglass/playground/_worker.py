@@ -101,12 +101,12 @@ class Worker:
         return reply | {"demos": demos, "bugs": bugs}
 
 
-def preview(files: Sequence[File]) -> tuple[Reply, str] | None:
+def preview(files: Sequence[File], demo: str) -> tuple[Reply, str] | None:
     """Returns the reply to `preview` and its picture as SVG, if the module has a replay."""
     printed = _Printed()
     with closing(Sources(files)) as sources, redirect_stdout(printed), redirect_stderr(printed):
         try:
-            report = _demonstrate(sources.course_module(), "preview", None, {})
+            report = _demonstrate(sources.course_module(), "preview", demo, {})
             reply, picture = _of_report(report), report.replay().still().svg
         except Exception:
             # The page then runs the module itself, and marks the line of the error.

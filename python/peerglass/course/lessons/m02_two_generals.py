@@ -7,7 +7,7 @@ What remains is to make failure unlikely. In `campaign`, p0 sends three copies o
 attacks in any case, which fails only if all three are lost. The invariant holds in this run by
 luck: try other seeds. Watch the crosses in the space-time diagram: they are the lost messengers.
 
-In which battle did the generals come closest to disaster, and could p0 tell?
+In which battle of `campaign` did the generals come closest to disaster, and could p0 tell?
 """
 
 import math
@@ -169,4 +169,5 @@ MODULE = Module(
         ),
     ],
     searches=[Script(acknowledged, after=[both_attack])],
+    cover="last-ack",
 )

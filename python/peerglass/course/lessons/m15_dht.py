@@ -5,8 +5,8 @@ power of two. The demonstration `fingers` follows one lookup on a ring of 64 ide
 and `kademlia` run the protocols in crates/overlay and crates/kad; the latter shows a lookup in the
 XOR tree, with the buckets of the node that starts it.
 
-Fingers only make Chord fast. It is correct as long as each node knows its successor, and the first
-demonstration shows how that is kept. Seven nodes join p0 at once, and all take it for their
+Fingers only make Chord fast. It is correct as long as each node knows its successor, and
+`stabilization` shows how that is kept. Seven nodes join p0 at once, and all take it for their
 successor. In each period a node asks its successor for its predecessor, and adopts that one if it
 is nearer. At 4 s two nodes crash. Watch the solid successor and dashed predecessor arrows.
 
@@ -364,4 +364,5 @@ MODULE = Module(
         ),
     ],
     searches=[Script(late_joins), Script(last_node), Explore(any_joins, runs=4)],
+    cover="fingers",
 )
