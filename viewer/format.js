@@ -59,6 +59,39 @@ export function spoken(text) {
   return text.replace(/\bask (?=\d)/g, "request ");
 }
 
+const STRING_LITERAL = /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"/g;
+const VALUE_TOKEN = new RegExp(`${STRING_LITERAL.source}|\\w+|\\{\\}|\\[\\]`, "g");
+const PLAIN_WORDS = new Map([
+  ["None", "none"],
+  ["True", "yes"],
+  ["False", "no"],
+  ["{}", "empty"],
+  ["[]", "empty"],
+]);
+
+/** Rewrites a value that is in Python's notation: `{'x': None}` reads "x: none". */
+export function readable(value) {
+  const text = String(value);
+  if (PLAIN_WORDS.has(text)) return PLAIN_WORDS.get(text);
+  if (!isCollection(text)) return text;
+  // A list of numbers may be a vector, and a tuple is a unit. Both keep their brackets.
+  const items = /^\(|^\[[-\d., ]+\]$/.test(text) ? text : text.slice(1, -1);
+  // Without its quotes, a string must not pass for a number, a constant or several items.
+  const bare = (token) => token.match(/^'(?!(?:none|yes|no|empty)')(\p{L}[\p{L}\d_-]*)'$/iu)?.[1];
+  return items.replace(VALUE_TOKEN, (token) => PLAIN_WORDS.get(token) ?? bare(token) ?? token);
+}
+
+/** Returns whether one pair of brackets encloses all of `text`. */
+function isCollection(text) {
+  if (!/^(\{.*\}|\[.*\]|\(.*\))$/.test(text)) return false;
+  let depth = 0;
+  for (const character of text.slice(1, -1).replace(STRING_LITERAL, "")) {
+    depth += "{[(".includes(character) - "}])".includes(character);
+    if (depth < 0) return false;
+  }
+  return true;
+}
+
 /** Returns the least and the greatest of any amount of numbers. */
 export function bounds(numbers) {
   return [Math.min, Math.max].map((pick) =>

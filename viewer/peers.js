@@ -1,6 +1,6 @@
 // The peers in the network picture: role, value, timer and faults.
 
-import { clamp } from "./format.js";
+import { clamp, readable } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN, SPIKES } from "./palette.js";
 import { drawStrip } from "./cells.js";
 import { Watch } from "./dom.js";
@@ -120,7 +120,8 @@ export function drawPeers(surface, view, places) {
     surface.target({ peer }, Math.max(radius, 6), point);
     surface.placer.reserveDisc(point, radius + 1);
     const value =
-      values.has(peer) && `${model.values.where("peer", peer).rows[0].field} ${values.get(peer)}`;
+      values.has(peer) &&
+      `${model.values.where("peer", peer).rows[0].field} ${readable(values.get(peer))}`;
     const spots = around(
       point,
       radius * (look.faults.includes("byzantine") ? 1.3 : 1) + 6,

@@ -2,6 +2,7 @@
 
 import { CellColumns } from "./cells.js";
 import { Panel, button, element } from "./dom.js";
+import { readable } from "./format.js";
 import { CONDITIONS, conditionsAt } from "./peers.js";
 import { ems } from "./surface.js";
 import { groupBy } from "./table.js";
@@ -74,8 +75,8 @@ function comparison(look, peers, rows) {
   const bands = bandsOf(look, rows, room);
   const tables = bands.map((band) => {
     const head = () =>
-      band.map(({ field, aligned }) =>
-        element("th", field, aligned && element("div", aligned.heading())),
+      band.map(({ name, aligned }) =>
+        element("th", name, aligned && element("div", aligned.heading())),
       );
     const listed = peers.filter((peer) => band.some(({ byPeer }) => byPeer.has(peer)));
     const table = (part) =>
@@ -125,8 +126,9 @@ function columnOf(look, field, states, room) {
     return Math.min(whole, Math.max(UNBROKEN, whole * 0.6));
   };
   const widths = aligned ? [aligned.width] : [...byPeer.values()].map(widthOf);
-  const width = Math.max(...field.split(" ").map(ems), ...widths) + 0.7;
-  return { field, aligned, byPeer, width, usual: majority(states) };
+  const name = headingOf(states);
+  const width = Math.max(...name.split(" ").map(ems), ...widths) + 0.7;
+  return { name, aligned, byPeer, width, usual: majority(states) };
 }
 
 function peerRow(look, peer, columns) {
@@ -159,6 +161,7 @@ function summary({ view, width }, rows, aligned) {
     return (aligned || new CellColumns(field, [value], width - 9)).row(view.model, value);
   const text = plainly(view.model, rows);
   const node = element(ems(text) <= UNBROKEN ? "span.unbroken" : "span", text);
+  if (kind === "value" && text !== String(value)) node.title = value;
   if (kind === "role") {
     node.classList.add("role");
     node.style.background = view.model.styles.roles.of(value).colour;
@@ -169,9 +172,18 @@ function summary({ view, width }, rows, aligned) {
 /** Tables of peers are cut short. */
 function plainly(model, rows) {
   if (rows[0].kind === "buckets") return firstPeers(model, members(rows)) || "none";
-  // A Python peer's class is followed by its role, which has a column of its own.
-  if (rows[0].kind === "role" && rows[0].field === "class") return rows[0].value.split(": ")[0];
-  return String(rows[0].value);
+  // The class is followed by the role, which has a column of its own.
+  if (isClass(rows[0])) return rows[0].value.split(": ")[0];
+  return rows[0].kind === "value" ? readable(rows[0].value) : String(rows[0].value);
+}
+
+/** A Python peer that runs another class than the scenario's records it as a role. */
+function isClass({ kind, field }) {
+  return kind === "role" && field === "class";
+}
+
+function headingOf([row]) {
+  return isClass(row) ? "acts as" : row.field;
 }
 
 function members(buckets) {
@@ -190,12 +202,12 @@ function selectedParts(look, rows) {
 }
 
 function fieldList(look, rows) {
-  const entries = fieldsOf(look.view, rows).map(([field, parts]) => {
+  const entries = fieldsOf(look.view, rows).map(([, parts]) => {
     const content =
       parts[0].kind === "buckets"
         ? bucketRows(look, parts)
         : marked(look, parts, "span", summary(look, parts));
-    return element("tr", element("th", field), element("td", content));
+    return element("tr", element("th", headingOf(parts)), element("td", content));
   });
   return element("table.fields", entries);
 }
@@ -221,14 +233,16 @@ function lastChange({ view: { model }, last, isNew }, table, rows) {
   const peer = rows.at(-1).peer;
   const changed = rows.filter((row) => row.start === last && row.peer === peer);
   const earlier = table.during(last, last).filter((row) => row.peer === peer && row.end === last);
-  const changes = [...groupBy(changed, (row) => row.field)].map(([field, now]) => {
+  const changes = [...groupBy(changed, (row) => row.field)].flatMap(([field, now]) => {
     const old = earlier.filter((row) => row.field === field && row.kind === now[0].kind);
     if (now[0].kind === "buckets") return field + turnover(model, members(old), members(now));
-    const [before, value] = [old[0]?.value, now[0].value];
-    if (typeof value !== "string" || typeof before !== "string") return field;
-    return ems(before + value) > 2 * UNBROKEN ? field : `${field} ${before} → ${value}`;
+    const name = headingOf(now);
+    if (typeof now[0].value !== "string" || typeof old[0]?.value !== "string") return name;
+    const [before, value] = [plainly(model, old), plainly(model, now)];
+    if (before === value) return isClass(now[0]) ? [] : name;
+    return ems(before + value) > 2 * UNBROKEN ? name : `${name} ${before} → ${value}`;
   });
-  const text = ` ${model.clock.moment(last)}, ${model.label(peer)}: ${changes.join(", ")}`;
+  const text = ` ${model.clock.moment(last)}, ${model.label(peer)}: ${changes.join("; ")}`;
   return element("p.muted.key", element("span.changed", "Last change"), text);
 }
 

@@ -107,6 +107,36 @@ def test_the_band_of_a_partition_names_its_sides(page: Page) -> None:
     assert "partition: p0 | p1 p2" in page.places()
 
 
+def test_the_state_panel_words_what_is_recorded_in_python_notation(page: Page) -> None:
+    values = [
+        (None, "none"),
+        (True, "yes"),
+        (set(), "empty"),
+        ({"x": None, "y": []}, "x: none, y: empty"),
+        ([pg.Peer(1), "tea"], "p1, tea"),
+        ((4, "A"), "(4, A)"),
+        ([1, 0], "[1, 0]"),
+        (["1", "None", "a], b"], "'1', 'None', 'a], b'"),
+        ("{a} or {None}", "{a} or {None}"),
+    ]
+
+    class Holder(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.held = values[cx.me][0]
+
+    page.open(pg.Scenario(Holder, peers=len(values)).simulate().replay())
+    page.press("End")
+    cells = page.run("[...$('.state').querySelectorAll('td > span')].map((it) => it.textContent)")
+    assert cells == [shown for _, shown in values]
+    assert page.run("$('.state td > span').title") == "None"
+
+
+def test_the_class_of_a_peer_is_what_it_acts_as(page: Page) -> None:
+    page.open(opening(course.load("generals")), "#t=0.1")
+    assert "acts as" in page.text(".state table")
+    assert "p0: role undecided → attack" in page.text(".state")
+
+
 def test_the_first_play_starts_at_the_first_caption_and_the_next_goes_on(page: Page) -> None:
     def toggled() -> float:
         """Plays and pauses within one task, so that no time passes."""
