@@ -215,8 +215,8 @@ def test_an_acceptor_keeps_the_chosen_value_through_both_proposals() -> None:
 
 def test_raft_opens_on_logs_with_different_commands() -> None:
     frame = default("raft", "partition")[1].still()
-    assert frame.state(0)["log"]["labels"] == ["1 x=1", "1 x=2", "1 x?"]
-    assert frame.state(4)["log"]["labels"] == ["1 x=1", "2 x=3"]
+    assert frame.state(0)["log"]["labels"] == ["t1: x=1", "t1: x=2", "t1: x?"]
+    assert frame.state(4)["log"]["labels"] == ["t1: x=1", "t2: x=3"]
 
 
 def test_figure_8_narrates_votes_elections_and_commits() -> None:
@@ -230,7 +230,7 @@ def test_figure_8_has_a_caption_when_the_doomed_entry_reaches_a_majority() -> No
     replay = default("raft", "figure-8")[1]
     (caption,) = (it for it in rows(replay, "captions") if "earlier term" in it["text"])
     frame = replay.at(caption["start"])
-    assert [it for it in range(5) if "2 x=2" in frame.state(it)["log"]["labels"]] == [0, 1, 2]
+    assert [it for it in range(5) if "t2: x=2" in frame.state(it)["log"]["labels"]] == [0, 1, 2]
 
 
 def test_the_arrows_between_the_generals_are_the_orders_sent() -> None:

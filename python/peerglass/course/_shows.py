@@ -37,7 +37,7 @@ def raft(self: Raft, show: pg.Show) -> None:
     show.role("role", self.role)
     show.value("term", self.term)
     show.value("voted for", self.voted_for)
-    entries = [f"{term} {command}" for term, command in self.log[1:]]
+    entries = [f"t{term}: {command}" for term, command in self.log[1:]]
     show.cells("log", entries, solid=self.commit_index, first=1)
     show.countdown("election", None if self.role == "leader" else self.due)
     show.message_label("RequestVote", "vote in {term}?")

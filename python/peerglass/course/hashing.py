@@ -94,7 +94,8 @@ class ConsistentHashing(pg.Protocol):
     def show(self, show: pg.Show) -> None:
         show.role("role", "member" if self.me in self.members else "outside")
         show.value("load", len(self.held))
-        show.cells("keys", [key if key in self.held else None for key in range(min(self.keys, 64))])
+        # Cells are coloured by label, and on the circle a colour means a machine.
+        show.cells("keys", ["✓" if key in self.held else None for key in range(min(self.keys, 64))])
         show.message_label(Join, "join")
         show.message_label(Keys, "keys {keys}")
         # Another ranking has no circle, and too many virtual nodes cannot be told apart.

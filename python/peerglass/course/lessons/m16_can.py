@@ -13,6 +13,7 @@ p0 owns a zone in a corner. Which nodes are its neighbours at the end, and why a
 the far sides of the square?
 """
 
+import math
 from collections.abc import Iterator
 from functools import partial
 
@@ -62,7 +63,8 @@ def longest_route(run: pg.Run) -> list[Moment]:
 
 
 def point(lookup: Moment) -> str:
-    coordinates = ", ".join(f"{it:.3f}" for it in lookup.fields["point"])
+    """Rounds down, because 1.000 is in no zone."""
+    coordinates = ", ".join(f"{math.floor(it * 1000) / 1000:.3f}" for it in lookup.fields["point"])
     return f"({coordinates})"
 
 

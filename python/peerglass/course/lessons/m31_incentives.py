@@ -71,8 +71,8 @@ def captions(run: pg.Run, replay: pg.Replay) -> Iterator[Caption]:
     riders = sorted({row["peer"] for row in rows(replay, "states", value="free rider")})
     winner, frame = complete[0].peer, replay.at(complete[0].time)
     whole, part = (frame.state(peer)["pieces"] for peer in (winner, riders[0]))
-    text = f"Peers upload to those that give them most. p{winner} has all {whole} pieces first;"
-    text += f" p{riders[0]}, which gives nothing, has {part}."
+    text = f"Peers upload to those that give them most. p{winner} has all {whole} pieces"
+    text += f" (blocks) first; p{riders[0]}, which gives nothing, has {part}."
     givers = [peer for peer in range(1, len(replay.peers)) if peer not in riders]
     if behind := [peer for peer in givers if int(frame.state(peer)["pieces"]) < int(part)]:
         text = f"p{riders[0]} gives nothing, yet has more pieces than {listed(behind)}:"
