@@ -6,7 +6,7 @@
 `flushed` is Peerglass's default, which flushes each message at both ends, and `periodic` flushes
 once a second. JetStream does not flush each write. Latency runs from the call to send until the
 receiving application has the 100 bytes. The rate counts messages that the receiver has taken, with
-up to 500 in flight.
+up to 500 in flight. The systems take turns, and the last lines have the medians.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-PINGS, BULK, WINDOW = 300, 10_000, 500
+PINGS, BULK, WINDOW, ROUNDS = 300, 10_000, 500, 5
 
 
 def body() -> bytes:
@@ -51,7 +51,7 @@ async def consume(bodies: AsyncIterator[bytes]) -> None:
             break
     latency = statistics.median(got - sent for sent, got in seen[:PINGS])
     rate = BULK / (seen[-1][1] - min(sent for sent, _ in seen[PINGS:]))
-    print(f"{latency * 1000:.2f} ms, {rate:.0f} messages a second", flush=True)
+    print(latency * 1000, rate, flush=True)
 
 
 async def peerglass(role: str, **options: Any) -> None:
@@ -59,7 +59,7 @@ async def peerglass(role: str, **options: Any) -> None:
 
     if role == "receiver":
         options |= {"listen": "127.0.0.1:8008", "strangers": "welcome"}
-    async with net.open(f"{role}.db", carriers=["websocket"], **options) as peer:
+    async with net.open(f"{role}.db", transports=["websocket"], **options) as peer:
 
         async def bodies() -> AsyncIterator[bytes]:
             async for item in peer:
@@ -101,7 +101,8 @@ SYSTEMS = {
 }
 
 
-def measure(system: str, server: str) -> None:
+def measure(system: str, server: str) -> tuple[float, float]:
+    """Returns the median latency in milliseconds, and the messages a second."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as children:
 
         def start(*command: str | Path, **options: Any) -> Any:
@@ -116,7 +117,20 @@ def measure(system: str, server: str) -> None:
         receiver = start(*script, "receiver", stdout=subprocess.PIPE, text=True)
         receiver.stdout.readline()
         start(*script, "sender")
-        print(f"{system}: {receiver.stdout.readline().strip()}", flush=True)
+        latency, rate = map(float, receiver.stdout.readline().split())
+        return latency, rate
+
+
+def compare(server: str) -> None:
+    def show(name: str, latency: float, rate: float) -> None:
+        print(f"{name}: {latency:.2f} ms, {rate:.0f} messages a second", flush=True)
+
+    results: dict[str, list[tuple[float, float]]] = {system: [] for system in SYSTEMS}
+    for system in [*SYSTEMS] * ROUNDS:
+        results[system].append(measure(system, server))
+        show(system, *results[system][-1])
+    for system, rows in results.items():
+        show(f"{system}, median of {ROUNDS}", *map(statistics.median, zip(*rows, strict=True)))
 
 
 if __name__ == "__main__":
@@ -124,7 +138,6 @@ if __name__ == "__main__":
         case [system, role]:
             asyncio.run(SYSTEMS[system](role))
         case [server]:
-            for system in [*SYSTEMS] * 3:
-                measure(system, server)
+            compare(server)
         case _:
             sys.exit(__doc__)

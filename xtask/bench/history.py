@@ -1,11 +1,12 @@
 """history.py PROGRAM FOLDER: the verdict and the time of each history in a folder.
 
 FOLDER has one subfolder for each model, such as `kv` or `list-append`. Each file is checked for
-the strongest consistency model, and transactions at every level. Every check is one process. The
-exit code is 1 if any takes 1 s, is undecided or fails.
+the strongest consistency model, and transactions at every level. Every check is one process, and
+its time the median of three. The exit code is 1 if any takes 1 s, is undecided or fails.
 """
 
 import json
+import statistics
 import subprocess
 import sys
 import time
@@ -21,6 +22,12 @@ LEVELS = (
 )
 
 
+def timed(command: list[str | Path]) -> tuple[float, "subprocess.CompletedProcess[str]"]:
+    start = time.perf_counter()
+    ended = subprocess.run(command, capture_output=True, text=True)
+    return time.perf_counter() - start, ended
+
+
 def main(program: str, folder: str) -> int:
     files = sorted(file for file in Path(folder).glob("*/*") if file.suffix != ".md")
     times: list[tuple[float, str]] = []
@@ -29,9 +36,9 @@ def main(program: str, folder: str) -> int:
         model = file.parent.name
         for level in LEVELS if model in ("list-append", "rw-register") else ("linearizable",):
             command = [program, "history", file, "--model", model, "--consistency", level, "--json"]
-            start = time.perf_counter()
-            ended = subprocess.run(command, capture_output=True, text=True)
-            seconds, name = time.perf_counter() - start, f"{model}/{file.name}"
+            runs = [timed(command) for _ in range(3)]
+            seconds, ended = statistics.median(it for it, _ in runs), runs[0][1]
+            name = f"{model}/{file.name}"
             found = ended.stderr.strip()
             if ended.stdout:
                 result = json.loads(ended.stdout)

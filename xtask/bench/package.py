@@ -1,5 +1,9 @@
-"""package.py PROGRAM: how fast the installed Python package is, beside the command line."""
+"""package.py PROGRAM: how fast the installed Python package is, beside the command line.
 
+Each figure is a median of at least three runs. Needs pandas and pytest.
+"""
+
+import os
 import statistics
 import subprocess
 import sys
@@ -49,20 +53,21 @@ def native() -> None:
     ratios = [
         timeit.timeit(lambda: scenario.simulate(capture="off"), number=1)
         / seconds("sim", LAB, "--threads", "1")
-        for _ in range(7)
+        for _ in range(3)
     ]
     print(f"{LAB.name}: {statistics.median(ratios):.2f} times as long as by the command line")
 
 
 def checker() -> None:
+    os.environ["PEERGLASS_LONG"] = "1"  # the tests' Paxos then has its full size
     sys.path.append(str(ROOT / "python/tests"))
     from test_protocol import Paxos, agreement
 
-    took = timeit.repeat(lambda: agreement(Paxos).check(surprises=0), number=1, repeat=5)
-    states = agreement(Paxos).check(surprises=0).states
+    took = timeit.repeat(lambda: agreement(Paxos).check(max_faults=0), number=1, repeat=5)
+    states = agreement(Paxos).check(max_faults=0).states
     print(f"Paxos in Python, {states:,} states: {statistics.median(took):.2f} s")
     raft = ["check", ROOT / "labs/leader.toml", "--states", "1000000"]
-    print(f"Raft, a million states: {statistics.median(seconds(*raft) for _ in range(5)):.2f} s")
+    print(f"Raft, a million states: {statistics.median(seconds(*raft) for _ in range(3)):.2f} s")
 
 
 def table() -> None:

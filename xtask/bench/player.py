@@ -2,7 +2,7 @@
 
 PAGE is a file from `peerglass inspect RUN --as html`. The default is a rumour among 1,000 peers
 that draw edges and a plot. The figures are CPU time of the page's main thread (script, layout and
-painting), so other load on the machine changes them little.
+painting). Other load on the machine raises them, since the page plays on between two readings.
 """
 
 import random

@@ -4,6 +4,7 @@ Run `cargo xtask site` first, and this with a Python that has an optimised build
 """
 
 import json
+import statistics
 import sys
 import time
 import zlib
@@ -15,15 +16,23 @@ from tab import tab_on
 from tools import run
 from website import SITE
 
+ROUNDS = 3
+
+
+def first_result(page: str) -> tuple[int, float]:
+    """Returns the compressed bytes and the seconds of a visit with an empty cache."""
+    with tab_on(SITE) as tab:
+        began = time.perf_counter()
+        if tab.visit(f"{page}.html") == "ready":
+            tab.use("Run tests")
+        seconds = time.perf_counter() - began
+        return sum(len(zlib.compress(file.read_bytes())) for file in tab.served), seconds
+
 
 def main() -> None:
     for page in ("mutex", "raft", "dht", "assignment-mutex"):
-        with tab_on(SITE) as tab:
-            began = time.perf_counter()
-            if tab.visit(f"{page}.html") == "ready":
-                tab.use("Run tests")
-            seconds = time.perf_counter() - began
-            size = sum(len(zlib.compress(file.read_bytes())) for file in tab.served)
+        visits = [first_result(page) for _ in range(ROUNDS)]
+        size, seconds = map(statistics.median, zip(*visits, strict=True))
         print(f"{page:28} {size / 1e6:5.1f} MB compressed, first result after {seconds:.1f} s")
     script = Path(__file__).resolve().with_name("playground_speed.py")
     native = json.loads(run(sys.executable, script))

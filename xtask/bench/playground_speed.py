@@ -36,7 +36,8 @@ def flood(peers: int) -> pg.Scenario:
 kademlia = pg.Scenario(peers=500, duration="120 s", lookup=[{"count": 500, "at": "90 s"}])
 WORK = {
     "Kademlia, 500 peers": lambda: kademlia.simulate(capture="off"),
-    "Kademlia, recorded": kademlia.simulate,
+    # Natively, the default would leave the records to the first view.
+    "Kademlia, recorded": lambda: kademlia.simulate(_eager=True),
     "Python, 30 peers, recorded": flood(30).simulate,
     "model checking, 3 peers": lambda: flood(3).check(2),
 }

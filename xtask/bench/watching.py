@@ -5,7 +5,6 @@ build as the program.
 """
 
 import argparse
-import json
 import os
 import shutil
 import statistics
@@ -18,9 +17,10 @@ from pathlib import Path
 from unittest.mock import patch
 
 import peerglass as pg
-from package import ROOT, tennis
+from package import tennis
 from peerglass import _memory, course
 from sharing import QUIC, TCP, Run, get, run, sharing, summary
+from simulator import sim, write_lab
 
 Trial = Callable[[], Run]
 View = Callable[[pg.Run], object]
@@ -34,7 +34,6 @@ CACHED_BYTES = 40
 
 class Options(argparse.Namespace):
     program: str
-    older: str | None
     peers: list[int]
     rounds: int
     mib: int
@@ -70,13 +69,9 @@ def scenario(peers: int) -> pg.Scenario:
     return pg.Scenario.from_file("lab.toml").but(peers=peers)
 
 
-def sim(program: str, peers: int, *words: str) -> Run:
-    return run([program, "sim", "../lab.toml", "--peers", str(peers), *words])
-
-
 def store(program: str, peers: int) -> Run:
     shutil.rmtree(f"run{peers}", ignore_errors=True)
-    return sim(program, peers, "--out", f"../run{peers}")
+    return run(sim(program, peers, "--out", f"../run{peers}"))
 
 
 def stored(program: str, peers: int) -> Path:
@@ -114,42 +109,56 @@ def simulate(options: Options) -> None:
 
 
 def on_demand(options: Options) -> None:
-    """A first view simulates the run again as far as it needs, so each gets a new run."""
     firsts = f"frame at {MOMENTS[1]} s, picture", f"topology at {MOMENTS[0]} s", "operation, text"
     for peers in options.peers:
         print(f"on demand, {peers:,} peers")
         for name in firsts:
-            it = scenario(peers).simulate()
-            print(f"  first {name}: {median_ms(partial(call, views(peers)[name], it), 1)}")
+            print(f"  first {name}: {median_ms(partial(first, peers, views(peers)[name]))}")
+        runs = [scenario(peers).simulate() for _ in range(3)]
+        records = max(map(len, runs))  # computes every record
         for name, view in views(peers).items():
-            trial = partial(call, view, it)
-            print(f"  later {name}: {median_ms(trial, 1)}, repeated {median_ms(trial, 1)}")
-        evicted(peers, len(it))
+            seconds = statistics.median(call(view, it).seconds for it in runs)
+            print(f"  later {name}: {1000 * seconds:,.0f} ms")
+        evicted(peers, records)
+
+
+def first(peers: int, view: View) -> Run:
+    """A first view simulates the run again as far as it needs, so each gets a new run."""
+    return call(view, scenario(peers).simulate())
 
 
 def evicted(peers: int, records: int) -> None:
     """Times a frame after the later records of the run have displaced its own from the cache."""
     name = f"frame at {MOMENTS[0]} s, picture"
-    budget = min(_memory.budget(), records * CACHED_BYTES)
-    with patch.object(_memory, "budget", return_value=budget):
+
+    def trial() -> Run:
         it = scenario(peers).simulate()
         len(it)  # computes every record
-        took = median_ms(partial(call, views(peers)[name], it), 1)
-    print(f"  evicted {name}, with a budget of {budget / 1e6:,.0f} MB: {took}")
+        return call(views(peers)[name], it)
+
+    budget = min(_memory.budget(), records * CACHED_BYTES)
+    with patch.object(_memory, "budget", return_value=budget):
+        print(f"  evicted {name}, with a budget of {budget / 1e6:,.0f} MB: {median_ms(trial)}")
 
 
 def everything(options: Options) -> None:
     """Counts by a field, which reads the contents of every record and keeps none."""
+
+    def count(it: pg.Run) -> int:
+        return it.count("fields.hops > 2")
+
     for peers in options.peers:
-        runs = pg.open(stored(options.program, peers)), scenario(peers).simulate()
-        disk, demand = (partial(call, it.count, "fields.hops > 2") for it in runs)
-        compare(f"reading everything, {peers:,} peers", {"stored": disk, "on demand": demand}, 1)
+        trials = {
+            "stored": partial(call, count, pg.open(stored(options.program, peers))),
+            "on demand": partial(first, peers, count),
+        }
+        compare(f"reading everything, {peers:,} peers", trials, options.rounds_for(peers))
 
 
 def recording(options: Options) -> None:
     for peers in options.peers:
         trials = {
-            "unrecorded": partial(sim, options.program, peers),
+            "unrecorded": partial(run, sim(options.program, peers)),
             "--out": partial(store, options.program, peers),
         }
         compare(f"sim, {peers:,} peers", trials, options.rounds_for(peers))
@@ -212,23 +221,6 @@ def transfer(options: Options) -> None:
             compare(f"{options.mib} MiB from {listen}", trials, options.rounds)
 
 
-def unrecorded(options: Options) -> None:
-    """Versions may send different numbers of messages, so each reports its own."""
-    sent: dict[str, int] = {}
-
-    def trial(program: str, peers: int) -> Run:
-        timed = sim(program, peers, "--threads", "1", "--json")
-        report = json.loads(Path("log").read_text().splitlines()[-1])
-        sent[program] = sum(it["sent"] for it in report["messages"].values())
-        return timed
-
-    for peers in options.peers:
-        trials = {it: partial(trial, it, peers) for it in (options.older, options.program) if it}
-        times = compare(f"sim on one thread, {peers:,} peers", trials, options.rounds_for(peers))
-        for program, seconds in zip(trials, times, strict=True):
-            print(f"  {program}: {sent[program] / seconds:,.0f} messages a second")
-
-
 SECTIONS = {
     "simulate": simulate,
     "demand": on_demand,
@@ -238,14 +230,12 @@ SECTIONS = {
     "replay": replay,
     "everything": everything,
     "transfer": transfer,
-    "unrecorded": unrecorded,
 }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=os.path.abspath)
-    parser.add_argument("older", nargs="?", type=os.path.abspath, help="an earlier release")
     parser.add_argument("--only", nargs="+", choices=SECTIONS, default=list(SECTIONS))
     parser.add_argument("--peers", nargs="+", type=int, default=[100, 1000, 10_000])
     parser.add_argument("--rounds", type=int, default=7)
@@ -253,9 +243,7 @@ def main() -> None:
     options = parser.parse_args(namespace=Options())
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         os.environ["XDG_CONFIG_HOME"] = os.getcwd()  # the user's settings must not apply
-        # The lab's expectations, which follow its experiment, hold only for 100 peers.
-        lab, _ = (ROOT / "labs/lookup.toml").read_text().split("[experiment]")
-        Path("lab.toml").write_text(lab)
+        write_lab()
         for name in options.only:
             SECTIONS[name](options)
 

@@ -1,8 +1,9 @@
-"""web.py PROGRAM: the link of `share --web` beside a plain TCP copy, and its memory for 10 GB.
+"""The link of `share --web` beside a plain TCP copy, and its memory for 10 GB.
 
 Needs Linux, root, `ip`, `cc`, `curl` and 20 GB in the temporary directory.
 """
 
+import argparse
 import filecmp
 import json
 import os
@@ -17,8 +18,7 @@ from pathlib import Path
 from links import SENDER, TCP, Link, hosts, row
 from star import compiled_emulator, line_with
 
-GIGABIT = Link(rtt_ms=1, mbit=1000, loss=0, mib=1024)
-ROUNDS = 5
+GIGABIT = Link(rtt_ms=1, mbit=1000, loss=0, mib=512)
 # In MiB. The first needs ZIP64 by itself.
 FOLDERS = {"100 MB": [1] * 100, "10 GB": [4500, *[50] * 101]}
 
@@ -76,15 +76,26 @@ def resident(process: int) -> int:
     return pages * os.sysconf("SC_PAGE_SIZE") >> 20
 
 
-def main() -> None:
-    program, cases = os.path.abspath(sys.argv[1]), ["plain", "file", "ZIP"]
+def speed(program: str, count: int) -> None:
+    cases = ["plain", "file", "ZIP"]
     with compiled_emulator() as emulator:
-        rounds = [[seconds(program, case, emulator) for case in cases] for _ in range(ROUNDS)]
+        rounds = [[seconds(program, case, emulator) for case in cases] for _ in range(count)]
     for case, times in zip(cases, zip(*rounds, strict=True), strict=True):
         ratio = statistics.median(all[0] / it for all, it in zip(rounds, times, strict=True))
         row(case, f"{statistics.median(times):.2f} s", f"{ratio:.2f} of plain TCP")
-    for name, sizes in FOLDERS.items():
-        row(name, "{} MiB before, {} at most".format(*memory(program, sizes)))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--only", choices=["speed", "memory"])
+    options = parser.parse_args()
+    if options.only != "memory":
+        speed(options.program, options.rounds)
+    if options.only != "speed":
+        for name, sizes in FOLDERS.items():
+            row(name, "{} MiB before, {} at most".format(*memory(options.program, sizes)))
 
 
 if __name__ == "__main__":
