@@ -270,7 +270,7 @@ fn open_bundle(
         Err(Unopened::Key(_)) => return Err(InvalidBundle::ExpiredKey),
         _ => return Err(InvalidBundle::Damaged),
     };
-    let parcel = Parcel::decode(&opened.text).map_err(|_| InvalidBundle::Damaged)?;
+    let parcel = Parcel::decode(opened.text).map_err(|_| InvalidBundle::Damaged)?;
     if !is_contact && mail.strangers(cx) == Strangers::Welcome {
         mail.add_person(card.clone(), None, cx);
     }

@@ -358,6 +358,6 @@ fn is_proof(mail: &mut Mail, sealed: &[u8], key: Public, challenge: Id) -> bool 
     };
     let opened = mail.identity.open(sealed, |from| from == key);
     let opened = opened.ok().filter(|opened| opened.from == key);
-    let parcel = opened.and_then(|opened| Parcel::decode(&opened.text).ok());
+    let parcel = opened.and_then(|opened| Parcel::decode(opened.text).ok());
     parcel.is_some_and(|parcel| parcel.items.iter().any(names_it))
 }

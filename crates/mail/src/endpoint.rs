@@ -296,7 +296,7 @@ impl Protocol for Endpoint {
 /// Decodes the plaintext of a parcel and encodes it again, for the fuzzer.
 #[must_use]
 pub fn recode_parcel(text: &[u8]) -> Option<Vec<u8>> {
-    Some(Parcel::decode(text).ok()?.encode())
+    Some(Parcel::decode(text.to_vec()).ok()?.encode())
 }
 
 /// Runs a handler of the inner protocol `C`. Its saves go to `cx`, and its effects are returned.

@@ -139,6 +139,16 @@ impl Frame {
     ///
     /// What is wrong with the bytes.
     pub fn decode(body: &[u8]) -> Result<Self, WireError> {
+        Self::read(body, Bytes::copy_from_slice)
+    }
+
+    /// Like [`Self::decode`], without copying the bytes of a long frame.
+    #[doc(hidden)]
+    pub fn decode_shared(body: &Bytes) -> Result<Self, WireError> {
+        Self::read(body, |part| keep(body, part))
+    }
+
+    fn read(body: &[u8], keep: impl FnOnce(&[u8]) -> Bytes) -> Result<Self, WireError> {
         let (mut kind, mut asks, mut card, mut unknown) = (None, false, &[][..], None);
         let (mut parcel, mut whole, mut unit, mut bytes) = (0, 0, 0, &[][..]);
         let (mut units, mut fields) = (&[][..], FieldReader::new(body));
@@ -169,7 +179,7 @@ impl Frame {
                 parcel,
                 whole,
                 unit,
-                bytes: Bytes::copy_from_slice(bytes),
+                bytes: keep(bytes),
                 asks,
             }),
             Some(2) => Ok(Frame::Got {
@@ -178,6 +188,16 @@ impl Frame {
             }),
             _ => Err(WireError::Invalid("an unknown kind of frame")),
         }
+    }
+}
+
+/// Returns a part of `whole`. It is copied unless it is long and nearly all of that: a slice keeps
+/// the whole in memory, and limits count only the part.
+pub(crate) fn keep(whole: &Bytes, part: &[u8]) -> Bytes {
+    if part.len() >= 16 * UNIT && whole.len() - part.len() <= UNIT {
+        whole.slice_ref(part)
+    } else {
+        Bytes::copy_from_slice(part)
     }
 }
 
@@ -309,6 +329,28 @@ mod tests {
             asks: true,
             unknown: Some([1, 2, 3, 4]),
         }
+    }
+
+    #[test]
+    fn a_part_shares_the_memory_of_its_frame_only_if_it_is_nearly_all_of_it() {
+        let is_shared = |length: usize, padding: usize| {
+            let part = Frame::Part {
+                parcel: 1,
+                whole: 1 << 20,
+                unit: 0,
+                bytes: vec![7; length].into(),
+                asks: false,
+            };
+            let mut body = part.encode();
+            put_bytes_field(&mut body, 99, &vec![0; padding]);
+            let body = Bytes::from(body);
+            assert_eq!(Frame::decode_shared(&body).as_ref(), Ok(&part));
+            let _held = Frame::decode_shared(&body);
+            !body.is_unique()
+        };
+        assert!(is_shared(16 * UNIT, 0));
+        assert!(!is_shared(15 * UNIT, 0));
+        assert!(!is_shared(16 * UNIT, UNIT));
     }
 
     proptest! {

@@ -12,6 +12,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use peerglass_core::{Key, Rng};
 
 use crate::card::Card;
+use crate::frame::keep;
 use crate::headers::{Headers, Lane};
 use crate::keys::Public;
 
@@ -313,12 +314,13 @@ impl Parcel {
     }
 
     /// Reads a parcel. Things that are not understood are left out: a later version may know more.
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
-        let (mut parcel, mut fields) = (Self::default(), FieldReader::new(bytes));
+    pub(crate) fn decode(text: Vec<u8>) -> Result<Self, WireError> {
+        let text = Bytes::from(text);
+        let (mut parcel, mut fields) = (Self::default(), FieldReader::new(&text));
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => parcel.card = Card::read(value.bytes()?).ok(),
-                2 => parcel.items.extend(decode(value.bytes()?)?),
+                2 => parcel.items.extend(decode(&text, value.bytes()?)?),
                 _ => {}
             }
         }
@@ -456,8 +458,8 @@ struct Read<'a> {
     wait: Duration,
 }
 
-/// `None`: a kind that this version does not know.
-fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
+/// Reads the item in `bytes`, a part of `text`. `None`: a kind that this version does not know.
+fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
     let (mut read, mut fields) = (Read::default(), FieldReader::new(bytes));
     while let Some((field, value)) = fields.next()? {
         match field {
@@ -480,7 +482,7 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
         }
     }
     let id = read.id.ok_or(WireError::Invalid("something has no id"))?;
-    let body = || Bytes::copy_from_slice(read.body.unwrap_or_default());
+    let body = || keep(text, read.body.unwrap_or_default());
     let topic = || read.topic.to_owned();
     let (position, wait) = (read.position, read.wait);
     let size = usize::try_from(read.number).unwrap_or(usize::MAX);
@@ -632,12 +634,12 @@ mod tests {
         fn parcels_round_trip(id: [u8; 16], text: String, body: Vec<u8>, millis: u32) {
             let items = items(Id(id), &text, &body, millis);
             let parcel = Parcel { card: None, items };
-            prop_assert_eq!(Parcel::decode(&parcel.encode()), Ok(parcel));
+            prop_assert_eq!(Parcel::decode(parcel.encode()), Ok(parcel));
         }
 
         #[test]
         fn any_bytes_are_a_parcel_or_an_error(bytes: Vec<u8>) {
-            let _ = Parcel::decode(&bytes);
+            let _ = Parcel::decode(bytes);
         }
     }
 
@@ -649,6 +651,6 @@ mod tests {
         let mut bytes = Vec::new();
         put_bytes_field(&mut bytes, 2, &item);
         put_varint_field(&mut bytes, 77, 1);
-        assert_eq!(Parcel::decode(&bytes), Ok(Parcel::default()));
+        assert_eq!(Parcel::decode(bytes), Ok(Parcel::default()));
     }
 }

@@ -175,7 +175,7 @@ impl Mail {
         let is_known = |who| self.people.has(who);
         let opened = self.identity.open(body, is_known);
         let opened = opened.map_err(|_| Refusal::Unreadable)?;
-        let parcel = Parcel::decode(&opened.text).map_err(|_| Refusal::Unreadable)?;
+        let parcel = Parcel::decode(opened.text).map_err(|_| Refusal::Unreadable)?;
         let origin = Origin {
             who: opened.from,
             path: None,

@@ -162,7 +162,7 @@ impl Mail {
             }
             Err(Unopened::Wrong) => return drop_it(path, "it is damaged or forged", cx),
         };
-        let Ok(parcel) = Parcel::decode(&opened.text) else {
+        let Ok(parcel) = Parcel::decode(opened.text) else {
             return drop_it(path, "what is in it makes no sense", cx);
         };
         if !self.routed.admits(path, opened.from, &parcel) {
