@@ -104,6 +104,14 @@ pub struct Receipt {
     pub(super) is_private: bool,
 }
 
+impl Receipt {
+    /// Returns whether the publisher waits for it. Any other is in time before the next frame.
+    #[must_use]
+    pub const fn is_awaited(&self) -> bool {
+        self.asks
+    }
+}
+
 impl Delivery {
     /// The number that its messages have instead of one in the inbox.
     pub const NUMBER: u64 = u64::MAX;
