@@ -21,6 +21,7 @@ from peerglass._guesses import explained
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call, Outcome
 from peerglass._warn import warn
+from peerglass.frame import Frame
 from peerglass.replay import Replay
 from peerglass.table import Table
 from peerglass.topology import Topology
@@ -376,10 +377,20 @@ class Run:
         return f"{len(self):,} records" + (f", only `{partial}`" if partial else "")
 
     def _repr_html_(self) -> str:
+        return self._display[0]
+
+    def _repr_svg_(self) -> str:
+        # An export to PDF takes no HTML.
+        return self._display[1]
+
+    @cached_property
+    def _display(self) -> tuple[str, str]:
+        """The HTML and the SVG. A notebook asks for both, and the topology reads all records."""
         topology = Topology(self._native.topology())  # first, because it may count the records
         overview = pictures.overview(repr(self)[1:-1], topology, self._summary)
         gap = self._missing_links(topology)
-        return overview + (f"<p>Note: {pictures.escape(gap)}.</p>" if gap else "")
+        note = f"<p>Note: {pictures.escape(gap)}.</p>" if gap else ""
+        return overview + note, topology.picture().svg
 
 
 class Operation:
@@ -425,10 +436,17 @@ class Operation:
 
     def _repr_html_(self) -> str:
         heading = pictures.escape(repr(self)[1:-1])
-        try:
-            still = self._run.replay(operation=self.name).still()._repr_html_()
-        except PeerglassError:
-            # Number 0 collects a protocol's background steps, which have no replay of their own.
-            still = ""
+        still = "" if self._still is None else self._still._repr_html_()
         walk = f"<pre style='max-height:24em;overflow:auto'>{pictures.escape(str(self))}</pre>"
         return f"<div><b>{heading}</b><br>{still}{walk}</div>"
+
+    def _repr_svg_(self) -> str | None:
+        return None if self._still is None else self._still.svg
+
+    @cached_property
+    def _still(self) -> Frame | None:
+        try:
+            return self._run.replay(operation=self.name).still()
+        except PeerglassError:
+            # Number 0 collects a protocol's background steps, which have no replay of their own.
+            return None

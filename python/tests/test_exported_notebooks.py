@@ -35,6 +35,8 @@ SHOWN: dict[str, Callable[[], object]] = {
     "counterexample": lambda: MUTEX.run_bug().found,
     "request": request,
     "topology": lambda: pg.Scenario(peers=6, duration=20).simulate().topology(),
+    "run": lambda: pg.Scenario(peers=6, duration=20).simulate(),
+    "operation": lambda: pg.Scenario(peers=6, duration=20).simulate().operation("p1:kad#1"),
     "live player": live_player,
 }
 
@@ -43,6 +45,17 @@ SHOWN: dict[str, Callable[[], object]] = {
 def test_a_notebook_stores_the_picture_as_svg(name: str) -> None:
     stored, _ = DisplayFormatter().format(SHOWN[name]())
     assert any("p1" in text for text in words(stored["image/svg+xml"]))
+
+
+def test_a_run_reads_its_topology_once_for_both_formats(monkeypatch: pytest.MonkeyPatch) -> None:
+    run, graphs = pg.Scenario(peers=6, duration=20).simulate(), []
+    monkeypatch.setattr("peerglass.run.Topology", lambda it: graphs.append(it) or pg.Topology(it))
+    stored, _ = DisplayFormatter().format(run)
+    assert {"text/html", "image/svg+xml"} <= stored.keys() and len(graphs) == 1
+
+
+def test_background_steps_store_no_picture() -> None:
+    assert pg.Scenario(peers=6, duration=20).simulate().operation("p1:kad#0")._repr_svg_() is None
 
 
 def test_a_search_without_a_counterexample_stores_no_picture() -> None:
