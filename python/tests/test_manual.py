@@ -29,6 +29,14 @@ def test_the_reference_has_every_exported_name() -> None:
     assert set(pg.__all__) - set(listed) == {"__version__", "open", "InvariantViolated"}
 
 
+def test_a_docstring_links_to_the_pages_that_it_names() -> None:
+    griffe = pytest.importorskip("griffe")
+    extensions = griffe.load_extensions(str(ROOT / "xtask/manual/docstrings.py"))
+    code = '"""See docs/reference/testing.md."""'
+    with griffe.temporary_visited_module(code, extensions=extensions) as module:
+        assert module.docstring.value == "See [Testing reference](../reference/testing.md)."
+
+
 def test_the_pictures_are_current(tmp_path: Path) -> None:
     python(ROOT / "xtask/manual/pictures.py", tmp_path)
     fresh, committed = (

@@ -1,19 +1,23 @@
 """Adapts what griffe reads from the package's sources to the reference."""
 
 import re
+from pathlib import Path
 
 import griffe
 
 DOCTEST = re.compile(r"^>>> .*(?:\n.+)*", re.MULTILINE)
+PAGE = re.compile(r"(?<![\w/])docs/([\w/-]+\.md)\b")
+DOCS = Path(__file__).parents[2] / "docs"
 INTERNAL = re.compile(r"\b(_\w|native\b)")
 BLOCKING_WRAPPERS = ("_blocking(", "_forward(")
 
 
 class Reference(griffe.Extension):
     def on_instance(self, *, obj: griffe.Object, **_: object) -> None:
-        """Marks doctests as code. Markdown would read `>>>` as three nested quotations."""
+        """Marks doctests, which Markdown reads as quotations, and links the manual's pages."""
         if obj.docstring:
             obj.docstring.value = DOCTEST.sub(r"```pycon\n\g<0>\n```", obj.docstring.value)
+            obj.docstring.value = PAGE.sub(_link, obj.docstring.value)
 
     def on_attribute(self, *, attr: griffe.Attribute, **_: object) -> None:
         """Links a blocking method, whose docstring exists only at run time, to its original."""
@@ -33,3 +37,9 @@ class Reference(griffe.Extension):
             # Otherwise an inherited one would take its place.
             for owner in (cls, *cls.mro()):
                 owner.members.pop("__init__", None)
+
+
+def _link(path: re.Match[str]) -> str:
+    """Replaces a path, which suits `help()`, by the page's title. The reference is in docs/api."""
+    title = (DOCS / path[1]).read_text("utf-8").partition("\n")[0].removeprefix("# ")
+    return f"[{title}](../{path[1]})"

@@ -20,7 +20,7 @@ Steps = list[tuple[str, float]]
 
 
 class ConformanceError(PeerglassError, AssertionError):
-    """A transport breaks a rule of docs/reference/testing.md. `rule` is the rule's name."""
+    """A transport breaks a rule in docs/reference/testing.md. `rule` is the rule's name."""
 
     rule: str
 

@@ -1,4 +1,4 @@
-"""Tools for testing applications and transports. docs/testing.md is the manual.
+"""Tools for testing applications and transports. See docs/testing.md.
 
 `assert_eventually` and `measure` use the event loop's clock, so they work on real transports and in
 a `World`. `peerglass.net.fixtures` offers these tools as pytest fixtures.
