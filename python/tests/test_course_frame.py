@@ -38,6 +38,43 @@ def test_the_list_has_every_module_in_order(capsys: Capture) -> None:
     assert numbers == sorted(set(numbers))
 
 
+@pytest.mark.parametrize("topic", ["CAP", "NTP", "Kademlia"])
+def test_the_indexes_name_topics_that_are_no_module(topic: str, capsys: Capture) -> None:
+    assert main([]) == 0 and topic in capsys.readouterr().out
+    root = Path(__file__).parents[2]
+    assert topic in (root / "docs/course.md").read_text("utf-8").partition("## Syllabus")[2]
+    # The book's contents are these headings.
+    notebooks = "".join(it.read_text("utf-8") for it in root.glob("notebooks/course/*.ipynb"))
+    assert re.search(f'"## .*{topic}', notebooks)
+
+
+def test_a_report_begins_with_its_result() -> None:
+    for report, result in [
+        (MUTEX.run(), "the invariants held in one simulation (3 peers"),
+        (MUTEX.run(duration="350 ms"), "UNDECIDED"),
+        (MUTEX.run_bug(), "an invariant is VIOLATED"),
+        (course.load("isolation").run(), "write skew."),
+    ]:
+        assert str(report).split("\n\n")[1].startswith(f"Result: {result}")
+
+
+def test_a_report_says_that_a_crash_has_left_a_request_unanswered() -> None:
+    assert "`commit` at 0.1 s, and then crashed" in str(course.load("commit").run("backup"))
+
+
+def test_the_report_of_cap_says_who_gives_up_what() -> None:
+    consistency = course.load("consistency")
+    report = consistency.run("cap")
+    text = " ".join(str(report).split())
+    assert "p1 stays consistent, but is not available" in text
+    assert "p2 stays available, but is not consistent: it reads the old value 1 after" in text
+    assert "never returned p1 got the request `get(x)` at 0.505 s" in text and "crashed" not in text
+    assert "linearizable: no, as" in text and "(every request returns): no, as" in text
+    roles = [report.replay().still().state(peer)["role"] for peer in range(3)]
+    assert roles == ["leader", "consistent", "available"]
+    assert "must choose" not in str(consistency.run("cap", faults=[]))
+
+
 def test_a_module_prints_its_lesson_and_writes_its_replay_here(tmp_path: Path) -> None:
     ended = python("-m", "peerglass.course", "05", folder=tmp_path)
     assert (ended.returncode, ended.stderr) == (0, "")
@@ -65,6 +102,7 @@ def test_each_variant_has_its_own_replay(tmp_path: Path) -> None:
         (["snapshot"], "did you mean `snapshots`?"),
         (["mutx"], "did you mean `mutex`?"),
         (["bully"], "did you mean `election`?"),
+        (["CAP"], "`peerglass course consistency --demo cap` runs"),
         (["Cristian"], "did you mean `clock-sync`?"),
         (["99"], "lists the modules"),
         ([""], "lists the modules"),
@@ -230,9 +268,12 @@ def test_a_figure_is_compared_as_a_value_or_as_a_bound() -> None:
     assert agrees(tolerance=1) == [False, True, True, False]
     assert agrees(relation="<=") == [True, True, True, False]
     assert agrees(relation=">=") == [False, False, True, True]
-    text = "x: measured 12,345, published at most 2n = 0.5 (they differ)"
+    text = "x: measured 12,345; the paper gives at most 2n = 0.5 (they differ)"
     assert str(Figure("x", 12345, 0.5, "2n", relation="<=")) == text
-    assert str(Figure("x", 1, 1, kind="fitted", source="y")) == "x: measured 1, fitted 1 [y]"
+    text = "x: measured 1; a fitted formula gives 2 (within the tolerance) [y]"
+    assert str(Figure("x", 1, 2, tolerance=1, kind="fitted", source="y")) == text
+    assert str(Figure("x", False, False, kind="expected")) == "x: no, as the lesson expects"
+    assert str(Figure("x", True, False, kind="derived")) == "x: yes, but theory gives no"
     assert not Figure("x", float("nan"), 1, relation="<=").agrees
 
 

@@ -81,7 +81,7 @@ def test_an_edit_is_checked_and_leaves_the_installed_course(worker: Worker, page
 
 def test_the_scenario_and_the_seed_are_the_chosen_ones(worker: Worker, pages: Pages) -> None:
     reply = ask(worker, pages["mutex"], "run", demo="token-ring", seed="77")
-    assert all(part in reply["text"] for part in ("token ring", "seed 77", "Figures"))
+    assert all(part in reply["text"] for part in ("token ring", "seed 77", "Measurements"))
     assert ask(worker, pages["mutex"], "run", bug="no-tie-break")["verdict"] == "violated"
     assert ask(worker, pages["mutex"], "run", bug="renamed")["verdict"] == "held"
 

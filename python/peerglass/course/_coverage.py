@@ -18,6 +18,8 @@ _FAULTS = {
     "partition": "partitions",
     "freeze": "pauses",
     "clock": "wrong clocks",
+    "sybil": "a Sybil attack",
+    "eclipse": "an eclipse attack",
 }
 """The kinds of faults of the model checker and of scenarios."""
 

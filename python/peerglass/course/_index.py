@@ -26,6 +26,8 @@ def load(name: str | int) -> Module:
     hint = "`peerglass course` lists the modules"
     if near := _nearest(wanted):
         hint = f"did you mean `{near}`?"
+        if wanted in (demo.name for demo in load(near).demos):
+            hint += f" `peerglass course {near} --demo {wanted}` runs that demonstration"
     raise PeerglassError(f"the course has no module {name!r}: {hint}")
 
 

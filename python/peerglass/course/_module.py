@@ -35,6 +35,8 @@ class Demo(_Simulated):
     """Measures the run, or further runs of the scenario."""
     check: Search | None = None
     """The first search of `Module.check`, which by default simulates the demonstration."""
+    finding: Callable[[Run], str | None] | None = None
+    """States a result that the invariants allow, such as a stale read. It opens the report."""
 
     @property
     def name(self) -> str:
@@ -97,10 +99,12 @@ class Module:
         """Simulates a demonstration, checks its invariants and measures its figures."""
         chosen, scenario = self._demo(demo), self.scenario(demo, **changes)
         report = chosen._simulate(scenario)
-        if chosen.figures is None or report.run is None or report.verdict != "held":
+        if report.run is None or report.verdict != "held":
             return report
         try:
-            return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
+            figures = tuple(chosen.figures(scenario, report.run)) if chosen.figures else ()
+            finding = chosen.finding(report.run) if chosen.finding else None
+            return replace(report, figures=figures, _finding=finding)
         except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as why:
             if not changes:
                 raise

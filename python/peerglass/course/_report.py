@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
@@ -18,13 +18,13 @@ WIDTH = 100
 _LISTED = 8
 """The most pending operations that a report prints."""
 
-KINDS = {
-    "published": "stated in the paper that is named",
-    "derived": "computed for the protocol and the scenario of this module",
-    "fitted": "a formula whose constant was chosen to match simulations",
-    "expected": "what the lesson predicts for this run, without a proof for others",
+_AUTHORITIES = {
+    "published": "the paper gives",
+    "derived": "theory gives",
+    "fitted": "a fitted formula gives",
+    "expected": "the lesson expects",
 }
-"""What each kind of figure means."""
+"""How a report introduces the reference value of each kind of figure."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Figure:
 
     `formula` gives the reference value, such as `2(n-1)`, and `source` says where it is from.
     `tolerance` is the absolute difference that sampling explains. With a `relation` other than `=`,
-    the reference value is a bound.
+    the reference value is a bound. If both values are `bool`, they are printed as yes or no.
     """
 
     name: str
@@ -54,12 +54,19 @@ class Figure:
         return {"=": abs(excess), "<=": excess, ">=": -excess}[self.relation] <= self.tolerance
 
     def __str__(self) -> str:
+        authority, source = _AUTHORITIES[self.kind], f" [{self.source}]" if self.source else ""
+        if isinstance(self.measured, bool) and isinstance(self.published, bool):
+            answer, reference = ("yes" if it else "no" for it in (self.measured, self.published))
+            remark = f"as {authority}" if self.agrees else f"but {authority} {reference}"
+            return f"{self.name}: {answer}, {remark}{source}"
+        measured, published = _number(self.measured), _number(self.published)
         bound = {"=": "", "<=": "at most ", ">=": "at least "}[self.relation]
         formula = f"{self.formula} = " if self.formula else ""
-        reference = f"{self.kind} {bound}{formula}{_number(self.published)}"
-        source = f" [{self.source}]" if self.source else ""
         remark = "" if self.agrees else " (they differ)"
-        return f"{self.name}: measured {_number(self.measured)}, {reference}{source}{remark}"
+        if self.agrees and self.relation == "=" and measured != published:
+            remark = " (within the tolerance)"
+        reference = f"{authority} {bound}{formula}{published}"
+        return f"{self.name}: measured {measured}; {reference}{remark}{source}"
 
 
 def _number(value: float) -> str:
@@ -88,6 +95,7 @@ class Report:
     """The result of `Scenario.check` or `hunt`, if the search was one of them."""
     _view: Callable[[Run], Replay] = Run.replay
     _parts: tuple[str, ...] = ()
+    _finding: str | None = None
 
     @property
     def verdict(self) -> Literal["held", "violated", "undecided"]:
@@ -106,27 +114,41 @@ class Report:
         return self._view(self.run)
 
     def __str__(self) -> str:
-        lines = [fill(self.title), "", "Invariants"]
-        lines += [fill(f"{name}: {says}", "  ") for name, says in self.invariants.items()]
-        if self.figures:
-            lines += ["", "Figures", *(fill(str(figure), "  ") for figure in self.figures)]
-            kinds = dict.fromkeys(figure.kind for figure in self.figures)
-            lines += [fill(f"({kind}: {KINDS[kind]})", "  ") for kind in kinds]
-        if self.pending:
-            lines += ["", "Requests that did not return"]
-            lines += [fill(f"{it.call!r} at {it.peer}", "  ") for it in self.pending[:_LISTED]]
-            lines += [f"  and {len(self.pending) - _LISTED} more"] * (len(self.pending) > _LISTED)
-        return "\n".join([*lines, "", *self._conclusion()])
+        invariants = [f"{name}: {says}" for name, says in self.invariants.items()]
+        lists = {
+            "Invariants that were checked": invariants,
+            "Measurements": [*map(str, self.figures)],
+            "Requests that never returned": self._unanswered(),
+        }
+        lines = [fill(self.title), "", *self._result()]
+        for heading, items in lists.items():
+            lines += ["", heading, *(fill(item, "  ") for item in items)] if items else []
+        return "\n".join(lines)
 
-    def _conclusion(self) -> list[str]:
+    def _unanswered(self) -> list[str]:
+        listed = self.pending[:_LISTED]
+        crashed = cut_short(self.run, listed) if listed and self.run is not None else ()
+        lines = [
+            f"{call.peer} got the request `{written(call.call)}` at {call.start:g} s"
+            + (", and then crashed" if call.ask in crashed else "")
+            for call in listed
+        ]
+        return lines + [f"and {len(self.pending) - _LISTED} more"] * (len(self.pending) > _LISTED)
+
+    def _result(self) -> list[str]:
+        # The title is the line above.
+        covered = self.covered.replace(f' of "{self.title}" (', " (")
         if self.violation is not None:
             notes = [fill(f"Note: {gap}") for gap in self.gaps]
-            return [fill(f"VIOLATED in {self.covered}:"), self.violation, *notes]
-        start = "UNDECIDED after" if self.gaps else "The invariants held in"
+            return [fill(f"Result: an invariant is VIOLATED in {covered}:"), self.violation, *notes]
+        start = "Result: UNDECIDED after" if self.gaps else "Result: the invariants held in"
+        lines = []
+        if self._finding is not None:
+            lines, start = [fill(f"Result: {self._finding}"), ""], "The invariants below held in"
         if self._parts:
-            lines = [start, *(fill(f"- {part}", "  ") for part in self._parts)]
+            lines += [start, *(fill(f"- {part}", "  ") for part in self._parts)]
         else:
-            lines = [fill(f"{start} {self.covered}{'' if self.gaps else '.'}")]
+            lines += [fill(f"{start} {covered}{'' if self.gaps else '.'}")]
         return lines + ["because"] * bool(self.gaps) + [fill(gap, "  ") for gap in self.gaps]
 
     __repr__ = __str__
@@ -137,6 +159,25 @@ class Report:
 
     def _repr_svg_(self) -> str | None:
         return None if self.run is None else self.replay()._repr_svg_()
+
+
+def cut_short(run: Run, calls: Iterable[Call]) -> set[int]:
+    """Returns the asks of those pending calls whose peer has crashed since they began."""
+    crashes = [(row["peer"], int(row["t_ns"]) / 1e9) for row in run.rows("kind == down")]
+    return {
+        call.ask
+        for call in calls
+        if call.end is None and any(peer == call.peer and at >= call.start for peer, at in crashes)
+    }
+
+
+def written(command: object) -> str:
+    """Returns a command as the player writes it: `put(x, 1)` for `("put", "x", 1)`."""
+    match command:
+        case (str(name), *arguments):
+            return f"{name}({', '.join(map(str, arguments))})"
+        case _:
+            return str(command)
 
 
 def combined(reports: Sequence[Report]) -> Report:

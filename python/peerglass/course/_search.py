@@ -16,7 +16,7 @@ from peerglass._native import PeerglassError
 from peerglass._outcome import UnrestWarning
 from peerglass.course import _coverage
 from peerglass.course._build import Build, build, roles
-from peerglass.course._report import WIDTH, Report
+from peerglass.course._report import WIDTH, Report, cut_short
 from peerglass.found import Found, IncompleteSearchWarning, in_lines
 from peerglass.protocol import LawBroken, World
 from peerglass.replay import Replay
@@ -111,11 +111,7 @@ class Explore:
 def unreturned(run: Run) -> str | None:
     """Counts the operations that have not returned, except those at peers that crashed."""
     calls = run.history
-    crashes = [(row["peer"], int(row["t_ns"]) / 1e9) for row in run.rows("kind == down")]
-    stuck = sum(
-        call.end is None and not any(peer == call.peer and at >= call.start for peer, at in crashes)
-        for call in calls
-    )
+    stuck = sum(call.end is None for call in calls) - len(cut_short(run, calls))
     return f"{stuck} of {len(calls)} requests never returned" if stuck else None
 
 

@@ -39,6 +39,9 @@ class Value:
 class Linearizable(pg.Protocol):
     """Reads and writes both take effect at the leader, at one instant."""
 
+    choice = "consistent"  # what a follower remains in a partition
+    shows_choice = False
+
     def start(self, cx: pg.Context) -> None:
         self.role = "leader" if cx.me == LEADER else "follower"
         self.data: dict[str, Any] = {}
@@ -79,7 +82,8 @@ class Linearizable(pg.Protocol):
 
     @pg.shows
     def show(self, show: pg.Show) -> None:
-        show.role("role", self.role)
+        is_chooser = self.shows_choice and self.role == "follower"
+        show.role("role", self.choice if is_chooser else self.role)
         show.lane()
         show.message_label(Put, "{key} = {value}")
         show.message_label(Get, "get {key}")
@@ -90,6 +94,8 @@ class Linearizable(pg.Protocol):
 
 class Sequential(Linearizable):
     """Attiya and Welch's fast reads: a replica may lag, but all see the same order of writes."""
+
+    choice = "available"
 
     def get(self, key: str, cx: pg.Context) -> None:
         says = f"reads {key} = {self.data.get(key)}"

@@ -73,7 +73,9 @@ def tolerated(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
     n = scenario["peers"]
     most = sum(commits(crashes) for crashes in range(1, n))
-    yield derived("most crashes with which commands commit", most, (n - 1) // 2, "floor((n-1)/2)")
+    yield derived(
+        "most crashes under which commands still commit", most, (n - 1) // 2, "floor((n-1)/2)"
+    )
 
 
 def round_trips(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
@@ -81,7 +83,9 @@ def round_trips(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     requests = long.count("kind == sent && type == APPEND")
     answered = long.count("kind == received && type == APPENDED") / requests
     theory, error = (1 - scenario["fault.0.share"]) ** 2, 2 / math.sqrt(requests)
-    yield derived("requests that are answered", answered, theory, "(1-p)^2", tolerance=error)
+    yield derived(
+        "share of requests that are answered", answered, theory, "(1-p)^2", tolerance=error
+    )
 
 
 def captions(run: pg.Run) -> Iterator[Caption]:

@@ -72,7 +72,8 @@ def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     yield derived("executions per call", exact, 1)
     # The number of executions is geometric: each is the last one unless its result is lost.
     error = 4 * math.sqrt(p / TRIALS) / (1 - p)
-    yield derived("the same with plain retries", plain, 1 / (1 - p), "1/(1-p)", tolerance=error)
+    name = "executions per call if the server does not filter duplicates"
+    yield derived(name, plain, 1 / (1 - p), "1/(1-p)", tolerance=error)
 
 
 def captions(run: pg.Run) -> Iterator[Caption]:

@@ -183,7 +183,7 @@ def ntp_view(run: pg.Run) -> pg.Replay:
 MODULE = Module(
     4,
     "clock-sync",
-    title="Physical clock synchronization",
+    title="Physical clock synchronization: Cristian and NTP",
     paper="Cristian 1989",
     lesson=__doc__ or "",
     demos=[

@@ -78,8 +78,9 @@ def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     causal = sum(before for _, _, before in every)
     by_vector = sum(less(a.vector, b.vector) for a, b, _ in every)
     by_lamport = sum(a.lamport < b.lamport for a, b, _ in every)
-    yield derived("pairs with V(a) < V(b)", by_vector, causal, "those with a → b")
-    yield derived("pairs with L(a) < L(b)", by_lamport, causal, "those with a → b", relation=">=")
+    related = "the number with a → b"
+    yield derived("pairs of events with V(a) < V(b)", by_vector, causal, related)
+    yield derived("pairs of events with L(a) < L(b)", by_lamport, causal, related, relation=">=")
 
 
 class NoMaximum(Process):

@@ -69,7 +69,9 @@ def all_paid(world: pg.World) -> None:
 
 def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     n = scenario["peers"]
-    yield derived("markers", run.count("kind == sent && type == Marker"), n * (n - 1), "n(n-1)")
+    yield derived(
+        "markers sent", run.count("kind == sent && type == Marker"), n * (n - 1), "n(n-1)"
+    )
 
 
 class NoChannelState(Branch):

@@ -105,22 +105,30 @@ def ring_figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
         return arranged.simulate(capture="summary").count("kind == sent && type == Election")
 
     n = scenario["peers"]
-    yield derived("messages to announce", run.count("kind == sent && type == Elected"), n, "n")
+    yield derived(
+        "messages to announce the leader", run.count("kind == sent && type == Elected"), n, "n"
+    )
     cited = partial(Figure, source=unchecked("Chang and Roberts 1979"))
-    yield cited("messages, rising identifiers", cost(range(n)), 2 * n - 1, "2n-1")
-    yield cited("messages, falling identifiers", cost(range(n)[::-1]), n * (n + 1) / 2, "n(n+1)/2")
+    yield cited("messages if identifiers rise along the ring", cost(range(n)), 2 * n - 1, "2n-1")
+    yield cited("messages if they fall", cost(range(n)[::-1]), n * (n + 1) / 2, "n(n+1)/2")
     if math.factorial(n - 1) <= SAMPLES:
         costs, error = [cost((0, *rest)) for rest in permutations(range(1, n))], 1e-9
     else:
         costs = [cost(random.Random(seed).sample(range(n), n)) for seed in range(SAMPLES)]
         error = 4 * statistics.stdev(costs) / math.sqrt(SAMPLES)
     published = sum(n / k for k in range(1, n + 1))
-    yield cited("messages, mean", statistics.mean(costs), published, "n H(n)", tolerance=error)
+    yield cited(
+        "messages on average over their orders",
+        statistics.mean(costs),
+        published,
+        "n H(n)",
+        tolerance=error,
+    )
 
 
 def bully_figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     n, challenges = scenario["peers"], run.count("kind == sent && type == Election")
-    yield derived("challenges", challenges, n * (n - 1) / 2, "n(n-1)/2")
+    yield derived("challenges to higher peers", challenges, n * (n - 1) / 2, "n(n-1)/2")
 
 
 def ring_captions(run: pg.Run) -> Iterator[Caption]:

@@ -121,7 +121,7 @@ def movement(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     error = 4 * math.sqrt(n / (10 * TRIALS)) / (n + 1)
     share, by_modulo = moved(run.states[0], n), moved(Modulo(), n)
     yield derived("share of keys that a join moves", share, 1 / (n + 1), "1/(n+1)", tolerance=error)
-    yield derived("the same with modulo", by_modulo, n / (n + 1), "n/(n+1)", tolerance=error)
+    yield derived("that share with hash mod n", by_modulo, n / (n + 1), "n/(n+1)", tolerance=error)
 
 
 def balance(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
@@ -129,7 +129,9 @@ def balance(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     largest = statistics.fmean(max(loads(members, 1)) for members in clusters(100, TRIALS))
     harmonic = sum(1 / k for k in range(1, 101))
     error = 4 * math.pi / math.sqrt(6 * TRIALS)  # the largest arc has a Gumbel distribution
-    yield derived("largest of 100 random arcs", largest, harmonic, "H(n)", tolerance=error)
+    yield derived(
+        "largest of 100 random arcs, in mean arcs", largest, harmonic, "H(n)", tolerance=error
+    )
     v, n = scenario["parameters.virtual"], 20
     spread = (deviation(run.states[0], members) ** 2 for members in clusters(n, 5))
     measured, name = math.sqrt(statistics.fmean(spread)), f"deviation of the loads of {n} machines"

@@ -50,8 +50,8 @@ def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     many = scenario.but({"workload.0.count": 1000}).simulate(capture="off").summary["measures"]
     hops = d / 4 * n ** (1 / d)
     cited = partial(Figure, source=unchecked("Ratnasamy et al. 2001"))
-    yield cited("hops of 1,000 lookups", many["hops"], hops, "(d/4) n^(1/d)", tolerance=hops / 20)
-    yield cited("neighbours", run.summary["measures"]["neighbours"], 2 * d, "2d")
+    yield cited("mean hops of a lookup", many["hops"], hops, "(d/4) n^(1/d)", tolerance=hops / 20)
+    yield cited("neighbours per node", run.summary["measures"]["neighbours"], 2 * d, "2d")
 
 
 def longest_route(run: pg.Run) -> list[Moment]:

@@ -37,6 +37,11 @@ LEVELS = {
     Sequential: "sequential",
     ReadYourWrites: "read-your-writes",
 }
+PROPERTIES = {
+    "linearizable": "is linearizable",
+    "sequential": "is sequentially consistent",
+    "read-your-writes": "shows each client its own writes",
+}
 
 
 def store(protocol: type[Linearizable], peers: int, write_time: float) -> pg.Scenario:
@@ -76,6 +81,7 @@ def cap(peers: int = 3) -> pg.Scenario:
     return sequential(peers).but(
         protocol=Linearizable,
         classes={2: Sequential},
+        parameters={"shows_choice": True},
         title="CAP: consistent or available during a partition",
         asks=asks,
         faults=[pg.partition(0, at=0.3)],
@@ -134,7 +140,33 @@ def verdicts(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     for level in LEVELS.values():
         is_promised = is_promised or level in laws
         is_valid = history.check(run, "kv", level).valid
-        yield expected(f"the history is {level} (1: yes)", int(is_valid), int(is_promised))
+        yield expected(f"the history {PROPERTIES[level]}", is_valid, is_promised)
+
+
+def cap_verdicts(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    yield from verdicts(scenario, run)
+    is_available = all(call.end is not None for call in run.history)
+    yield expected("the store is available (every request returns)", is_available, False)
+
+
+def cap_finding(run: pg.Run) -> str | None:
+    match requests(run):
+        case [_, write, waiting, read] if waiting.end is None and is_stale(read, write):
+            return (
+                f"a replica that is cut off must choose. {waiting.peer} stays consistent, but is "
+                f"not available: its read never returns. {read.peer} stays available, but is not "
+                f"consistent: it reads the old value {read.result} after the write of "
+                f"{write.call[2]} has returned. Such a read breaks linearizability, the C of CAP, "
+                "but not the weaker sequential consistency."
+            )
+        case _:
+            return None
+
+
+def is_stale(read: pg.Call, write: pg.Call) -> bool:
+    """Returns whether a read has missed a write that had returned before it."""
+    is_later = write.end is not None and read.end is not None and write.end < read.start
+    return is_later and read.result != write.call[2]
 
 
 def view(run: pg.Run) -> pg.Replay:
@@ -170,7 +202,7 @@ def cap_captions(run: pg.Run) -> Iterator[Caption]:
     split = rows(run.replay(), "faults", kind="partition")[0]
     yield Caption(split["start"], "A partition cuts p0 off from the other replicas.")
     yield Caption(second.start, "p0 writes x = 2. The write returns, but cannot cross over.")
-    if waiting.end is None and stale.result != second.call[2]:
+    if waiting.end is None and is_stale(stale, second):
         yield Caption(
             stale.start,
             "p1 waits for p0: consistent, but not available. p2 answers at once with the old "
@@ -205,14 +237,14 @@ SMALL = {protocol: small(protocol) for protocol in LEVELS}
 MODULE = Module(
     17,
     "consistency",
-    title="Consistency models: linearizable, sequential, read-your-writes",
-    paper="Herlihy and Wing 1990; Attiya and Welch 1994; Terry et al. 1994",
+    title="Consistency models, linearizability and the CAP theorem",
+    paper="Herlihy and Wing 1990; Attiya and Welch 1994; Terry et al. 1994; Gilbert and Lynch 2002",
     lesson=__doc__ or "",
     demos=[
         Demo(linearizable, view=view, figures=verdicts, check=SMALL[Linearizable]),
         Demo(sequential, view=view, figures=verdicts, check=SMALL[Sequential]),
         Demo(read_your_writes, view=view, figures=verdicts, check=SMALL[ReadYourWrites]),
-        Demo(cap, view=cap_view, figures=verdicts, stall=unanswered),
+        Demo(cap, view=cap_view, figures=cap_verdicts, finding=cap_finding, stall=unanswered),
     ],
     bugs=[
         Bug(

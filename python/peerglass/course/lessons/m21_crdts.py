@@ -155,7 +155,7 @@ def semilattice(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
         "idempotent": [merge(x, x) == x for x in seen],
     }
     for name, cases in holds.items():
-        yield derived(f"cases in which merge is {name}", sum(cases), len(cases), "all")
+        yield derived(f"cases of {len(cases)} in which merge is {name}", sum(cases), len(cases))
 
 
 def counted(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:

@@ -138,7 +138,8 @@ def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     rng = random.Random(seed_of(run))
     measured = comparisons(scenario, 10, [rng.choices(range(1024), k=10) for _ in range(TRIALS)])
     error = 4 * 8 / math.sqrt(TRIALS)  # one exchange has a standard deviation of about 8
-    yield derived("for 10 random ones in 1,024 leaves", measured, expected(10, 10), tolerance=error)
+    name = "comparisons for 10 random differences in 1,024 leaves"
+    yield derived(name, measured, expected(10, 10), tolerance=error)
 
 
 def view(run: pg.Run) -> pg.Replay:

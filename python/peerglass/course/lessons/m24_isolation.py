@@ -122,12 +122,21 @@ def aborted(run: pg.Run) -> int:
     return sum(call.result is False for call in run.history)
 
 
+def skew(run: pg.Run) -> str | None:
+    names = [it.name for it in history.check(run, "list-append", "serializable").anomalies]
+    text = (
+        "write skew. Two transactions commit although each has missed the other's write, so no "
+        "serial order explains them. Snapshot isolation allows that."
+    )
+    return text if "G2-item" in names else None
+
+
 def anomalies(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """Write skew needs two transactions that each write what the other reads, and no common key."""
     names = [it.name for it in history.check(run, "list-append", "serializable").anomalies]
     pairs = list(concurrent(run))
     is_skewed = any(r1 & w2 and r2 & w1 and not w1 & w2 for r1, w1, r2, w2 in pairs)
-    yield expected("G2-item cycles", names.count("G2-item"), int(is_skewed))
+    yield expected("write skews (G2-item cycles)", names.count("G2-item"), int(is_skewed))
     yield expected("other anomalies", len(names) - names.count("G2-item"), 0)
     yield expected("aborted transactions", aborted(run), sum(bool(it[1] & it[3]) for it in pairs))
 
@@ -193,7 +202,7 @@ MODULE = Module(
     paper="Berenson et al. 1995; Adya 1999",
     lesson=__doc__ or "",
     demos=[
-        Demo(write_skew, view=view, figures=anomalies, check=at_rest(write_skew)),
+        Demo(write_skew, view=view, figures=anomalies, finding=skew, check=at_rest(write_skew)),
         Demo(serializable, view=view, figures=aborts, check=at_rest(serializable)),
     ],
     bugs=[

@@ -18,6 +18,7 @@ How many of the record's eight replicas are honest in each of the two demonstrat
 
 import math
 import statistics
+import warnings
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial
@@ -70,7 +71,11 @@ def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     large = sybil(scale * honest, scale * attackers).but(at_once, content=[], duration="1 ms")
     # Peers that share the first six bits with a key are closer to it than all others.
     regions: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
-    for peer, node in enumerate(large.simulate(seed_of(run)).topology().nodes):
+    with warnings.catch_warnings():
+        # Only the identifiers matter, so the run ends before any link exists.
+        warnings.filterwarnings("ignore", "the topology has no links")
+        nodes = large.simulate(seed_of(run)).topology().nodes
+    for peer, node in enumerate(nodes):
         regions[int(node["key"], 16) >> 250].append((int(node["key"], 16), peer))
     share = statistics.fmean(
         all(peer >= scale * honest for _, peer in distances[:k])
@@ -80,7 +85,7 @@ def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     theory = (attackers / (honest + attackers)) ** k
     # Nearby keys have the same closest peers, which leaves about one sample for four identities.
     error = 4 * math.sqrt(theory * (1 - theory) / (IDENTITIES / 4))
-    name = f"keys whose k = {k} closest peers are all attackers"
+    name = f"share of keys whose k = {k} closest peers are all attackers"
     yield derived(name, share, theory, "f^k", tolerance=error)
 
 
@@ -88,7 +93,7 @@ def honest_replicas(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     replicas = {row["peer"] for row in run.rows("kind == received && type == ADD_PROVIDER")}
     honest = sum(peer < scenario["peers"] for peer in replicas)
     theory = max(scenario["kademlia.k"] - scenario["fault.0.count"], 0)
-    yield derived("honest replicas against a attackers", honest, theory, "k - a")
+    yield derived("honest peers among the k replicas, with a attackers", honest, theory, "k - a")
 
 
 def captions(run: pg.Run, stores: list[Moment]) -> Iterator[Caption]:
