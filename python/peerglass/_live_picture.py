@@ -10,13 +10,11 @@ the user can control.
 from __future__ import annotations
 
 import contextlib
-import inspect
 import io
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from types import CodeType
 from typing import Any, NamedTuple, Self, SupportsIndex
 
 from peerglass._native import PeerglassError
@@ -61,9 +59,9 @@ class Sketch:
 class Picture:
     """Keeps the sketch of a view up to date. Without a view, it adds nothing."""
 
-    def __init__(self, view: View | None = None) -> None:
+    def __init__(self, view: View | None = None, *, draws: bool = True) -> None:
         self.sketch = Sketch()
-        self._view, self._draws = view, view is not None and _may_draw(view, set())
+        self._view, self._draws = view, view is not None and draws
         self._drawn: tuple[int, int] | None = None
         """The number of records that the sketch covers, and their fingerprint."""
 
@@ -172,26 +170,3 @@ def _repeated(sim: Simulation) -> Run:
     twin = Simulation(scenario, sim.seed, laws=(), intercept=None, actions=sim._done)
     twin._catch_up(sim._native.steps, sim._native.now)
     return twin._close(is_complete=False)
-
-
-def _may_draw(function: object, seen: set[object]) -> bool:
-    """Returns whether a function can reach `with_drawing`. Most views need no repetition."""
-    if isinstance(function, partial):
-        return any(_may_draw(it, seen) for it in (function.func, *function.args))
-    if not inspect.isfunction(function) or function in seen:
-        return False
-    seen.add(function)
-    names = set(_names(function.__code__))
-    named = [function.__globals__.get(name) for name in names]
-    # A name may also be that of a helper in a module or a class.
-    owners = [it for it in named if inspect.ismodule(it) or inspect.isclass(it)]
-    named += [vars(owner).get(name) for owner in owners for name in names]
-    named += inspect.getclosurevars(function).nonlocals.values()
-    return "with_drawing" in names or any(_may_draw(it, seen) for it in named)
-
-
-def _names(code: CodeType) -> Iterator[str]:
-    yield from code.co_names
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType):
-            yield from _names(inner)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from peerglass._native import Peer, PeerglassError
+from peerglass.course._report import written
 from peerglass.discovery import is_discovery
 from peerglass.simulation import Simulation
 
@@ -91,25 +92,21 @@ def _examples(sim: Simulation, peer: int) -> dict[int, Any]:
     return {
         index: ask.command
         for index, ask in enumerate(sim._scenario.asks)
-        if kinds[ask.peer] is kinds[peer] and not _stores_block(kinds[peer], ask.command)
+        if kinds[ask.peer] is kinds[peer] and not _is_setup(kinds[peer], ask.command)
     }
 
 
-def _stores_block(kind: type, command: object) -> bool:
-    """The course's erasure code stores one block, and raises for a second."""
+def _is_setup(kind: type, command: object) -> bool:
+    """A class lists in `_setup_commands` the commands that it takes only once."""
     match command:
-        case ("put", bytes()):
-            return any(it.__module__ == "peerglass.course.erasure" for it in kind.__mro__)
+        case (str(name), *_):
+            return name in getattr(kind, "_setup_commands", ())
         case _:
             return False
 
 
 def _label(command: object) -> str:
-    match command:
-        case (str(name), *arguments):
-            return line(f"{name}({', '.join(map(str, arguments))})")
-        case _:
-            return line(str(command))
+    return line(written(command))
 
 
 def _form(command: object) -> object:

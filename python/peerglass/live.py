@@ -84,7 +84,7 @@ class Session:
         session = cls(simulation, setup=f"from peerglass import course\n\nscenario = {call}")
         shown = module._shown(demo, bug)
         session._picture, session._model = (
-            Picture(shown.view),
+            Picture(shown.view, draws=module.views_draw),
             system_model(module.name, shown.name),
         )
         return session

@@ -80,6 +80,7 @@ class Owner(pg.Protocol):
 
     k, n = 3, 5
     timeout = 0.2
+    _setup_commands = ("put",)  # so the live controls do not offer a second one
 
     def start(self, cx: pg.Context) -> None:
         self.holders: dict[int, pg.Peer] = {}

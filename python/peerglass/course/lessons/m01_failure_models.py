@@ -121,6 +121,7 @@ MODULE = Module(
     "failure-models",
     title="Failure models: crash, omission, timing and Byzantine",
     paper="Schneider 1993; Hadzilacos and Toueg 1994",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(crash_stop, figures=tolerated, view=view, check=Hunt(crash_stop)),

@@ -215,6 +215,7 @@ MODULE = Module(
     "failure-detectors",
     title="Failure detectors: heartbeats, phi accrual and SWIM",
     paper="Chandra and Toueg 1996; Hayashibara et al. 2004; Das, Gupta, Motivala 2002",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(heartbeats, figures=mistakes, check=Hunt(jittery, seeds=5), view=view),

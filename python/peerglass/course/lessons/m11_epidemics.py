@@ -94,6 +94,7 @@ MODULE = Module(
     "epidemics",
     title="Epidemics: push, pull and push-pull",
     paper="Demers et al. 1987; Karp, Schindelhauer, Shenker, Vöcking 2000",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(it, figures=figures, view=view, check=Hunt(it, seeds=3))

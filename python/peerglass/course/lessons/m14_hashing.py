@@ -178,6 +178,7 @@ MODULE = Module(
     "hashing",
     title="Consistent hashing and rendezvous hashing",
     paper="Karger et al. 1997; Thaler and Ravishankar 1998",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(ring, figures=balance, check=Check(one_join), view=view),

@@ -243,6 +243,7 @@ MODULE = Module(
     "primary-backup",
     title="Primary-backup replication and leases",
     paper="Alsberg and Day 1976; Gray and Cheriton 1989",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(failover, view=view, figures=per_write, check=Check(small)),

@@ -163,6 +163,7 @@ MODULE = Module(
     "chain",
     title="Chain replication",
     paper="van Renesse and Schneider 2004",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[Demo(middle_crash, view=view, figures=messages, check=Hunt(any_crash, seeds=4))],
     bugs=[

@@ -203,6 +203,7 @@ MODULE = Module(
     "crdts",
     title="Conflict-free replicated data types",
     paper="Shapiro, Preguiça, Baquero and Zawirski 2011",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(counter, view=view, figures=counted, check=COUNTER),

@@ -150,6 +150,7 @@ MODULE = Module(
     "commit",
     title="Two-phase and three-phase commit",
     paper="Gray 1978; Skeen 1981",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(two_phase, view=view, figures=per_transaction, check=TWO),

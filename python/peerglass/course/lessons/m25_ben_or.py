@@ -164,6 +164,7 @@ MODULE = Module(
     "ben-or",
     title="FLP and randomized consensus",
     paper="Fischer, Lynch and Paterson 1985; Ben-Or 1983",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(mixed_inputs, view=view, figures=rounds, check=Hunt(mixed_inputs, seeds=3)),

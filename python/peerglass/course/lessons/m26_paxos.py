@@ -224,6 +224,7 @@ MODULE = Module(
     "paxos",
     title="Paxos",
     paper="Lamport 1998 and 2001",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(in_turn, view=view, figures=cost, check=Check(one_attempt)),

@@ -394,6 +394,7 @@ MODULE = Module(
     "raft",
     title="Raft, and a key-value store",
     paper="Ongaro and Ousterhout 2014",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(partition, view=view, figures=cost, stall=none_succeeds, check=RANDOM),

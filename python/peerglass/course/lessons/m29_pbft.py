@@ -340,6 +340,7 @@ MODULE = Module(
     "pbft",
     title="Practical Byzantine fault tolerance",
     paper="Castro and Liskov 1999",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(normal_case, view=view, figures=cost, check=Hunt(any_lies, seeds=4)),

@@ -128,6 +128,7 @@ MODULE = Module(
     "proof-of-work",
     title="Proof of work, selfish mining and double spending",
     paper="Nakamoto 2008; Eyal, Sirer 2014; Rosenfeld 2014",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(forks, figures=stale_blocks, view=view, check=Hunt(forks)),

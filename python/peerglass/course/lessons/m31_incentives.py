@@ -94,6 +94,7 @@ MODULE = Module(
     "incentives",
     title="Incentives: tit for tat and free riders",
     paper="Cohen 2003",
+    views_draw=False,
     lesson=__doc__ or "",
     demos=[
         Demo(swarm, figures=figures, view=view, check=Hunt(swarm, seeds=3)),
