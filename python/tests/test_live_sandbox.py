@@ -190,6 +190,7 @@ def test_live_ends_with_the_picture_of_the_lesson(module: str, demo: str) -> Non
     assert live["picture"] == (shown._document["picture"] or "graph")
     assert drawings(shown._document) <= drawings(live)
     assert places(shown._document) == places(live)
+    assert lesson.views_draw or not client.session._picture.sketch.strokes, "remove `views_draw`"
 
 
 def drawn(client: Client, kind: str) -> list[dict[str, Any]]:
@@ -214,6 +215,30 @@ def test_the_picture_follows_what_the_user_does_and_a_fork() -> None:
     assert client.rows == rows_of(client.session.document())
     client.send("crash", peer=2, at=before / 100)
     assert drawn(client, "graph_node") == []
+
+
+def test_a_later_flood_replaces_the_tree_of_the_first() -> None:
+    client = Client(Session.of_module("flooding", sandbox=True))
+    settle(client)
+    client.send("ask", peer=5, text="search")
+    settle(client)
+    tree = [it for it in drawn(client, "edges") if it["name"] == "first copy" and it["end"] is None]
+    assert sorted(to for it in tree for to in it["value"]["peers"]) == [*range(5), *range(6, 12)]
+
+
+def test_a_later_letter_is_drawn_at_the_mix_and_then_with_its_batch() -> None:
+    def labels() -> set[str]:
+        return {it["value"]["label"] for it in drawn(client, "graph_node") if it["end"] is None}
+
+    client = Client(Session.of_module("anonymity", sandbox=True, rounds=1))
+    settle(client)
+    client.send("ask", peer=2, text="(p3, hello)")
+    settle(client)
+    assert labels() == {"p2", "K0(K1(K3(hello)))", "mix p0"}
+    for peer in (3, 4, 5):
+        client.send("ask", peer=peer, text="(p2, other)")
+    settle(client)
+    assert {"K1(K3(hello))", "K3(hello)", "K2(other)"} <= labels()
 
 
 def test_the_picture_of_a_long_run_lags_only_until_the_player_looks() -> None:

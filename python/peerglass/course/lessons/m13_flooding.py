@@ -33,6 +33,9 @@ from peerglass.course.lessons._story import MOST_MARKS, Caption, rows, steps, te
 
 ITEMS = 400
 
+Message = dict[str, Any]
+"""A row of a replay's table of messages."""
+
 
 def flood(peers: int = 12) -> pg.Scenario:
     return pg.Scenario(
@@ -105,7 +108,9 @@ def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """The formula is only a bound if the time to live runs out."""
     n, ends = scenario["peers"], sum(len(it.neighbours) for it in run.states.values())
     sent, relation = run.count("kind == sent"), "<=" if run.count("type == stop") else "="
-    yield derived("messages over E links", sent, ends - (n - 1), "2E - (n-1)", relation=relation)
+    yield derived(
+        "messages of a flood over E links", sent, ends - (n - 1), "2E - (n-1)", relation=relation
+    )
 
 
 def steps_to(target: str, links: dict[str, list[str]]) -> float:
@@ -153,10 +158,13 @@ def graph_metrics(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     name = "clustering without random links"
     yield derived(name, lattice["clustering"], clustering, "3(k-2)/(4(k-1))", tolerance=3 / n)
     path = 2 * n / (3 * k) + 0.5
-    name, source = "mean path without them", "for a line; Watts and Strogatz's n/2k is for a ring"
+    name = "mean path length without random links"
+    source = "for a line; Watts and Strogatz's n/2k is for a ring"
     yield derived(name, lattice["path"], path, "2n/(3k) + 1/2", tolerance=0.3, source=source)
     shortened = run.summary["watched"]["graph"]["path"]
-    yield expected("mean path with them", shortened, path, "2n/(3k) + 1/2", relation="<=")
+    yield expected(
+        "mean path length with random links", shortened, path, "2n/(3k) + 1/2", relation="<="
+    )
 
 
 class Forgetful(Servent):
@@ -164,18 +172,25 @@ class Forgetful(Servent):
         return True
 
 
-def first_copies(replay: pg.Replay) -> dict[int, dict[str, Any]]:
+def floods(replay: pg.Replay) -> list[list[Message]]:
+    """Returns the messages of each flood, in the order in which the floods start."""
+    by_ask: dict[str, list[Message]] = {}
+    for message in rows(replay, "messages"):
+        by_ask.setdefault(message["operation"], []).append(message)
+    return [*by_ask.values()]
+
+
+def first_copies(flood: list[Message]) -> dict[int, Message]:
     """Returns the first message to reach each peer but the origin, in the order of arrival."""
-    received = sorted(rows(replay, "messages", fate="received"), key=lambda it: it["end_record"])
-    first: dict[int, dict[str, Any]] = {}
-    for message in received:
-        if message["to"] != received[0]["from"]:
-            first.setdefault(message["to"], message)
+    received = (it for it in flood if it["fate"] == "received" and it["to"] != flood[0]["from"])
+    first: dict[int, Message] = {}
+    for message in sorted(received, key=lambda it: it["end_record"]):
+        first.setdefault(message["to"], message)
     return first
 
 
 def captions(run: pg.Run, replay: pg.Replay) -> Iterator[Caption]:
-    first, *_, last = first_copies(replay).values()
+    first, *_, last = first_copies(floods(replay)[0]).values()
     yield Caption(first["start"], f"p{first['from']} sends a query to all its neighbours.")
     yield Caption(first["end"], "A peer forwards a new query, with a time to live of one less.")
     yield Caption(
@@ -189,12 +204,17 @@ def captions(run: pg.Run, replay: pg.Replay) -> Iterator[Caption]:
 
 
 def view(run: pg.Run) -> pg.Replay:
-    """Adds the tree of first copies, which no peer stores."""
+    """Adds the latest flood's tree of first copies, which no peer stores."""
     drawn = replay = run.replay()
-    tree = first_copies(replay)
-    for peer, message in tree.items() if len(tree) <= MOST_MARKS else ():
-        edge = partial(pg.Show.edges, name="first copy", peers=[peer])
-        drawn = drawn.with_drawing(edge, peer=message["from"], start=message["end"])
+    end, room = None, MOST_MARKS
+    for flood in reversed(floods(replay)):
+        tree = [it for it in first_copies(flood).values() if end is None or it["end"] < end]
+        if (room := room - len(tree)) < 0:
+            break
+        for message in tree:
+            edge = partial(pg.Show.edges, name="first copy", peers=[message["to"]])
+            drawn = drawn.with_drawing(edge, message["end"], end, peer=message["from"])
+        end = flood[0]["start"]
     return tell(drawn, captions(run, replay), "network")
 
 

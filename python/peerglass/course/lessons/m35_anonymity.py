@@ -22,7 +22,8 @@ import random
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import count, pairwise
+from itertools import count, islice, pairwise, zip_longest
+from typing import NamedTuple
 
 import peerglass as pg
 from peerglass.course import Bug, Demo, Figure, Hunt, Module, Script
@@ -30,7 +31,7 @@ from peerglass.course._search import Explore
 from peerglass.course.anonymity import Collaborator, Jondo, Mix, Sealed, User, WebServer
 from peerglass.course.lessons._figures import derived, unchecked
 from peerglass.course.lessons._replication import all_return, emits, events, final
-from peerglass.course.lessons._story import Caption, moments, steps, tell
+from peerglass.course.lessons._story import MOST_MARKS, Caption, moments, steps, tell
 
 PATHS = 3000
 
@@ -131,7 +132,13 @@ def linked(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     asks = mixes(scenario["parameters.mixes"], b, rounds)._asks
     tries = guesses(final(scenario.but(asks=asks), run))
     share, error = sum(tries) / len(tries), 4 / b / math.sqrt(rounds)
-    yield derived("messages linked by their order", share, 1 / b, "1/batch", tolerance=error)
+    yield derived(
+        "share of messages that an eavesdropper links by their order",
+        share,
+        1 / b,
+        "1/batch",
+        tolerance=error,
+    )
 
 
 def exposure(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
@@ -143,7 +150,7 @@ def exposure(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
             first.setdefault(event.url, event.predecessor)
     published = 1 - p * (n - c - 1) / n
     yield Figure(
-        "the first collaborator's predecessor is the initiator",
+        "share of paths on which the first collaborator's predecessor is the initiator",
         sum(peer == 0 for peer in first.values()) / len(first),
         published,
         "1 - p(n-c-1)/n",
@@ -175,47 +182,74 @@ def captions(run: pg.Run) -> Iterator[Caption]:
         )
 
 
-def draw_batch(show: pg.Show, run: pg.Run) -> None:
-    """Draws the first batch on each link, which no single mix knows, and highlights one message."""
-    graph = "the first batch, in its order on each link"
-    flushes = dict(sorted({it.peer: it for it in reversed(steps(run, "flush"))}.items()))
-    inputs = steps(run, "input")[: len(flushes[0].fields["order"])]
-    senders = [it.fields["source"]["peer"] for it in inputs]
-    orders = [list(range(len(senders)))]
-    for flush in flushes.values():
-        orders.append([orders[-1][place - 1] for place in flush.fields["order"]])
-    outputs = moments(run, f"kind == sent && peer == {max(flushes)}")
-    recipients = {item: sent.other for item, sent in zip(orders[-1], outputs, strict=False)}
+class Batch(NamedTuple):
+    """The messages that the first mix collects together, as far as they have come."""
+
+    number: int
+    start: float
+    calls: list[pg.Call]
+    orders: list[list[int]]
+    """The indices of the calls on each link, from the link to the first mix on."""
+
+
+def collected(run: pg.Run, cascade: list[int]) -> Iterator[Batch]:
+    """The links are FIFO, so each mix gets the batches, and each user's messages, in order."""
+    history, size = run.history, run.states[cascade[0]].batch
+    posts = {peer: iter([it for it in history if it.peer == peer]) for peer in run.states}
+    inputs = [it for it in steps(run, "input") if it.peer == cascade[0]]
+    flushes = steps(run, "flush")
+    by_mix = [[it.fields["order"] for it in flushes if it.peer == mix] for mix in cascade]
+    for index, first in enumerate(range(0, len(inputs), size)):
+        senders = (it.fields["source"]["peer"] for it in inputs[first : first + size])
+        calls = [call for sender in senders for call in islice(posts[sender], 1)]
+        orders = [list(range(len(calls)))]
+        for order in (it[index] for it in by_mix if index < len(it)):
+            orders.append([orders[-1][place - 1] for place in order])
+        yield Batch(index + 1, inputs[first].time if index else 0, calls, orders)
+
+
+def draw_batch(show: pg.Show, batch: Batch, cascade: list[int]) -> None:
+    """Draws a batch on each link, which no single mix knows, and highlights its first message."""
+    graph = f"batch {batch.number}, in its order on each link"
 
     def node(name: str, label: str, item: int | None = None) -> None:
         show.graph_node(graph, name, label, highlighted=item == 0)
 
-    for item, sender in enumerate(senders):
-        node(f"from {item}", f"p{sender}", item)
-    for link, order in enumerate(orders):
+    for item, call in enumerate(batch.calls):
+        node(f"from {item}", str(call.peer), item)
+    for link, order in enumerate(batch.orders):
         for item in order:
-            keys = [*list(flushes)[link:], recipients[item]]
+            recipient, text = batch.calls[item].call
+            keys = [*cascade[link:], int(recipient)]
             layers = "".join(f"K{peer}(" for peer in keys)
-            node(f"{link}.{item}", f"{layers}m{item + 1}{')' * len(keys)}", item)
-    for mix in flushes:
+            node(f"{link}.{item}", f"{layers}{text!s:.12}{')' * len(keys)}", item)
+    reached = cascade[: len(batch.orders)]
+    for mix in reached:
         node(f"mix {mix}", f"mix p{mix}")
-    for item in orders[-1]:
-        node(f"to {item}", f"p{recipients[item]}", item)
-        inner = [name for mix in flushes for name in (f"{mix}.{item}", f"mix {mix}")]
-        path = [f"from {item}", *inner, f"{len(flushes)}.{item}", f"to {item}"]
+    for item in batch.orders[-1]:
+        path = [f"from {item}"]
+        path += [
+            name for link, mix in enumerate(reached) for name in (f"{link}.{item}", f"mix {mix}")
+        ]
+        if len(batch.orders) > len(cascade):
+            node(f"to {item}", f"p{int(batch.calls[item].call[0])}", item)
+            path += [f"{len(cascade)}.{item}", f"to {item}"]
         for source, target in pairwise(path):
             show.graph_edge(graph, source, target, highlighted=item == 0)
 
 
 def with_cascade(run: pg.Run) -> pg.Replay:
-    """Places the mixes in a row, and adds the paths of the first batch."""
+    """Places the mixes in a row, and adds the paths of the latest batch."""
     replay = run.replay()
-    for peer, state in run.states.items():
-        if isinstance(state, Mix):
-            replay = replay.with_drawing(partial(pg.Show.place, column=peer), peer=peer)
-    # With a student's changes, a batch may never leave, or be too large to draw.
+    cascade = sorted(peer for peer, state in run.states.items() if isinstance(state, Mix))
+    for mix in cascade:
+        replay = replay.with_drawing(partial(pg.Show.place, column=mix), peer=mix)
+    # With a student's changes, a batch may lack a step, or be too large to draw.
     with suppress(LookupError, TypeError, ValueError, pg.PeerglassError):
-        replay = replay.with_drawing(partial(draw_batch, run=run))
+        drawn = [*collected(run, cascade)][:MOST_MARKS]
+        for batch, end in zip_longest(drawn, [it.start for it in drawn[1:]]):
+            draw = partial(draw_batch, batch=batch, cascade=cascade)
+            replay = replay.with_drawing(draw, batch.start, end)
     return replay
 
 
