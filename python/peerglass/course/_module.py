@@ -71,11 +71,11 @@ class Module:
     paper: str
     lesson: str
     demos: Sequence[Demo]
+    views_draw: bool = True
+    """Whether a demonstration's `view` adds drawings. If none does, live controls answer sooner."""
     bugs: Sequence[Bug]
     searches: Sequence[Search] = ()
     """Further searches of `check`, for mistakes that no bug of the module plants."""
-    views_draw: bool = True
-    """Whether a demonstration's `view` adds drawings. If none does, live controls answer sooner."""
 
     def scenario(self, demo: str | None = None, /, **changes: Any) -> Scenario:
         """Returns the scenario of a demonstration, to step through or to use in an experiment."""
