@@ -35,6 +35,8 @@ class Demo(_Simulated):
     """Measures the run, or further runs of the scenario."""
     check: Search | None = None
     """The first search of `Module.check`, which by default simulates the demonstration."""
+    finding: Callable[[Run], str | None] | None = None
+    """States a result that the invariants allow, such as a stale read. It opens the report."""
 
     @property
     def name(self) -> str:
@@ -69,6 +71,8 @@ class Module:
     paper: str
     lesson: str
     demos: Sequence[Demo]
+    views_draw: bool = True
+    """Whether a demonstration's `view` adds drawings. If none does, live controls answer sooner."""
     bugs: Sequence[Bug]
     searches: Sequence[Search] = ()
     """Further searches of `check`, for mistakes that no bug of the module plants."""
@@ -99,10 +103,12 @@ class Module:
         """Simulates a demonstration, checks its invariants and measures its figures."""
         chosen, scenario = self._demo(demo), self.scenario(demo, **changes)
         report = chosen._simulate(scenario)
-        if chosen.figures is None or report.run is None or report.verdict != "held":
+        if report.run is None or report.verdict != "held":
             return report
         try:
-            return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
+            figures = tuple(chosen.figures(scenario, report.run)) if chosen.figures else ()
+            finding = chosen.finding(report.run) if chosen.finding else None
+            return replace(report, figures=figures, _finding=finding)
         except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as why:
             if not changes:
                 raise
