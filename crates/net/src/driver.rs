@@ -80,6 +80,8 @@ pub(crate) struct Parts {
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
     pub(crate) desk: Desk,
     pub(crate) called: mpsc::UnboundedReceiver<Call>,
+    /// Calls that are not worth waking a thread for. They come before the next inputs.
+    pub(crate) idle_called: mpsc::UnboundedReceiver<Call>,
     pub(crate) recorder: BoxedRecorder,
     pub(crate) problems: watch::Sender<Problems>,
 }
@@ -182,6 +184,9 @@ impl Driver {
         while !is_over {
             let inputs = self.inputs().await;
             self.note_overflows();
+            while let Ok(call) = self.parts.idle_called.try_recv() {
+                self.take(Input::Call(call));
+            }
             for input in inputs {
                 is_over |= matches!(input, Input::End);
                 self.take(input);
@@ -383,7 +388,7 @@ impl Driver {
                 let Some(from) = self.parts.table.handle(carrier, &from) else {
                     return self.command(endpoint::Command::Overflow("address"));
                 };
-                let Ok(read) = Frame::decode(&frame) else {
+                let Ok(read) = Frame::decode_shared(&frame) else {
                     return;
                 };
                 let (frame, peer) = (read, from);

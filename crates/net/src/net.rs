@@ -38,6 +38,8 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Net {
     pub(crate) calls: mpsc::UnboundedSender<Call>,
+    /// For calls that may wait until something else wakes the driver.
+    pub(crate) idle_calls: mpsc::UnboundedSender<Call>,
     /// The number of requests so far.
     pub(crate) tags: Arc<AtomicU64>,
     pub(crate) queues: Arc<Queues>,
@@ -179,6 +181,7 @@ impl Net {
             card,
         } = ends;
         Self {
+            idle_calls: calls.clone(),
             calls,
             tags: Arc::default(),
             queues,

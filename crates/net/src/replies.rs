@@ -54,6 +54,13 @@ impl Net {
         self.tell(Command::Request(self.next_tag(), request));
     }
 
+    /// Like [`Self::notify`], but lets a driver that is asleep sleep on.
+    pub(crate) fn notify_later(&self, request: Request) {
+        let command = Command::Request(self.next_tag(), request);
+        // A peer that has stopped needs no notice.
+        let _ = self.idle_calls.send(Call::Command(command));
+    }
+
     pub(crate) fn next_tag(&self) -> Tag {
         self.tags.fetch_add(1, Ordering::Relaxed)
     }

@@ -22,7 +22,7 @@ use peerglass_node::{Node, Options};
 use peerglass_record::{Off, Tee};
 use peerglass_store::SavedError;
 use thiserror::Error;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use self::keys::Tables;
 pub use self::mode::Mode;
@@ -408,11 +408,13 @@ impl Settings {
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
         let host = Host::new(Endpoint::new(mail), ME, config, getrandom::u64()?)
             .saving(Some(disk), deferral::policy(flush_interval));
+        let (idle_calls, idle_called) = mpsc::unbounded_channel();
         let parts = Parts {
             table,
             carriers,
             desk,
             called,
+            idle_called,
             recorder,
             problems,
         };
@@ -422,6 +424,7 @@ impl Settings {
         }
         let end = Arc::new(OnceLock::new());
         let mut net = Net::new(ends, Arc::clone(&end));
+        net.idle_calls = idle_calls;
         (net.covert, net.problems) = (Some(Covert::of(&file)), Some(watched));
         requests.into_iter().for_each(|request| net.notify(request));
         if let Some(name) = name {

@@ -254,7 +254,8 @@ impl Subscriber {
         };
         let next = delivery.next();
         match delivery.receipt() {
-            Some(receipt) => self.net.notify(Request::Read(receipt).into()),
+            Some(read) if read.is_awaited() => self.net.notify(Request::Read(read).into()),
+            Some(read) => self.net.notify_later(Request::Read(read).into()),
             None => unread.push_front(Unread::Transient(delivery)),
         }
         next
