@@ -5,12 +5,14 @@
 
 #[cfg(unix)]
 pub(crate) mod completions;
+#[cfg(unix)]
+mod local;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures::future::{AbortHandle, BoxFuture, FutureExt, abortable};
+use futures::future::{BoxFuture, FutureExt, abortable};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use tokio::sync::mpsc::UnboundedSender;
@@ -36,12 +38,19 @@ impl Done {
     fn send<T: for<'py> IntoPyObject<'py> + Send + 'static>(self, result: PyResult<T>) {
         match self {
             #[cfg(unix)]
-            Self::Queued(callback, queue) => {
-                queue.send(Box::new(|py| Self::Direct(callback).call(py, result)));
-            }
+            Self::Queued(callback, queue) => queue.send(Self::Direct(callback).bind(result)),
             // This fails only if the caller's event loop is closed.
             Self::Direct(_) => call_back(|py| drop(self.call(py, result))),
         }
+    }
+
+    /// Returns the callback with its result, for an event loop to run.
+    #[cfg(unix)]
+    fn bind<T>(self, result: PyResult<T>) -> completions::Callback
+    where
+        T: for<'py> IntoPyObject<'py> + Send + 'static,
+    {
+        Box::new(|py| self.call(py, result))
     }
 
     /// Runs the callback on this thread.
@@ -60,13 +69,13 @@ impl Done {
 
 /// A call that may still be pending.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct Call(AbortHandle);
+pub(crate) struct Call(Box<dyn Fn() + Send + Sync>);
 
 #[pymethods]
 impl Call {
     /// Drops the call's future, unless it has finished.
     fn cancel(&self) {
-        self.0.abort();
+        self.0();
     }
 }
 
@@ -101,21 +110,28 @@ impl WorldCalls {
 
 impl Executor {
     /// Like [`Self::spawn`], but `work` begins in the order of the calls, which the runtime's
-    /// threads would not keep, and a result that is ready involves no other thread. Its first poll
-    /// must need no runtime.
+    /// threads would not keep, and runs on the caller's event loop if that has a queue. It must
+    /// need no runtime.
     pub(crate) fn spawn_in_order<T, F>(&self, done: Done, work: F) -> PyResult<Call>
     where
         T: for<'py> IntoPyObject<'py> + Send + 'static,
         F: Future<Output = PyResult<T>> + Send + 'static,
     {
         let mut work = Box::pin(work);
-        if matches!(self, Self::Runtime)
-            && let Some(result) = work.as_mut().now_or_never()
-        {
-            Python::attach(|py| done.call(py, result))?;
-            return Ok(Call(AbortHandle::new_pair().0));
+        match (self, done) {
+            (Self::World(_), done) => self.spawn(done, work),
+            #[cfg(unix)]
+            (Self::Runtime, Done::Queued(callback, queue)) => {
+                let work = work.map(|result| Done::Direct(callback).bind(result));
+                local::spawn(work.boxed(), queue)
+            }
+            (Self::Runtime, done) => match work.as_mut().now_or_never() {
+                Some(result) => {
+                    Python::attach(|py| done.call(py, result)).map(|()| Call(Box::new(|| ())))
+                }
+                None => self.spawn(done, work),
+            },
         }
-        self.spawn(done, work)
     }
 
     /// Runs `work` and passes its result to `done`.
@@ -129,7 +145,7 @@ impl Executor {
             Self::Runtime => drop(runtime()?.spawn(call)),
             Self::World(calls) => calls.push(call.map(drop).boxed())?,
         }
-        Ok(Call(handle))
+        Ok(Call(Box::new(move || handle.abort())))
     }
 }
 

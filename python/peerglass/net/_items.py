@@ -134,14 +134,13 @@ _CLASSES = {
 }
 
 
-def _item(fields: dict[str, Any], owner: _Owner) -> Any:
-    """Builds an item from the fields that the native module gives."""
-    kind = fields.pop("kind")
+def _item(taken: tuple[str, dict[str, Any]], owner: _Owner) -> Any:
+    """Builds an item from the class and the fields that the native module gives."""
+    kind, fields = taken
     if kind == "Stranger":
         return Stranger(**fields)
     of, event = _CLASSES[kind]
-    if "_item" in fields:
-        fields["_owner"] = owner
+    fields["_owner"] = owner
     # The `__init__` of a frozen dataclass would take longer than the rest of a delivery.
     item: Any = object.__new__(of)
     object.__setattr__(item, "__dict__", fields)
@@ -158,33 +157,35 @@ class _Stream:
         self,
         stream: _native.NetStream | _native.NetSubscriber,
         owner: _Owner,
-        overrides: dict[str, Any] | None = None,
+        can_return: bool = True,
     ) -> None:
-        self._stream, self._owner, self._overrides = stream, owner, overrides or {}
+        self._stream, self._owner, self._can_return = stream, owner, can_return
         self._turn = asyncio.Lock()
-
-    @property
-    def is_awaited(self) -> bool:
-        """Whether a reader waits, whose turn it is."""
-        return self._turn.locked()
+        self.readers = 0
+        """The number of readers that wait. The next item is theirs."""
 
     def take(self) -> Any:
         """Returns the next item if one is ready, and otherwise `None`."""
-        fields = self._stream.take()
-        if fields is None:
+        taken = self._stream.take()
+        if taken is None:
             return None
-        fields.update(self._overrides)
-        return _item(fields, self._owner)
+        if not self._can_return:
+            taken[1]["_can_return"] = False
+        return _item(taken, self._owner)
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Any:
         self._owner.check()
-        async with self._turn:
-            while await _result(self._stream.readable):
-                if item := self.take():
-                    return item
+        self.readers += 1
+        try:
+            async with self._turn:
+                while await _result(self._stream.readable):
+                    if item := self.take():
+                        return item
+        finally:
+            self.readers -= 1
         raise StopAsyncIteration
 
 

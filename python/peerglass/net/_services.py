@@ -256,8 +256,8 @@ class Server:
         try:
             while True:
                 await stream.next()
-                if fields := server.take():
-                    return _item(fields, self._owner)
+                if taken := server.take():
+                    return _item(taken, self._owner)
         except asyncio.CancelledError:
             # Otherwise the traceback keeps a service alive that the application cannot reach.
             if self._ends_with_loop:

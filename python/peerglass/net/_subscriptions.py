@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import re
 import warnings
 from collections.abc import Generator
@@ -14,7 +15,7 @@ from peerglass._native import OutboxFull, PeerglassError
 from peerglass._owner import _Owner
 from peerglass.net._base import _Base, _result
 from peerglass.net._items import Message, Priority, _restore_error, _Stream
-from peerglass.net._log import _log
+from peerglass.net._log import _log, logger
 from peerglass.net._payload import Format, encode
 from peerglass.net._time import Duration, _seconds, _waiting
 
@@ -51,7 +52,7 @@ class Subscriber:
 
     def __init__(self, native: _native.NetSubscriber, owner: _Owner, is_durable: bool) -> None:
         self._native, self._owner = native, owner
-        self._stream = _Stream(native, owner, {} if is_durable else {"_can_return": False})
+        self._stream = _Stream(native, owner, can_return=is_durable)
         self._has_opened = False
         self._streak = 0
 
@@ -88,11 +89,8 @@ class Subscriber:
         self._owner.check()
         # A message that is ready needs no turn of the event loop, but other tasks need some.
         self._streak = (self._streak + 1) % _MAX_STREAK
-        message = self._streak and not self._stream.is_awaited and self._take()
+        message = self._streak and not self._stream.readers and self._stream.take()
         return message or await anext(self._stream)
-
-    def _take(self) -> Message | None:
-        return self._stream.take()
 
     async def _open(self) -> None:
         self._owner.check()
@@ -182,5 +180,6 @@ class _Subscriptions(_Base):
         if failure:
             why, kind, subscriber = failure
             raise (_TopicFull if kind == "full" else TopicError)(why, kind, subscriber)
-        _log("published", None, topic=topic, copies=copies)
+        if logger.isEnabledFor(logging.DEBUG):
+            _log("published", None, topic=topic, copies=copies)
         return copies

@@ -23,7 +23,9 @@ def _timeout(timeout: Duration | None) -> float:
 
 def _waiting(wait: bool | Duration | None) -> tuple[bool, float | None]:
     """Returns whether a call waits for room, and for how many seconds at most."""
-    return wait is None or bool(wait), None if isinstance(wait, bool) else _seconds(wait)
+    if isinstance(wait, bool):
+        return wait, None
+    return wait is None or bool(wait), _seconds(wait)
 
 
 def _store_seconds(frozen: object, *fields: str) -> None:

@@ -135,7 +135,7 @@ class Subscriber(_Source[Message]):
     """An iterator over the messages of a subscription."""
 
     def _take(self) -> Message | None:
-        return self._inner._take()
+        return self._inner._stream.take()
 
 
 class Net(_Source[Message | Question | Broadcast | Stranger]):

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use pyo3::prelude::*;
 
-type Callback = Box<dyn FnOnce(Python<'_>) -> PyResult<()> + Send>;
+pub(super) type Callback = Box<dyn FnOnce(Python<'_>) -> PyResult<()> + Send>;
 
 /// The finished calls of one event loop.
 #[pyclass(frozen, weakref, module = "peerglass._native")]

@@ -11,7 +11,7 @@ use peerglass_net::{Incoming, ReceivedBroadcast, Redelivery};
 use pyo3::exceptions::PyValueError;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict};
+use pyo3::types::{PyBytes, PyDict, PyTuple};
 
 use super::{failure, seconds};
 use crate::call::{Call, Done, Executor};
@@ -126,7 +126,8 @@ impl NetStream {
     }
 }
 
-/// An item. It converts into the fields of its Python class, with the name of that as `kind`.
+/// An item. It converts into the name of its Python class and its fields. Those that have the
+/// class's default are left out, because building the dict is much of the cost of a short message.
 pub(crate) struct Shown(Incoming);
 
 impl From<Received> for Shown {
@@ -148,8 +149,8 @@ impl From<ReceivedBroadcast> for Shown {
 }
 
 impl<'py> IntoPyObject<'py> for Shown {
-    type Target = PyDict;
-    type Output = Bound<'py, PyDict>;
+    type Target = PyTuple;
+    type Output = Bound<'py, PyTuple>;
     type Error = PyErr;
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
@@ -159,26 +160,36 @@ impl<'py> IntoPyObject<'py> for Shown {
             fields.set_item(intern!(py, "id"), id.to_string())?;
             fields.set_item(intern!(py, "topic"), topic)?;
             fields.set_item(intern!(py, "body"), PyBytes::new(py, payload.body()))?;
-            fields.set_item(intern!(py, "content_type"), payload.content_type())
+            match payload.content_type() {
+                "application/octet-stream" => Ok(()),
+                stated => fields.set_item(intern!(py, "content_type"), stated),
+            }
+        };
+        let set_priority = |priority: Priority| match priority {
+            Priority::Normal => Ok(()),
+            _ => fields.set_item(intern!(py, "priority"), priority.name()),
         };
         let kind = match &self.0 {
             Incoming::Message(item) => {
                 set_content(item.from(), item.id(), item.topic(), item.payload())?;
-                fields.set_item(intern!(py, "priority"), item.priority().name())?;
+                set_priority(item.priority())?;
                 fields.set_item(intern!(py, "again"), item.is_again())?;
-                fields.set_item(intern!(py, "rejections"), item.rejections())?;
-                fields.set_item(intern!(py, "original_topic"), item.original_topic())?;
-                fields.set_item(intern!(py, "_can_return"), !item.is_transient())?;
-                "Message"
+                if item.is_transient() {
+                    fields.set_item(intern!(py, "_can_return"), false)?;
+                } else {
+                    fields.set_item(intern!(py, "rejections"), item.rejections())?;
+                    fields.set_item(intern!(py, "original_topic"), item.original_topic())?;
+                }
+                intern!(py, "Message")
             }
             Incoming::Request(item) => {
                 set_content(item.from(), item.id(), item.topic(), item.payload())?;
-                fields.set_item(intern!(py, "priority"), item.priority().name())?;
-                "Question"
+                set_priority(item.priority())?;
+                intern!(py, "Question")
             }
             Incoming::Broadcast(item) => {
                 set_content(item.from(), item.id(), item.topic(), item.payload())?;
-                "Broadcast"
+                intern!(py, "Broadcast")
             }
             Incoming::Stranger(item) => {
                 fields.set_item(intern!(py, "key"), item.card.key.to_string())?;
@@ -189,15 +200,14 @@ impl<'py> IntoPyObject<'py> for Shown {
                     intern!(py, "namesake"),
                     item.namesake.map(|key| key.to_string()),
                 )?;
-                "Stranger"
+                intern!(py, "Stranger")
             }
             _ => return Err(PeerglassError::new_err("the item has no class in Python")),
         };
-        fields.set_item(intern!(py, "kind"), kind)?;
         if matches!(self.0, Incoming::Message(_) | Incoming::Request(_)) {
             fields.set_item(intern!(py, "_item"), NetItem(Mutex::new(Some(self.0))))?;
         }
-        Ok(fields)
+        (kind, fields).into_pyobject(py)
     }
 }
 

@@ -7,6 +7,7 @@ use futures::future::{AbortHandle, BoxFuture, Shared, abortable};
 use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicError};
 use peerglass_net::{Message, Net};
 use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedStr;
 
 use super::{Encoded, NetPeer, Shown, failure, read_payload, read_priority, seconds};
 use crate::call::{Call, Done, Executor};
@@ -101,7 +102,15 @@ impl NetTopics {
 }
 
 /// `expires`, `key`, `priority`, `private`, `public`, `skip_full` and `durable`.
-type Options = (Option<f64>, Option<String>, String, bool, bool, bool, bool);
+type Options = (
+    Option<f64>,
+    Option<String>,
+    PyBackedStr,
+    bool,
+    bool,
+    bool,
+    bool,
+);
 
 fn publication(
     topic: &str,
@@ -156,7 +165,7 @@ impl NetSubscriber {
 
     fn readable(&self, done: Done) -> PyResult<Call> {
         let (opening, net, executor) = (self.0.clone(), self.1.clone(), self.2.clone());
-        self.2.spawn(done, async move {
+        self.2.spawn_in_order(done, async move {
             match opening.await {
                 Ok(Some(subscriber)) if subscriber.readable().await => Ok(true),
                 _ => failure::check(&net, &executor).map(|()| false),
