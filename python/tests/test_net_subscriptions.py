@@ -72,6 +72,29 @@ def test_publications_without_the_disk_arrive_in_order_on_sockets(tmp_path: Path
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("is_read", [True, False])
+def test_closing_warns_only_if_it_discards_publications(
+    world: World, caplog: pytest.LogCaptureFixture, is_read: bool
+) -> None:
+    a, b = world.open("a"), world.open("b")
+    world.introduce("a", "b")
+
+    async def main() -> int:
+        news = await b.subscribe("t")
+
+        async def read() -> int:
+            return len([await anext(news) for _ in range(400 * is_read)])
+
+        reader = asyncio.create_task(read())
+        for _ in range(400):
+            await a.publish("t", bytes(1000), durable=False)
+        await a.close()
+        return await reader
+
+    assert world.run(main()) == 400 * is_read
+    assert ("closing has discarded" in caplog.text) != is_read
+
+
 def test_mistakes_with_the_new_options_are_named(world: World) -> None:
     a = world.open("a")
 

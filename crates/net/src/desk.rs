@@ -85,6 +85,8 @@ pub(crate) enum Call {
     Batch(Tag),
     /// Passes warnings to this function too.
     OnWarning(fn(&str)),
+    /// Logs a warning.
+    Warn(String),
     /// Ends the peer.
     Stop,
 }
@@ -270,6 +272,10 @@ impl Desk {
             }
             Call::OnWarning(hook) => {
                 self.on_warning = hook;
+                return Wanted::Nothing;
+            }
+            Call::Warn(text) => {
+                self.tell(endpoint::Event::Warning(text));
                 return Wanted::Nothing;
             }
             Call::Stop => return Wanted::Stop,

@@ -160,7 +160,8 @@ class _Subscriptions(_Base):
         Subscribers that only `strangers="welcome"` has admitted get it if it is `public`. If there
         is no room for one subscriber, none gets it and a `TopicError` that is also an `OutboxFull`
         is raised, unless `skip_full` leaves that one out. With `wait`, either happens only after
-        waiting for room. The other arguments are those of `send`.
+        waiting for room. The other arguments are those of `send`. A cancelled call may have
+        published: repeat it with the same `key`.
 
         With `durable=False` it is much faster: sent at most once and in the order of its topic,
         without the disk, to the subscriptions that are open and online. It waits while one of them
