@@ -15,8 +15,8 @@ type Messages = BTreeMap<String, MessageSummary>;
 pub(super) fn results(real: &real::Summary, simulated: &Summary) -> String {
     let content = simulated.contents.first();
     let of_content = |text: fn(&ContentSummary) -> String| content.map_or_else(String::new, text);
-    let took = (content.and_then(|it| it.seconds))
-        .map_or("-".into(), |it| format!("{:.1} s (median)", it.p50));
+    let took =
+        (content.and_then(|it| it.seconds)).map_or("-".into(), |it| format!("{:.1} s", it.max));
     let hops = (simulated.lookups.as_ref())
         .map_or("-".into(), |it| format!("{:.1} on average", it.hops.mean));
     let bytes = |messages: &Messages| Size(messages.values().map(|it| it.bytes).sum());
@@ -41,8 +41,8 @@ pub(super) fn results(real: &real::Summary, simulated: &Summary) -> String {
         ),
         row("incomplete downloads", "none", of_content(unfinished)),
         row(
-            "time for a download",
-            format!("{:.1} s (max)", real.fetch_seconds),
+            "slowest download",
+            format!("{:.1} s", real.fetch_seconds),
             took,
         ),
         row("hops in a DHT lookup", real.lookup_hops, hops),
