@@ -351,10 +351,11 @@ impl BlockSource for Source {
     }
 }
 
-/// Overwrites a file from beginning to end, in place.
+/// Turns a file into zeros, in place. Writing them could outlast the timeout of the waiting fetch.
 fn change(path: &PathBuf) {
-    let length = std::fs::metadata(path).unwrap().len() as usize;
-    std::fs::write(path, vec![0; length]).unwrap();
+    let length = std::fs::metadata(path).unwrap().len();
+    let file = std::fs::File::create(path).unwrap();
+    file.set_len(length).unwrap();
 }
 
 /// The protocols of the network, with little patience: a fetch that cannot succeed should say so

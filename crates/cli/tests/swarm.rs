@@ -181,7 +181,8 @@ fn a_source_that_exits_during_an_upload_is_not_waited_for() {
     let quic = ["--network=private", "--listen=/ip4/127.0.0.1/udp/0/quic-v1"];
     let mut sender = here.start(&[&["share", "file", "--json", "--up=1M"], &quic[..]].concat());
     let shared = sender.json();
-    let receiver = get(&there, &shared, &["--patience=3", "--record=log.jsonl"]);
+    // Ample for a busy sender to exit, and shorter than QUIC's idle timeout of 10 s.
+    let receiver = get(&there, &shared, &["--patience=8", "--record=log.jsonl"]);
     sender.out(|line| line.contains(r#""fetching""#).then_some(()));
     sender.interrupt().fine();
     assert_ne!(receiver.end().code, Some(0));
