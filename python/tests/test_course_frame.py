@@ -14,7 +14,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass import course
-from peerglass.course import Bug, Check, Demo, Figure, Hunt, Script
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Script, _statements
 from peerglass.course.__main__ import main
 from peerglass.course.lessons import m05_clocks, m08_mutex
 from peerglass.course.mutex import RicartAgrawala
@@ -67,11 +67,12 @@ def test_the_report_of_cap_says_who_gives_up_what() -> None:
     report = consistency.run("cap")
     text = " ".join(str(report).split())
     assert "p1 stays consistent, but is not available" in text
-    assert "p2 stays available, but is not consistent: it reads the old value 1 after" in text
+    assert "p2 stays available, but is not consistent: it reads the old value A after" in text
     assert "never returned p1 got the request `get(x)` at 0.505 s" in text and "crashed" not in text
     assert "linearizable: no, as" in text and "(every request returns): no, as" in text
-    roles = [report.replay().still().state(peer)["role"] for peer in range(3)]
-    assert roles == ["leader", "consistent", "available"]
+    states = map(report.replay().still().state, range(3))
+    labels = [state.get("class") or state["role"] for state in states]
+    assert labels == ["leader", "consistent", "Available"]
     assert "must choose" not in str(consistency.run("cap", faults=[]))
 
 
@@ -81,6 +82,40 @@ def test_a_module_prints_its_lesson_and_writes_its_replay_here(tmp_path: Path) -
     for part in ("5. Lamport and", "tell you?", "clock_condition: ", "measured", "invariants held"):
         assert part in ended.stdout
     assert [file.name for file in tmp_path.iterdir()] == ["clocks.html"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "asked"),
+    [
+        (["dht"], ["stabilization"]),
+        (["dht", "--demo", "kademlia"], ["kademlia"]),
+        (["dht", "--demo", "fingers"], []),
+        (["dht", "--bug"], []),
+        (["consistency", "--demo", "cap"], ["cap"]),
+        (["consistency", "--demo", "read_your_writes"], ["read-your-writes"]),
+    ],
+)
+def test_a_run_asks_only_its_own_question(
+    arguments: list[str], asked: list[str], tmp_path: Path, capsys: Capture
+) -> None:
+    main([*arguments, "--out", str(tmp_path)])
+    questions = [it for it in capsys.readouterr().out.split("\n\n") if it.endswith("?")]
+    assert [it.split("`")[1] for it in questions] == asked
+
+
+def test_every_module_asks_about_its_first_demonstration_and_names_it_among_several() -> None:
+    for module in course.modules():
+        assert str(module._for_demo(module.demos[0].name)).endswith("?"), module.name
+        assert str(module._for_demo(None)).endswith("?") == (len(module.demos) == 1), module.name
+
+
+def test_a_report_lists_only_the_built_in_invariants_that_its_run_exercises() -> None:
+    dht, mining = course.load("dht"), course.load("proof-of-work")
+    assert list(dht.run("kademlia").invariants) == ["tables", "closest_found"]
+    stored = _statements.built_in(course.load("sybil").scenario())
+    assert list(stored) == ["tables", "blocks", "values"] and "k running peers" in stored["values"]
+    assert "no-double-spend" not in _statements.built_in(mining.scenario("forks"))
+    assert "no-double-spend" in _statements.built_in(mining.scenario("double-spend"))
 
 
 def test_without_assertions_nothing_passes(tmp_path: Path) -> None:

@@ -100,6 +100,22 @@ def test_fingers_lead_to_the_owner_of_every_key(peers: int) -> None:
     assert [call.result for call in sorted(run.history, key=lambda it: it.call)] == owners
 
 
+def test_a_query_that_gets_no_closer_is_not_told_as_progress() -> None:
+    _, replay = shown("dht", "kademlia")
+    _, closer, farther, _ = (it["text"] for it in rows(replay, "captions"))
+    assert closer.startswith("The answer leads p4 on to p32, p12 and p46.")
+    assert farther.startswith("p4 also asks p43, although p32 is closer to the key")
+    # The lesson's question names these peers too.
+    key = int(rows(replay, "operations", name="p4:kad#2")[0]["target"] * 2**24)
+    nearest = sorted(rows(replay, "peers"), key=lambda it: int(it["key"] * 2**24) ^ key)
+    assert [it["id"] for it in nearest[:4]] == [32, 12, 46, 43]
+
+
+def test_a_collaborator_is_labelled_by_its_class_alone() -> None:
+    frame = course.load("anonymity").run("crowds").replay().still()
+    assert [frame.state(peer)["class"] for peer in (18, 19)] == ["Collaborator"] * 2
+
+
 def test_more_nodes_than_identifiers_are_refused() -> None:
     with pytest.raises(pg.PeerglassError, match="64 identifiers"):
         course.load("dht").scenario("fingers", peers=65)

@@ -121,10 +121,10 @@ def test_the_marks_of_random_overlapping_requests_are_a_linearization(seed: int)
 def test_across_a_partition_one_read_waits_and_the_other_is_stale() -> None:
     run, replay = default("consistency", "cap")
     names = {it["name"] for it in drawn(replay.still(), "group")}
-    assert names == {"p0: put(x, 2) returns", "p1: get(x) waits", "p2: get(x) returns 1"}
+    assert names == {"p0: put(x, B) returns", "p1: get(x) waits", "p2: get(x) returns A"}
     assert history.check(run, "kv", "linearizable").violated
     connected, _ = shown("consistency", "cap", faults=[])
-    assert [call.result for call in connected.history[2:]] == [2, 1]
+    assert [call.result for call in connected.history[2:]] == ["B", "A"]
 
 
 def test_a_history_that_is_not_linearizable_has_no_marks() -> None:

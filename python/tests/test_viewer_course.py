@@ -181,4 +181,5 @@ def test_the_state_is_that_of_the_peer_in_the_caption(name: str, page: Page) -> 
     module = course.load("dht")
     page.open(module._demo(name)._simulate(module.scenario(name)).replay())
     peer = page.text(".state h2").removeprefix("State of ")
-    assert peer != "p0" and f"leads {peer} on" in page.text(".caption")
+    says = {"chord": f"leads {peer} on", "kademlia": f"{peer} also asks"}[name]
+    assert peer != "p0" and says in page.text(".caption")

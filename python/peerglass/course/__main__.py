@@ -86,9 +86,10 @@ def _list() -> None:
 
 
 def _run(module: Module, args: argparse.Namespace) -> int:
+    lesson = module._for_demo(module._demo(args.demo or None).name if args.bug is None else None)
     if args.live or args.sandbox:
         session = live.Session.of_module(module, args.demo, args.bug, sandbox=bool(args.sandbox))
-        print(f"{module}\n")
+        print(f"{lesson}\n")
         live.serve(session)
         return 0
     if args.bug is None:
@@ -97,7 +98,7 @@ def _run(module: Module, args: argparse.Namespace) -> int:
     else:
         variant = module._choose("bug", module.bugs, args.bug or None).name
         report = module.run_bug(variant)
-    print(f"{module}\n\n{report}\n")
+    print(f"{lesson}\n\n{report}\n")
     if report.run is not None:
         name = f"{module.name}-{variant}" if variant else module.name
         print(f"Replay   {_save(report, (args.out or Path()) / f'{name}.html')}")

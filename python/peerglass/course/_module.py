@@ -185,6 +185,19 @@ class Module:
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(names)}"
         raise PeerglassError(f"`{self.name}` has no {kind} {name!r}: {hint}")
 
+    def _for_demo(self, name: str | None) -> Module:
+        """Returns the module without the closing questions that name only other demonstrations.
+
+        `None` stands for a run that is no demonstration, such as that of a bug.
+        """
+        paragraphs, questions = self.lesson.strip().split("\n\n"), list[str]()
+        while paragraphs and paragraphs[-1].endswith("?"):
+            question = paragraphs.pop()
+            named = [demo.name for demo in self.demos if f"`{demo.name}`" in question]
+            if not named or name in named:
+                questions.insert(0, question)
+        return replace(self, lesson="\n\n".join(paragraphs + questions))
+
     def __str__(self) -> str:
         paragraphs = self.lesson.strip().split("\n\n")
         # Indented paragraphs are tables or drawings.

@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 from peerglass._arguments import NOT_CHECKED
 from peerglass._native import PeerglassError
 from peerglass._outcome import UnrestWarning
-from peerglass.course import _coverage
+from peerglass.course import _coverage, _statements
 from peerglass.course._build import Build, build, roles
 from peerglass.course._report import WIDTH, Report, cut_short
 from peerglass.found import Found, IncompleteSearchWarning, in_lines
@@ -273,7 +273,7 @@ def _invariants(
     scenario: Scenario, after: Sequence[Callable[[Run], object]] = ()
 ) -> dict[str, str]:
     """Returns the first paragraph of each invariant's docstring, by its name."""
-    invariants = scenario._builtin_laws()
+    invariants = _statements.built_in(scenario)
     for law in (*scenario._laws, *scenario._at_rest, *after):
         summary = (inspect.getdoc(law) or "").partition("\n\n")[0]
         invariants[law.__name__] = " ".join(summary.split())

@@ -124,7 +124,8 @@ class Jondo(pg.Protocol):
 
     @pg.shows
     def show(self, show: pg.Show) -> None:
-        show.role("role", "on a path" if self.back else "idle")
+        if not isinstance(self, Collaborator):  # whose disc has room only for its class
+            show.role("role", "on a path" if self.back else "idle")
         show.edges("predecessor", {peer for peer, _ in self.back.values() if peer is not None})
         show.message_label(Request, "{url}")
         show.message_label(Response, "response")

@@ -84,6 +84,9 @@ class Linearizable(pg.Protocol):
     def show(self, show: pg.Show) -> None:
         is_chooser = self.shows_choice and self.role == "follower"
         show.role("role", self.choice if is_chooser else self.role)
+        self._show_store(show)
+
+    def _show_store(self, show: pg.Show) -> None:
         show.lane()
         show.message_label(Put, "{key} = {value}")
         show.message_label(Get, "get {key}")

@@ -15,6 +15,8 @@ Watch the leader's timeline, and `commands`, in which a cell is dashed until it 
 Compare `crash-stop` with `timing`, where the same leader only pauses: the others cannot tell the
 difference.
 
+In `crash-stop`, what do the others notice of the crash, and for how long is there no leader?
+
 In `timing`, how many servers call themselves the leader at 4 s, and why does that do no harm?
 """
 

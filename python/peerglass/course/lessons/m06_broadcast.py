@@ -7,7 +7,8 @@ In the demonstration p0 asks a question, Q, and p1 answers, A. Every copy of Q i
 to the last peer. Watch its line: A arrives, is held back, and is delivered only after Q. The replay
 omits the relayed copies that arrive as duplicates.
 
-Which entry of A's vector tells the last peer that it has missed something, and from whom?
+In `causal`, which entry of A's vector tells the last peer that it has missed something, and from
+whom?
 """
 
 from collections import Counter

@@ -6,8 +6,8 @@ Leaving sends the deferred replies, which hands the lock on.
 Watch who defers whom: together the sets `deferred` are a queue that no single node stores. The
 demonstrations `token-ring` and `central-server` need fewer messages, and have other weak points.
 
-p1 and p2 ask at the same moment, with the same sequence number, and p0 asks a little later. In
-which order do they enter, and why does the lowest node number not go first?
+In `ricart-agrawala`, p1 and p2 ask at the same moment, with the same sequence number, and p0 asks a
+little later. In which order do they enter, and why does the lowest node number not go first?
 """
 
 import random

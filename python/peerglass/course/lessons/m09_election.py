@@ -6,8 +6,8 @@ the identifiers are arranged.
 The ring tolerates no crash. The demonstration `bully` does: a peer challenges all higher ones, and
 takes over if none answers in time. That is only as safe as its timeout.
 
-Watch how far each identifier travels before it is discarded. Which one gets furthest without
-winning, and how would you arrange the five to make the election as costly as possible?
+In `ring`, watch how far each identifier travels before it is discarded. Which one gets furthest
+without winning, and how would you arrange the five to make the election as costly as possible?
 """
 
 import math

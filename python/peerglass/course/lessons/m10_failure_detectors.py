@@ -8,8 +8,8 @@ the silence climb to the timeout. The demonstration `phi-accrual` reports a leve
 instead, and leaves the threshold to the application. In `swim` each peer probes only one other per
 period, so its load does not grow with the group, and a suspect has time to refute.
 
-Why is p1 suspected in its first outage but not in its second, and what does p1 pay for that when
-the real crash comes?
+In `heartbeats`, why is p1 suspected in its first outage but not in its second, and what does p1 pay
+for that when the real crash comes?
 """
 
 import math

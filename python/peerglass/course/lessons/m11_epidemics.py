@@ -7,7 +7,7 @@ push it nearly doubles in each round at first. Then the last few peers take long
 calls reach peers that already know. Pull ends fast: a straggler that asks is almost sure to find
 the rumour. The protocol is in crates/catalog/src/epidemic.rs.
 
-With push, after which round does half of the network know the rumour, and how many more rounds
+With `push`, after which round does half of the network know the rumour, and how many more rounds
 does the other half take?
 """
 

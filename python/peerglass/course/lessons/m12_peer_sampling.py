@@ -12,8 +12,8 @@ crates/overlay/src.
 p0 broadcasts at 6, 8 and 10 s, and two peers crash just before the third time.
 Watch the solid eager links thin out to a tree, and the dashed lazy ones repair it.
 
-How many GOSSIP messages do the first and the second broadcast take, and how does the third reach
-the peers whose parent has crashed?
+In `plumtree`, how many GOSSIP messages do the first and the second broadcast take, and how does the
+third reach the peers whose parent has crashed?
 """
 
 from collections import defaultdict

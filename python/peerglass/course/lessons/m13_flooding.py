@@ -12,7 +12,7 @@ demonstrations run the protocols in crates/overlay/src.
 In the first demonstration, watch the two fronts of the flood run around the ring. Solid arrows
 brought a peer its first copy; the other links carry only duplicates.
 
-How many of the messages bring a peer something new, and which peers are reached last?
+In `flood`, how many of the messages bring a peer something new, and which peers are reached last?
 """
 
 import math

@@ -9,8 +9,8 @@ needs no circle and is even, but computes n hashes for each key.
 Watch the circle while two machines join. Each virtual node of a newcomer takes over the arc before
 it, and only the keys on those arcs move.
 
-From how many machines does the first newcomer get its keys, and how many could it be at most with
-`virtual=1`?
+In `ring`, from how many machines does the first newcomer get its keys, and how many could it be at
+most with `virtual=1`?
 """
 
 import math

@@ -10,7 +10,11 @@ Fingers only make Chord fast. It is correct as long as each node knows its succe
 successor. In each period a node asks its successor for its predecessor, and adopts that one if it
 is nearer. At 4 s two nodes crash. Watch the solid successor and dashed predecessor arrows.
 
-p1 skips the crashed p2, and soon adopts it again. Who tells it to, and what ends this?
+In `stabilization`, p1 skips the crashed p2, and soon adopts it again. Who tells it to, and what
+ends this?
+
+In `kademlia`, p4 hears of the closest node, p32, after one round trip. Why does it still ask p43,
+which is farther from the key, and why does it never ask p21?
 """
 
 import math
@@ -36,7 +40,7 @@ from peerglass.course.lessons._overlays import (
     summary,
     workload,
 )
-from peerglass.course.lessons._story import Caption, listed, moments, rows, steps, tell
+from peerglass.course.lessons._story import Caption, Moment, listed, moments, rows, steps, tell
 
 
 def _formed(peers: int) -> float:
@@ -278,12 +282,23 @@ def lookup_captions(run: pg.Run, lookup: dict[str, Any], rule: str) -> Iterator[
     queries = moments(run, f"kind == step && peer == {peer}", "ask", "query")
     times = sorted({it.time for it in queries if start < it.time < end})
     for time in times[:4]:
-        asked = listed(it.fields["peer"]["peer"] for it in queries if it.time == time)
+        now = [it for it in queries if it.time == time]
+        asked = listed(it.fields["peer"]["peer"] for it in now)
         # At that moment the query would still cover the name of its sender.
         sent = next(it for it in moments(run, f"kind == sent && peer == {peer}") if it.time >= time)
         text = f"The answer leads p{peer} on to {asked}. {rule}"
+        # Only Kademlia records distances, and only it asks nodes that bring it no closer.
+        if now[0].name == "query":
+            best = min((it for it in queries if start <= it.time < time), key=_distance)
+            if min(map(_distance, now)) > _distance(best):
+                text = f"p{peer} also asks {asked}, although p{best.other} is closer to the key: "
+                text += "a lookup ends only when the k closest nodes it knows have all answered."
         yield Caption(midway(run, sent), text, opens=True)
     yield Caption(end, f"The lookup of p{peer} ends: {lookup['result']}.")
+
+
+def _distance(query: Moment) -> int:
+    return int(query.fields["distance"]["bytes"], 16)
 
 
 def _hex(turn: float) -> str:

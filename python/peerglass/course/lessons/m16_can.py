@@ -9,8 +9,8 @@ edge and come back at the opposite one. Arrows trace the longest.
 However many nodes join, each keeps about 2d neighbours in d dimensions, where a Chord node needs
 log n. The price is a path of (d/4) n^(1/d) hops.
 
-p0 owns a zone in a corner. Which nodes are its neighbours at the end, and why are two of them on
-the far sides of the square?
+In `grid`, p0 owns a zone in a corner. Which nodes are its neighbours at the end, and why are two of
+them on the far sides of the square?
 """
 
 import math

@@ -13,8 +13,12 @@ each bar has a mark there: its linearization point.
 The demonstration `cap` shows the CAP theorem (Gilbert and Lynch 2002). A replica that a partition
 cuts off from a write must choose: wait and stay linearizable, or answer with a stale value.
 
+In `linearizable`, why does a read take p2 longer than p1?
+
 In `read-your-writes`, what do the last two reads return, and why can no single order of the last
 four operations explain that?
+
+In `cap`, could p2 tell that its value is stale, and what would p1's read need in order to return?
 """
 
 import random
@@ -73,14 +77,23 @@ def read_your_writes(peers: int = 3) -> pg.Scenario:
     return store(ReadYourWrites, peers, 0)
 
 
+class Available(Sequential):
+    """Pictures label a peer of another class with its class and role. Both would not fit."""
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        self._show_store(show)
+
+
 def cap(peers: int = 3) -> pg.Scenario:
     """A partition cuts the leader off. p1 reads from the leader, and p2 from its own copy."""
     require_peers(peers, 3, "a leader and two kinds of follower take part")
-    asks = [pg.ask(0, ("put", "x", 1), 0.1), pg.ask(0, ("put", "x", 2), 0.5)]
+    # The values are letters, because pictures number the sides of a partition.
+    asks = [pg.ask(0, ("put", "x", "A"), 0.1), pg.ask(0, ("put", "x", "B"), 0.5)]
     asks += [pg.ask(1, ("get", "x"), 0.505), pg.ask(2, ("get", "x"), 0.545)]
     return sequential(peers).but(
         protocol=Linearizable,
-        classes={2: Sequential},
+        classes={2: Available},
         parameters={"shows_choice": True},
         title="CAP: consistent or available during a partition",
         asks=asks,
@@ -198,10 +211,10 @@ def captions(run: pg.Run) -> Iterator[Caption]:
 
 def cap_captions(run: pg.Run) -> Iterator[Caption]:
     first, second, waiting, stale = requests(run)
-    yield Caption(first.start, "p0 writes x = 1, and the write reaches every replica.")
+    yield Caption(first.start, "p0 writes x = A, and the write reaches every replica.")
     split = rows(run.replay(), "faults", kind="partition")[0]
     yield Caption(split["start"], "A partition cuts p0 off from the other replicas.")
-    yield Caption(second.start, "p0 writes x = 2. The write returns, but cannot cross over.")
+    yield Caption(second.start, "p0 writes x = B. The write returns, but cannot cross over.")
     if waiting.end is None and is_stale(stale, second):
         yield Caption(
             stale.start,

@@ -10,8 +10,8 @@ Watch `label`, and the outlines of the latest write quorum and read quorum. The 
 its linearization point. The writer's messages to all but p1 are slow, and the last peer has
 crashed. In `voting` each operation contacts only a random quorum, so some copies stay behind.
 
-The second read returns the new value although the write has not returned, and none of the writer's
-messages has reached that reader. Who brought the value there?
+In `slow-write`, the second read returns the new value although the write has not returned, and none
+of the writer's messages has reached that reader. Who brought the value there?
 """
 
 import math

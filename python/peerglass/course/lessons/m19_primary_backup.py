@@ -8,6 +8,8 @@ to act ends by itself, and the holder's countdown ends before the grantor's. But
 paused between checking its lease and acting on it. So each lease has a larger fencing token than
 the last, and the storage rejects older ones.
 
+In `failover`, which write is under way when p0 crashes, and who acknowledges it in the end?
+
 In `paused-holder`, p2 is frozen while it holds the lease, and writes when it wakes up. At no moment
 are two leases in force. Who stops that write, and by comparing which two numbers?
 """

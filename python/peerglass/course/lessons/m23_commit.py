@@ -11,6 +11,8 @@ Watch the votes, the decision and the roles on the timelines. In `blocking` the 
 just after its decision, and all its announcements are lost. In `backup` three-phase commit meets a
 crash at the same moment.
 
+In `two-phase`, from which moment may p1 no longer abort alone, and when does it learn the decision?
+
 In `blocking`, all participants are up and can reach each other. For how long do they stay in doubt,
 and what would have gone wrong if they had agreed to abort?
 """

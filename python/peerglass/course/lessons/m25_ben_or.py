@@ -12,6 +12,8 @@ six messages of every round. With the bug `fixed-coin` the protocol is determini
 of that schedule ends as it began. A run can only show some of these rounds, so the invariant allows
 20.
 
+In `mixed-inputs`, p0 proposes 0 in the first round, and yet the decision is 1. How can that be?
+
 In `adversary`, which process flips the coin in every round, and which result ends the stalemate?
 """
 

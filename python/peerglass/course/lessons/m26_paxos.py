@@ -7,8 +7,8 @@ p0, p1 and p2 are the acceptors. Watch their timelines: "≥ 4" is a promise, an
 proposal. In `duel` three proposers preempt each other on a lossy network, and an acceptor crashes.
 Safety never depends on timing; progress does.
 
-In the first demonstration, p3 proposes A, and later p4 is asked to propose B. At which moment is A
-chosen, does any peer know it then, and which message makes p4 give up B?
+In `in-turn`, p3 proposes A, and later p4 is asked to propose B. At which moment is A chosen, does
+any peer know it then, and which message makes p4 give up B?
 """
 
 from collections import defaultdict

@@ -9,8 +9,8 @@ committed. In the first demonstration the leader p0 is cut off with p1, and stil
 nevertheless. `random-faults` draws commands, crashes and partitions from its seed. `built-in` runs
 the Raft of crates/agree, which also compacts its log into snapshots.
 
-During the partition, p0 is asked to put 2 and p1 to get the value. Why does neither answer, and
-what becomes of their entries when the partition heals?
+In `partition`, while they are cut off, p0 is asked to put 2 and p1 to get the value. Why does
+neither answer, and what becomes of their entries when the partition heals?
 """
 
 import random

@@ -11,7 +11,8 @@ Watch the orders on the arrows, and the majority that one lieutenant takes. In `
 0 is retreat, and the entry (0, 2) is what p2 says that p0 said. In the first demonstration the
 commander p0 is the traitor. `seven-generals` has two traitors.
 
-What does the commander tell each lieutenant, and which of them acts against the order that it got?
+In `oral-messages`, what does the commander tell each lieutenant, and which of them acts against the
+order that it got?
 """
 
 import random

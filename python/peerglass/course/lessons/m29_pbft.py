@@ -11,6 +11,8 @@ solid one executed. In `equivocation` the primary p0 tells p1 that number 1 is A
 that it is B, and falls silent. In `two-view-changes` the first two primaries of seven replicas have
 crashed.
 
+In `normal-case`, how many equal replies does the client wait for, and why is one not enough?
+
 In `equivocation`, p1 becomes the primary, and has only ever accepted A as number 1. Which request
 does it give that number, and which messages force it to?
 """

@@ -10,8 +10,8 @@ In `selfish`, p0 hides its blocks and publishes them just in time to make the ot
 pays above a third of the hash power, or a quarter if it wins half of the ties. In `double-spend`,
 p0 pays p1 (the block with `$`) while it secretly mines a chain that takes the coin back (`!`).
 
-In the first demonstration, how many blocks does the deepest reorganisation replace, and so how many
-confirmations would have been enough?
+In `forks`, how many blocks does the deepest reorganisation replace, and so how many confirmations
+would have been enough?
 """
 
 import math

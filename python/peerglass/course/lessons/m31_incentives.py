@@ -8,8 +8,8 @@ Watch the two download curves, and in `small-swarm` who unchokes whom: dashed is
 A neighbour that gives something back moves into a regular slot. A free rider gives nothing, so it
 lives on optimistic unchokes and on the seeds, and falls behind.
 
-Every fourth peer is a free rider. How many pieces does p4 have when the first leecher completes the
-file, and who serves p4 from then on?
+In `swarm`, every fourth peer is a free rider. How many pieces does p4 have when the first leecher
+completes the file, and who serves p4 from then on?
 """
 
 from collections.abc import Iterator

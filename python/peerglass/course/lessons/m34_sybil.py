@@ -13,7 +13,7 @@ is one identity short.
 Watch where on the ring the attackers join at 8 s, and which peers around the key become its
 replicas at 15 s. Arrows then show the answers to the first lookup.
 
-How many of the record's eight replicas are honest in each of the two demonstrations?
+How many of the record's eight replicas are honest in `sybil`, and how many in `eclipse`?
 """
 
 import math

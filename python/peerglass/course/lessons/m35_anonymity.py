@@ -13,8 +13,8 @@ Both protocols must tolerate messages that the network or an attacker duplicates
 In `mixes`, K0(m) is m encrypted for p0: follow one message as it loses its layers and its place. In
 `crowds`, follow one request from p0 to the web server, and its response back.
 
-The first sender's message waits longest at p0. What is it waiting for, and what would an
-eavesdropper learn if it left at once?
+In `mixes`, the first sender's message waits longest at p0. What is it waiting for, and what would
+an eavesdropper learn if it left at once?
 """
 
 import math
