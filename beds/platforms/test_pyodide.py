@@ -83,8 +83,8 @@ def test_the_assets_have_licences_and_no_path_of_the_clone() -> None:
 def test_check_replays_the_deadlock_of_a_broken_mutex(tab: Tab) -> None:
     break_mutex(tab, "return True")
     assert tab.use("Check") == "violated"
-    assert "waits for ever" in tab.text(".status")
-    assert "waits for ever" in tab.in_player("textContent")
+    assert "wait for ever" in tab.text(".status")
+    assert "wait for ever" in tab.in_player("textContent")
     assert tab.errors == []
     tab.start("Reset")
     assert tab.use("Run") == "held"

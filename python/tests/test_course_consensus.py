@@ -32,7 +32,8 @@ def test_a_commit_takes_4m_messages_in_two_phases_and_6m_in_three(m: int) -> Non
 
 def test_a_crash_can_block_two_phases_but_not_three() -> None:
     commit, crashes = course.load("commit"), {"model": {"permanent_crashes": True}}
-    assert "is blocked" in commit.check("two-phase", kinds=["crash"], **crashes).violation
+    report = commit.check("two-phase", kinds=["crash"], **crashes)
+    assert "p1 and p2 are blocked" in report.violation
     assert commit.check("three-phase").verdict == "held"
     assert roles(run_of("commit", "backup"), [1, 2, 3]) == ["committed"] * 3
 

@@ -228,7 +228,7 @@ def test_changes_reach_the_scenario_and_its_figures() -> None:
     assert (figure.measured, figure.published) == (10, 10)
     merged = course.load("two-generals").scenario(copies=5, parameters={"acks": 1})
     assert merged["parameters"] == {"acks": 1, "copies": 5}
-    assert "waits for ever" in str(MUTEX.run(faults=[pg.loss(1.0, at=0.3)]))
+    assert "p0 and p2 wait for ever" in str(MUTEX.run(faults=[pg.loss(1.0, at=0.3)]))
     assert "still waiting" in str(MUTEX.run("token-ring", faults=[pg.loss(1.0, at=0.2)]))
     with pytest.raises(pg.PeerglassError, match="`pers`: pass `peers`, a key"):
         MUTEX.run(pers=4)

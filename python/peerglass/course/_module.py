@@ -19,6 +19,7 @@ from peerglass.course._report import Figure, Report, combined, fill
 from peerglass.course._sandbox import without_script
 from peerglass.course._search import Explore, Search, _Simulated, with_options
 from peerglass.course._sockets import cluster
+from peerglass.course._violation import captioned
 from peerglass.node import Node
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -202,10 +203,8 @@ def _with_cause(view: Callable[[Run], Replay], bug: Bug, run: Run) -> Replay:
     """Names the bug in a caption at the violation, where the replay opens."""
     replay = view(run)
     captions = {row["start"]: row["text"] for row in replay._rows("captions").dicts()}
-    for note in replay._rows("notes").dicts():
-        if note["kind"] == "violation":
-            captions[note["start"]] = textwrap.shorten(f"The bug: {bug.summary}.", 200)
-    return replay.presented(captions=captions)
+    cause = textwrap.shorten(f"The bug: {bug.summary}.", 200)
+    return replay.presented(captions=captioned(replay, captions, cause))
 
 
 Named = TypeVar("Named", Demo, Bug)

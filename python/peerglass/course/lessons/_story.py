@@ -10,11 +10,13 @@ from functools import partial
 from typing import Any, NamedTuple
 
 import peerglass as pg
+from peerglass.course._violation import captioned
 
 MOST_MARKS = 60
 """More marks than this cannot be read, and each copies the replay."""
 
 VIOLATED = "An invariant is violated. This run may not follow the rules in the earlier captions."
+STALLED = "Nothing more happens, and an invariant is violated. The earlier captions may not apply."
 
 
 class Moment(NamedTuple):
@@ -75,6 +77,11 @@ def listed(peers: Iterable[pg.Peer | int | str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
+def said_of(peers: Sequence[pg.SeenPeer], one: str, several: str) -> str:
+    """Says something of each of these peers: "p1 waits", or "p1 and p2 wait"."""
+    return f"{listed(map(str, peers))} {one if len(peers) == 1 else several}"
+
+
 def marked(replay: pg.Replay, text: str, marks: Sequence[Moment]) -> pg.Replay:
     """Labels moments that leave no trace in a peer's state. `text` may name their `{fields}`."""
     for mark in marks if len(marks) <= MOST_MARKS else ():
@@ -96,6 +103,5 @@ def tell(replay: pg.Replay, captions: Iterable[Caption], picture: str | None = N
                 texts[time] = text if len(text) <= 200 else f"{text[:199]}…"
                 opening = time if opens else opening
     # The replay opens here, where a caption written for the correct algorithm may be false.
-    for violation in rows(replay, "notes", kind="violation"):
-        texts[violation["start"]] = VIOLATED
+    texts = captioned(replay, texts, VIOLATED, STALLED)
     return replay.presented(captions=texts, opening=opening, picture=picture)

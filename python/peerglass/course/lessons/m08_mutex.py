@@ -12,14 +12,15 @@ which order do they enter, and why does the lowest node number not go first?
 
 import random
 from collections.abc import Callable, Iterator
-from itertools import pairwise
+from contextlib import suppress
+from itertools import combinations, pairwise, permutations
 
 import peerglass as pg
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module, Script
 from peerglass.course._search import Explore
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._replication import all_return, latency, size
-from peerglass.course.lessons._story import Caption, marked, moments, steps, tell
+from peerglass.course.lessons._story import Caption, marked, moments, said_of, steps, tell
 from peerglass.course.mutex import CentralServer, Contender, RicartAgrawala, TokenRing
 
 
@@ -31,8 +32,18 @@ def mutual_exclusion(world: pg.World) -> None:
 
 def no_starvation(world: pg.World) -> None:
     """Every request is served in the end."""
-    for peer in world.peers:
-        assert not peer.up or peer.state.role == "idle", f"{peer} waits for ever"
+    stuck = [peer for peer in world.peers if peer.up and peer.state.role != "idle"]
+    assert not stuck, f"{said_of(stuck, 'waits', 'wait')} for ever{deadlock(stuck)}"
+
+
+def deadlock(stuck: list[pg.SeenPeer]) -> str:
+    """Names two nodes that each withhold the reply that the other needs, if there are any."""
+    for pair in combinations(stuck, 2):
+        # A student's class may keep its deferred replies in another form.
+        with suppress(AttributeError, TypeError):
+            if all(b.peer in a.state.deferred for a, b in permutations(pair)):
+                return f"; {pair[0]} and {pair[1]} defer each other"
+    return ""
 
 
 def inside_until_done(world: pg.World) -> None:

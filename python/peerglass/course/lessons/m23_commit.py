@@ -23,7 +23,7 @@ from peerglass.course._search import Explore
 from peerglass.course.commit import ThreePhaseCommit
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._replication import retold
-from peerglass.course.lessons._story import Caption, listed, steps, tell
+from peerglass.course.lessons._story import Caption, listed, said_of, steps, tell
 from peerglass.course.two_phase_commit import FINAL, TwoPhaseCommit
 
 
@@ -47,10 +47,13 @@ def validity(world: pg.World) -> None:
 
 def termination(world: pg.World) -> None:
     """In the end, no site that is up remains in doubt."""
-    for peer in [peer for peer in world.peers if peer.up]:
-        has_voted = any(event.name == "vote" for event in peer.events)
-        role = peer.state.role
-        assert role in FINAL or (role == "initial" and not has_voted), f"{peer} is blocked"
+    stuck = [peer for peer in world.peers if peer.up and is_in_doubt(peer)]
+    assert not stuck, f"{said_of(stuck, 'is', 'are')} blocked"
+
+
+def is_in_doubt(site: pg.SeenPeer) -> bool:
+    has_voted = any(event.name == "vote" for event in site.events)
+    return site.state.role not in FINAL and (site.state.role != "initial" or has_voted)
 
 
 def two_phase(peers: int = 4) -> pg.Scenario:

@@ -23,7 +23,7 @@ from peerglass.course._search import Explore
 from peerglass.course.ben_or import BenOr
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._replication import emits, retold, with_majority
-from peerglass.course.lessons._story import Caption, moments, steps, tell
+from peerglass.course.lessons._story import Caption, moments, said_of, steps, tell
 from peerglass.interception import Action, Intercepted
 
 SLOW = {"Report": [(2, 0), (2, 1), (0, 2)], "Proposal": [(2, 0), (0, 1), (0, 2)]}
@@ -46,8 +46,8 @@ def validity(world: pg.World) -> None:
 
 def termination(world: pg.World) -> None:
     """In the end, every process that is up has decided."""
-    for peer in world.peers:
-        assert not peer.up or peer.state.role == "decided", f"{peer} waits for ever"
+    stuck = [peer for peer in world.peers if peer.up and peer.state.role != "decided"]
+    assert not stuck, f"{said_of(stuck, 'waits', 'wait')} for ever"
 
 
 def progress(world: pg.World) -> None:

@@ -21,7 +21,7 @@ from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module, Script
 from peerglass.course._search import Explore
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._replication import emits, on_links, retold, size
-from peerglass.course.lessons._story import Caption, listed, steps, tell
+from peerglass.course.lessons._story import Caption, listed, said_of, steps, tell
 from peerglass.course.paxos import Paxos, Proposal
 from peerglass.interception import Action, Intercepted
 
@@ -51,8 +51,8 @@ def one_value(world: pg.World) -> None:
 
 def all_learn(world: pg.World) -> None:
     """In the end, every proposer that is up learns the value."""
-    for peer in [peer for peer in world.peers if peer.up]:
-        assert peer.state.role not in ("preparing", "proposing"), f"{peer} has learned nothing"
+    stuck = [it for it in world.peers if it.up and it.state.role in ("preparing", "proposing")]
+    assert not stuck, f"{said_of(stuck, 'has', 'have')} learned nothing"
 
 
 def synod(title: str, acceptors: int, proposers: int, gap: float) -> pg.Scenario:
