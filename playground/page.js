@@ -135,7 +135,10 @@ class Playground {
       // A slow step has replaced the status.
       if (LIVE.includes(this.#action) && this.#result.isBusy && !this.#python.isBusy)
         this.#result.say(started);
-      if (reply.printed) this.#result.say({ ...started, printed: reply.printed });
+      // Each comes only when it has changed, and must not erase the other.
+      const { summary = started.summary, printed = started.printed } = reply;
+      if (reply.summary || reply.printed)
+        this.#result.say(Object.assign(started, { summary, printed }));
       if (reply.failure) {
         this.#result.say(reply.failure);
         this.#editor.mark(reply.failure.place, reply.failure.summary);

@@ -26,10 +26,10 @@ export class Result {
   }
 
   /** Replaces the report, and leaves the replay. */
-  say({ verdict, summary, text, printed, place }) {
-    const label = verdict in LABELS ? [element("strong", LABELS[verdict]), " "] : [];
+  say({ verdict, label = LABELS[verdict], summary, text, printed, place }) {
+    const badge = label ? [element("strong", label), " "] : [];
     const where = place ? ` (${place.file}, line ${place.line})` : "";
-    this.#status.replaceChildren(...label, summary + where);
+    this.#status.replaceChildren(...badge, summary + where);
     this.#text.textContent = [printed, text].filter(Boolean).join("\n");
     this.#report.dataset.verdict = verdict;
     this.#report.open = Boolean(printed);

@@ -8,7 +8,7 @@ const ACTIONS = {
     ["run", "Run", "Simulate once, and measure the figures (Ctrl+Enter)"],
     ["check", "Check", "Search for a run that violates an invariant"],
     ["live", "Live", "Step through a simulation, and inject faults"],
-    ["sandbox", "Sandbox", "As Live, but without scripted faults or an end"],
+    ["sandbox", "Sandbox", "As Live, with the scripted requests, but no scripted faults or end"],
   ],
   assignment: [["test", "Run tests", "Run the open tests (Ctrl+Enter)"]],
 };

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from displayed import words
 from peerglass import course
+from peerglass._rows import Rows
 from peerglass.assignment import _files, layout
 from peerglass.course import mutex
 from peerglass.found import in_lines
@@ -72,11 +73,33 @@ def test_every_module_and_assignment_has_a_page_without_hidden_files(pages: Page
 
 def test_an_edit_is_checked_and_leaves_the_installed_course(worker: Worker, pages: Pages) -> None:
     reply = ask(worker, pages["mutex"], "check", broken(pages, "return True"))
-    assert reply["verdict"] == "violated" and reply["summary"].endswith("waits for ever")
-    assert "waits for ever" in json.dumps(reply["replay"])
+    assert reply["verdict"] == "violated" and reply["summary"] in MANUAL.read_text("utf-8")
+    assert "p0, p1 and p2 wait for ever" in json.dumps(reply["replay"])
     assert ask(worker, pages["mutex"], "preview")["verdict"] == "held"
     worker.close()
     assert sys.modules[mutex.__name__] is course.mutex is mutex
+
+
+@pytest.mark.parametrize(("do", "inside"), [("run", "[p1, p2]"), ("check", "[p0, p1]")])
+def test_the_finding_comes_first(worker: Worker, pages: Pages, do: str, inside: str) -> None:
+    summary = ask(worker, pages["mutex"], do, broken(pages, "return False"))["summary"]
+    assert summary == f"{inside} are inside together (invariant `mutual_exclusion`)"
+
+
+def test_a_headline_leaves_out_a_checkers_proof(worker: Worker, pages: Pages) -> None:
+    summary = ask(worker, pages["chain"], "run", bug=pages["chain"].bugs[0])["summary"]
+    assert summary.endswith("p2 read() → null (invariant `linearizable`)")
+
+
+def test_a_deadlock_names_its_peers_and_its_story_ends_with_the_last_event(
+    worker: Worker, pages: Pages
+) -> None:
+    reply = ask(worker, pages["mutex"], "run", broken(pages, "return True"))
+    assert reply["summary"].startswith("p0, p1 and p2 wait for ever; p1 and p2 defer each other")
+    # The player's time axis includes every caption.
+    last = Rows(**reply["replay"]["tables"]["captions"]).dicts()[-1]
+    assert (last["start"], reply["replay"]["end"]) == (0.25, 30)
+    assert last["text"].startswith("Nothing more happens")
 
 
 def test_the_scenario_and_the_seed_are_the_chosen_ones(worker: Worker, pages: Pages) -> None:
@@ -112,6 +135,28 @@ def test_a_sandbox_has_no_scripted_fault(worker: Worker, pages: Pages) -> None:
     assert ask(worker, pages["chain"], "sandbox")["verdict"] == "live"
     reply = json.loads(worker.steer('{"do": "advance", "by": 100}'))
     assert reply["state"] == "running" and not reply["document"]["tables"]["faults"]["rows"]
+
+
+def test_a_sandbox_says_what_it_is_and_who_waits(worker: Worker, pages: Pages) -> None:
+    def summary(**request: Any) -> str | None:
+        return json.loads(worker.steer(json.dumps(request))).get("summary")
+
+    live = ask(worker, pages["mutex"], "live")
+    assert "label" not in live and summary(do="advance", by=0.15) is None
+    opened = ask(worker, pages["mutex"], "sandbox")
+    assert opened["label"] == "Sandbox" and "scripted requests still come" in opened["summary"]
+    assert summary(do="open") is None
+    unjudged = "A sandbox does not judge “eventually” invariants."
+    assert summary(do="advance", by=0.15) == f"Requests unanswered at p1 and p2. {unjudged}"
+    assert summary(do="advance", by=5) == opened["summary"]
+
+    summary(do="ask", peer=0, text="enter")
+    assert summary(do="crash", peer=0) == f"Requests unanswered at p0 (down). {unjudged}"
+    summary(do="ask", peer=1, text="enter")
+    assert summary(do="advance", by=5) is None
+    assert summary(do="ask", peer=2, text="enter") == (
+        f"Requests unanswered at p0 (down), p1 and p2. {unjudged}"
+    )
 
 
 def test_the_copied_python_of_a_live_session_has_the_edits(worker: Worker, pages: Pages) -> None:

@@ -3,7 +3,7 @@
 A request has `do` (`preview`, `run`, `check`, `live`, `sandbox` or `test`), the page's `files`, and
 optionally a `demo` or a `bug`, a `seed`, and the names of the `edited` files. A reply has a
 `verdict`, a one-line `summary`, the full `text` and what was `printed`. It may have a `replay`, the
-`place` of an error, and new `demos` and `bugs`.
+`place` of an error, a `label` in place of the verdict's, and new `demos` and `bugs`.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ from typing import Any, NoReturn
 
 from peerglass._native import PeerglassError
 from peerglass.course import Module, Report
+from peerglass.course._search import Script
+from peerglass.course.lessons._story import listed
 from peerglass.live import Session
 from peerglass.playground._sources import File, Sources
 from peerglass.protocol import LawBroken
@@ -27,6 +29,10 @@ from peerglass.protocol import LawBroken
 Reply = dict[str, Any]
 
 _MAX_PRINTED = 20_000
+
+_LIVE = "The scenario runs as scripted, and you can interfere. Press Play, or click a peer."
+_SANDBOX = "No scripted faults or end; scripted requests still come. Click a peer, act, and Play."
+_UNJUDGED = "A sandbox does not judge “eventually” invariants."
 
 
 class Worker:
@@ -36,6 +42,7 @@ class Worker:
         self._sources: Sources | None = None
         self._session: _Session | None = None
         self._printed = _Printed()
+        self._summary = ""
 
     def answer(self, text: str) -> str:
         """Carries out a request. Only a `MemoryError` is raised, since it needs a new worker."""
@@ -53,7 +60,10 @@ class Worker:
         return json.dumps(reply | {"printed": printed.getvalue()})
 
     def steer(self, text: str) -> str:
-        """Passes a request of the player to its session. The page shows `failure` and `printed`."""
+        """Passes a request of the player to its session.
+
+        The page shows `failure` and `printed`, and a sandbox's `summary` when it has changed.
+        """
         assert self._session is not None and self._sources is not None
         printed, before = self._printed, self._printed.tell()
         with redirect_stdout(printed), redirect_stderr(printed):
@@ -62,6 +72,10 @@ class Worker:
             reply["failure"] = _of_error(why, self._sources) | {"printed": printed.getvalue()}
         elif printed.tell() > before:
             reply["printed"] = printed.getvalue()
+        # The first line says what a sandbox is, so it stays until the reader has done something.
+        is_due = self._session.lists_requests and self._session.simulation.now > 0
+        if is_due and (summary := self._session.progress()) != self._summary:
+            reply["summary"] = self._summary = summary
         return json.dumps(reply)
 
     def sample(self, frame: FrameType) -> str:
@@ -92,7 +106,12 @@ class Worker:
             is_sandbox = request["do"] == "sandbox"
             self._session = _Session.of_module(module, demo, bug, sandbox=is_sandbox, **changes)
             self._session.edits = sources.as_python(request.get("edited", ()))
-            reply = {"verdict": "live", "summary": "You control this simulation.", "text": ""}
+            script = Script(module._shown(demo, bug).scenario)
+            self._session.lists_requests = is_sandbox and script._has_operations()
+            self._summary = _SANDBOX if is_sandbox else _LIVE
+            reply = {"verdict": "live", "summary": self._summary, "text": ""}
+            if is_sandbox:
+                reply |= {"label": "Sandbox", "text": _UNJUDGED}
             reply |= {"replay": self._session.document()}
         elif bug is not None:
             reply = _of_report(module.run_bug(bug, **changes))
@@ -145,8 +164,7 @@ def _of_error(why: BaseException, sources: Sources) -> Reply:
 
 def _of_report(report: Report) -> Reply:
     if report.violation is not None:
-        # A table follows, or the numbered events of a counterexample.
-        summary = re.split(r"\n {1,8}\S", report.violation)[0]
+        summary = _headline(report.violation)
     elif report.gaps:
         summary = report.gaps[0]
     else:
@@ -159,11 +177,33 @@ def _of_report(report: Report) -> Reply:
         return reply | {"text": f"{report}\n\n{why}"}
 
 
+def _headline(violation: str) -> str:
+    """Returns the finding, and then the invariant: the page cuts off a long line."""
+    # A simulation's table follows, or the numbered events of a counterexample.
+    first, *rows = re.split(r"\n {1,8}(?=\S)", violation)
+    parts = re.fullmatch(r"the (invariant `.+?`) is violated:\s(.+)", first, re.DOTALL)
+    if parts is None:
+        return first
+    found = (row.removeprefix("found").lstrip() for row in rows if row.startswith("found "))
+    # A consistency checker's proof follows the operation that it marks.
+    finding = re.sub(r"(?s)(✕[^\n]*)\n.*", r"\1", next(found, parts[2]))
+    return f"{finding} ({parts[1]})"
+
+
 class _Session(Session):
     """Also keeps the exception of the last request, for its line, and the reader's edits."""
 
     raised: Exception | None = None
     edits: str = ""
+    lists_requests: bool = False
+
+    def progress(self) -> str:
+        """Says who waits, because in a sandbox no invariant tells of a deadlock."""
+        sim = self.simulation
+        calls = sim._outcome.calls() if sim._outcome else []
+        waiting = sorted({int(call.peer) for call in calls if call.end is None})
+        names = [f"p{it}" if sim.peers[it].up else f"p{it} (down)" for it in waiting]
+        return f"Requests unanswered at {listed(names)}. {_UNJUDGED}" if names else _SANDBOX
 
     def python(self) -> str:
         return self.edits + super().python()
