@@ -96,7 +96,20 @@ def test_a_section_opens_on_the_cover_of_its_module(tmp_path: Path) -> None:
     (book / "01-empty.ipynb").write_text(json.dumps({"cells": []}))
     (book / "01-empty.html").write_text("<!-- replay two-generals -->")
     subprocess.run(RUN_BOOK, cwd=tmp_path, check=True)
-    assert "the last acknowledgement is lost" in (book / "01-empty.html").read_text("utf-8")
+    page = (book / "01-empty.html").read_text("utf-8")
+    assert "the last acknowledgement is lost" in page
+    assert "Play starts the story from the first caption" in page
+
+
+def test_a_replay_without_captions_promises_no_story(tmp_path: Path) -> None:
+    (book := tmp_path / "book").mkdir()
+    source = "from peerglass import course\ncourse.load('mutex').run().run.replay()"
+    cells = [{"cell_type": "code", "source": [source]}]
+    (book / "01-plain.ipynb").write_text(json.dumps({"cells": cells}))
+    (book / "01-plain.html").write_text("<!-- output 0 -->")
+    subprocess.run(RUN_BOOK, cwd=tmp_path, check=True)
+    page = (book / "01-plain.html").read_text("utf-8")
+    assert "<iframe" in page and "first caption" not in page
 
 
 def test_a_failing_cell_stops_the_build(tmp_path: Path) -> None:

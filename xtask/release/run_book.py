@@ -28,7 +28,9 @@ from pygments.lexers.python import PythonLexer
 BOOK = Path("book")
 
 PLAYER = """<div class="replay"><iframe src="{file}" title="{title}" loading="lazy" allowfullscreen>
-</iframe><a href="{file}">Open the replay in the whole window</a></div>"""
+</iframe><span>{hint}</span> <a href="{file}">Open the replay in the whole window</a></div>"""
+
+HINT = "The replay opens on the complete picture. Play starts the story from the first caption."
 
 
 def main() -> None:
@@ -106,7 +108,18 @@ def as_text(text: str) -> str:
 def player(replay: Replay, name: str) -> str:
     """A frame keeps the player's keys apart from the theme's, and loads only when it is near."""
     file = replay.save(BOOK / f"replay-{name}.html")
-    return PLAYER.format(file=file.name, title=escape(f"Replay: {replay.title}"))
+    hint = HINT if opens_late(replay) else ""
+    return PLAYER.format(file=file.name, title=escape(f"Replay: {replay.title}"), hint=hint)
+
+
+def opens_late(replay: Replay) -> bool:
+    """Returns whether the player opens after its first caption, as `View.open` decides."""
+    staging = replay._staging
+    if staging["suggestion"] and staging["story"]["rows"]:
+        return True
+    violations = [it["start"] for it in replay._rows("notes").dicts() if it["kind"] == "violation"]
+    opening = violations[0] if violations else replay._heading["opening"] or 0
+    return any(it["start"] < opening for it in replay._rows("captions").dicts())
 
 
 main()
