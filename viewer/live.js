@@ -102,7 +102,7 @@ export class Live {
       this.#send({ do: "look", at });
     let status = LIVE_STATES[this.#state] ?? "Connecting…";
     if (this.canAdvance && this.#view.cursor.time === 0) status = "Play, or click a peer.";
-    if (this.#isIdle) status = "No violation. The peers wait for you.";
+    if (this.#isIdle) status = "No violation. Nothing more happens until you act.";
     if (this.#beyondModel.length > 0 && ["running", "violated"].includes(this.#state))
       status += ` Outside the system model: ${this.#beyondModel.join(", ")}.`;
     if (at !== null) status = isRewatching ? "Pause to act here." : "Acting here forks the run.";

@@ -60,7 +60,7 @@ function distances(view, steps) {
     const gain = factor >= 1.5 && factor < 1e9 && ` ${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
     const cell = element("td", bar, power, element("span.muted", gain));
-    return element("tr", element("th", `hop ${hop}`), cell);
+    return element("tr", element("th", hop ? `after hop ${hop}` : "start"), cell);
   });
   const title = element("h3", "Distance from the closest known peer to the target");
   return hops.length > 0 && [title, element("table.fields", hops)];

@@ -55,7 +55,7 @@ class TreePainter {
       for (const mark of marks.filter((it) => it.kind === kind)) this[`${kind}Mark`](mark);
     this.#messages();
     const asker = view.model.label(view.model.operations.where("name", name).rows[0].peer);
-    surface.explain(`bucket i: peers that share i bits with ${asker}, and how many it knows`);
+    surface.explain(`bucket i: share exactly i leading bits with ${asker}; how many it knows`);
     surface.explain(`thick frame: known to ${asker}`);
   }
 

@@ -103,6 +103,13 @@ def test_a_run_asks_only_its_own_question(
     assert [it.split("`")[1] for it in questions] == asked
 
 
+def test_a_later_demonstration_is_not_introduced_as_the_first() -> None:
+    module = course.load("consistency")
+    shown = {name: str(module._for_demo(name)) for name in ("linearizable", "sequential", "cap")}
+    assert [name for name, text in shown.items() if "slow link" in text] == [*shown][:2]
+    assert all("Gilbert and Lynch 2002)" in " ".join(text.split()) for text in shown.values())
+
+
 def test_every_module_asks_about_its_first_demonstration_and_names_it_among_several() -> None:
     for module in course.modules():
         assert str(module._for_demo(module.demos[0].name)).endswith("?"), module.name

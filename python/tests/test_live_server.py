@@ -141,7 +141,7 @@ def test_a_typed_request_extends_the_picture_of_a_sandbox(browser: Browser) -> N
 
     with served("isolation", "--sandbox") as url:
         page = LivePage(browser, url)
-        step_until(page, lambda: "wait for you" in page.status())
+        step_until(page, lambda: "until you act" in page.status())
         assert browser.run(f"{ROOT}.querySelector('.stage').dataset.picture") == "graph"
         assert len(transactions()) == 3
         page.choose("Peer", "p2")

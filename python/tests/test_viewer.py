@@ -191,7 +191,8 @@ def test_a_crowd_opens_on_one_lookup_with_its_distances_and_shortlist(
     page.press("End")
     shown = page.text(".operation")
     assert name in shown and steps[-1]["hop"] >= 2
-    assert {int(hop) for hop in re.findall(r"hop (\d+)", shown)} == {row["hop"] for row in steps}
+    hops = {int(hop or 0) for hop in re.findall(r"start|after hop (\d+)", shown)}
+    assert hops == {row["hop"] for row in steps}
     listed = re.findall(r"p(\d+)", page.text(".operation .peers"))
     assert list(map(int, listed)) == steps[-1]["shortlist"]
     page.press("a")

@@ -187,17 +187,20 @@ class Module:
         raise PeerglassError(f"`{self.name}` has no {kind} {name!r}: {hint}")
 
     def _for_demo(self, name: str | None) -> Module:
-        """Returns the module without the closing questions that name only other demonstrations.
+        """Returns the module without the paragraphs that are about other demonstrations.
 
         `None` stands for a run that is no demonstration, such as that of a bug.
         """
-        paragraphs, questions = self.lesson.strip().split("\n\n"), list[str]()
-        while paragraphs and paragraphs[-1].endswith("?"):
-            question = paragraphs.pop()
-            named = [demo.name for demo in self.demos if f"`{demo.name}`" in question]
-            if not named or name in named:
-                questions.insert(0, question)
-        return replace(self, lesson="\n\n".join(paragraphs + questions))
+
+        def is_relevant(paragraph: str) -> bool:
+            named = [demo.name for demo in self.demos if f"`{demo.name}`" in paragraph]
+            if paragraph.endswith("?"):
+                return not named or name in named
+            # A paragraph that names only later demonstrations introduces them to every reader.
+            return name in (None, *named) or self.demos[0].name not in named
+
+        first, *others = self.lesson.strip().split("\n\n")
+        return replace(self, lesson="\n\n".join([first, *filter(is_relevant, others)]))
 
     def __str__(self) -> str:
         paragraphs = self.lesson.strip().split("\n\n")

@@ -119,8 +119,8 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
 
         `body` is bytes, text, a Protocol Buffers message, a `Payload`, or any other value, which
         is sent as JSON unless `format` is `msgpack`. `expires` is in seconds. `key` is an
-        idempotency key: calls with the same key send one message. A `private` message takes only
-        transports that hide who talks to whom.
+        idempotency key: calls with the same key send one message, so it makes a cancelled call safe
+        to repeat. A `private` message takes only transports that hide who talks to whom.
 
         A full outbox raises `OutboxFull`. `wait=True` or `None` waits for room instead, in the
         order of the calls, and a duration waits that long before the refusal.

@@ -13,8 +13,8 @@ is nearer. At 4 s two nodes crash. Watch the solid successor and dashed predeces
 In `stabilization`, p1 skips the crashed p2, and soon adopts it again. Who tells it to, and what
 ends this?
 
-In `kademlia`, p4 hears of the closest node, p32, after one round trip. Why does it still ask p43,
-which is farther from the key, and why does it never ask p21?
+In `kademlia`, where k is 4, p4 hears of the closest node, p32, after one round trip. Why does it
+still ask p43, which is farther from the key, and why does it never ask p21?
 """
 
 import math

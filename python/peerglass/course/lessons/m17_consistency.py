@@ -4,14 +4,14 @@ also demands one order of all operations, but it need not respect real time betw
 Read-your-writes only promises each client its own writes. The weaker the promise, the less a client
 waits.
 
-Three demonstrations run the same program, with a slow link from the leader to p2. First p1
-writes x, and p2 reads it afterwards. Then each writes a key of its own, and reads the other's key
-as soon as its write has returned. Watch the bars of the operations: their lengths are the price,
-and their results are what it buys. If the instants at which they take effect explain all results,
-each bar has a mark there: its linearization point.
+`linearizable`, `sequential` and `read-your-writes` run one program, with a slow link from the
+leader to p2. First p1 writes x, and p2 reads it afterwards. Then each writes a key of its own, and
+reads the other's key as soon as its write has returned. Watch the bars of the operations: their
+lengths are the price, and their results are what it buys. If the instants at which they take effect
+explain all results, each bar has a mark there: its linearization point.
 
-The demonstration `cap` shows the CAP theorem (Gilbert and Lynch 2002). A replica that a partition
-cuts off from a write must choose: wait and stay linearizable, or answer with a stale value.
+`cap` shows the CAP theorem (Gilbert and Lynch 2002). A partition cuts two replicas off from the
+leader's write: p1 asks the leader and waits, and p2 reads its own stale copy.
 
 In `linearizable`, why does a read take p2 longer than p1?
 

@@ -103,7 +103,8 @@ impl<'a> Lookup<'a> {
             .filter_map(|((hop, (_, closest)), later)| {
                 let peer = scene.place((*closest)?)?;
                 let inset = scene.radius + 20.0 + step * f64::from(later);
-                Some((*hop, peer, towards(peer, scene.centre, inset)))
+                // The next hop goes to the peer that is closest after this one.
+                Some((*hop + 1, peer, towards(peer, scene.centre, inset)))
             });
         let marks: Vec<(u64, Point, Point)> = marks.collect();
         let mut last = origin;
@@ -126,7 +127,7 @@ impl<'a> Lookup<'a> {
     pub(super) fn draw_progress(&self, panel: &mut Panel<'_>) {
         panel.heading(&format!("{}: {}", self.operation.name, self.operation.call));
         if self.hops.iter().any(|step| step.distance.is_some()) {
-            panel.heading("log₂ of the distance from the closest known peer to the target");
+            panel.heading("closest known peer after each hop, and log₂ of its distance");
             self.draw_distances(panel);
         }
         if !self.now.shortlist.is_empty() {
@@ -177,7 +178,11 @@ impl<'a> Lookup<'a> {
         for ((hop, (distance, closest)), (x, y)) in hops.iter().zip(points) {
             svg.circle((x, y), 4.0, DATA, Pen::NONE);
             svg.text((x, y - 9.0), &format!("{distance:.1}"), font.bold());
-            svg.text((x, bottom + 14.0), &format!("hop {hop}"), font);
+            let label = match hop {
+                0 => "start".to_owned(),
+                _ => format!("hop {hop}"),
+            };
+            svg.text((x, bottom + 14.0), &label, font);
             if let Some(peer) = closest {
                 svg.text((x, bottom + 28.0), &format!("p{peer}"), font.colour(MUTED));
             }

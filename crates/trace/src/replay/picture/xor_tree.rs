@@ -90,7 +90,9 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let mut legend = vec![
         (
             None,
-            format!("bucket i: the peers that share i bits with p{asker}, and how many it knows"),
+            format!(
+                "bucket i: peers that share exactly i leading bits with p{asker}, and how many it knows"
+            ),
         ),
         (
             None,
