@@ -150,8 +150,9 @@ impl Client {
             let leaf = self.links.values().filter_map(Link::leaf).max();
             let most = leaf.map_or(MEMBERS, |it| (it / BYTES_PER_MEMBER) as usize);
             // The seeders get every want, and the others take turns.
-            let turn = (want.order as usize).wrapping_add(env.cx.me().index()) % sources.len();
-            sources.rotate_left(turn);
+            // In 64 bits, because an order can exceed the `usize` of a browser.
+            let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
+            sources.rotate_left(turn as usize);
             sources.sort_by_key(|source| source.is_fetching);
             sources.truncate(most.clamp(FEWEST, MEMBERS));
         }
