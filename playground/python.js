@@ -74,6 +74,8 @@ export class Python {
       this.#isReady = true;
       this.#waiting.shift()?.resolve(JSON.parse(reply));
     } else {
+      // The last sample is from before the failure, and would lead the editor to another file.
+      delete this.#sample.place;
       const summary = this.#isReady ? CRASHED : NOT_LOADED;
       this.#end({ verdict: "error", summary, text: failure });
     }
