@@ -74,8 +74,7 @@ impl Endpoint {
 
     /// Takes back a frame for which its carrier had no room, as if that had been reported before.
     pub fn requeue(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        self.mail.note_refused(to, &message);
-        self.with_mail(cx, |_, cx| cx.send(to, message));
+        self.with_mail(cx, |mail, cx| mail.requeue(to, message, cx));
     }
 
     /// Moves the frames for slow carriers from `effects` into their queues, and adds the frames

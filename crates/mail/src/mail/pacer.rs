@@ -194,17 +194,30 @@ impl Mail {
         }
     }
 
-    /// Notes that a carrier has had no room for a frame. One that is sent only once has no label,
-    /// because its carrier had no queue, so it is assumed to need its order.
-    pub(crate) fn note_refused(&mut self, peer: Peer, message: &Message) {
+    /// Takes back a frame for which its carrier has had no room.
+    pub(crate) fn requeue(&mut self, peer: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         let carrier = message.carrier;
+        let path = Path { carrier, peer };
         self.pacer.set_room(carrier, false);
+        let link = self.pacer.links.get_mut(&Scope::Carrier(carrier));
+        if let Some(link) = link.filter(|it| it.has_released()) {
+            let mut queued = Queued::new(path, message.frame);
+            if let Frame::Part { parcel, .. } = queued.frame
+                && let Some((who, id, flight)) = self.people.flight_numbered(parcel)
+            {
+                flight.pause();
+                queued.flight = Some((who, id, parcel));
+            }
+            return link.queue.put_back(queued);
+        }
+        // The carrier had no queue, so a parcel that is sent only once has no label. It is assumed
+        // to need its order.
         if let Frame::Part { parcel, .. } = message.frame
             && self.people.flight_numbered(parcel).is_none()
         {
-            self.pacer
-                .label(Path { carrier, peer }, parcel, Share::IN_ORDER);
+            self.pacer.label(path, parcel, Share::IN_ORDER);
         }
+        cx.send(peer, message);
     }
 
     /// Queues a frame, or returns it if its carrier is fast.

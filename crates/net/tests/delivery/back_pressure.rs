@@ -96,7 +96,7 @@ async fn frames_wait_above_a_full_transport_and_leave_by_priority() {
 
 /// A subscriber discards a publication that a later one has overtaken.
 #[tokio::test]
-async fn transient_publications_keep_their_order_when_a_transport_first_refuses_a_frame() {
+async fn transient_publications_keep_their_order_whenever_a_transport_refuses_a_frame() {
     let folder = tempfile::tempdir().unwrap();
     let (alice, bob, valve) = pair(&folder).await;
     let news = bob.subscribe(Subscribe::new(">")).await.unwrap();
@@ -104,14 +104,18 @@ async fn transient_publications_keep_their_order_when_a_transport_first_refuses_
     alice.publish_with(publication(20_000)).await.unwrap();
     news.next().await.unwrap();
     valve.0.lock().unwrap().refill = usize::MAX;
-    valve.set(0);
-    // The driver finds these together, and each is a batch of its own.
-    let lengths = [20_000, 6_000, 19_000, 5_999];
-    for length in lengths {
-        assert_eq!(alice.publish_now(&mut publication(length)), Some(1));
-    }
-    for length in lengths {
-        assert_eq!(news.next().await.unwrap().payload().body().len(), length);
+    // The first refusal starts the queue. The second is of a frame that the queue has released.
+    for _ in 0..2 {
+        alice.people().await.unwrap();
+        valve.set(0);
+        // The driver finds these together, and each is a batch of its own.
+        let lengths = [20_000, 6_000, 19_000, 5_999];
+        for length in lengths {
+            assert_eq!(alice.publish_now(&mut publication(length)), Some(1));
+        }
+        for length in lengths {
+            assert_eq!(news.next().await.unwrap().payload().body().len(), length);
+        }
     }
 }
 

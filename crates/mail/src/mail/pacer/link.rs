@@ -71,6 +71,11 @@ impl Link {
         self.free_at = self.free_at.min(self.last.0 + self.time_for(self.last.1));
     }
 
+    /// Returns whether the carrier's frames have begun to come from this queue.
+    pub(super) const fn has_released(&self) -> bool {
+        self.released > 0
+    }
+
     /// Returns whether the carrier is still slow, or frames still wait.
     pub(super) fn is_needed(&self) -> bool {
         self.rate.is_some() || self.room.is_some() || self.queue.len() > 0

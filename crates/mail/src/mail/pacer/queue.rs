@@ -76,6 +76,8 @@ pub(super) struct Backlog {
 /// The frames that wait for one carrier.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
+    /// Frames that have had their turn, and that the carrier has refused.
+    refused: VecDeque<Queued>,
     acks: VecDeque<Queued>,
     data: RoundRobin<Priority, RoundRobin<Sender, RoundRobin<Peer, Lines>>>,
     frames: usize,
@@ -104,7 +106,14 @@ impl Queue {
         let senders = self.data.queues().flat_map(RoundRobin::queues);
         let peers = senders.flat_map(RoundRobin::queues);
         let lines = peers.flat_map(|lines| &lines.lines);
-        self.acks.iter().chain(lines.flatten())
+        self.refused.iter().chain(&self.acks).chain(lines.flatten())
+    }
+
+    /// Lets a frame that was removed go first. Room can vanish after it was reported, and at the end
+    /// of its line the frame would be overtaken by those that have to follow it.
+    pub(super) fn put_back(&mut self, queued: Queued) {
+        self.frames += 1;
+        self.refused.push_back(queued);
     }
 
     pub(super) fn push(&mut self, class: Class, line: Line, queued: Queued) {
@@ -131,6 +140,9 @@ impl Queue {
             self.frames -= 1;
             is_kept
         };
+        if let Some(queued) = core::iter::from_fn(|| self.refused.pop_front()).find(&mut keep) {
+            return Some(queued);
+        }
         let (class, queued) = match self.acks.pop_front() {
             Some(ack) => {
                 self.frames -= 1;
