@@ -275,7 +275,7 @@ impl Endpoint {
             let deadline = publish.timeout.map(|timeout| now + timeout);
             match publish.transient.is_empty() {
                 true => self.try_publish(tag, Call { publish, deadline }, cx),
-                false => self.try_transient(tag, Call { publish, deadline }, cx),
+                false => self.publish_transient(tag, Call { publish, deadline }, cx),
             }
             self.subscriptions.waiting.set_timer(cx);
         }

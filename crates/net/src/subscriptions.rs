@@ -163,11 +163,12 @@ impl Publication {
         self
     }
 
-    /// Sends it without the disk and without an acknowledgement: at most once, in the order of its
-    /// topic, to open subscriptions that are online. It may have up to 1 MiB, and no key or expiry.
+    /// Sends it without the disk and without an acknowledgement: in order and at most once, to open
+    /// subscriptions that are online. It may have up to 1 MiB, and no key or expiry.
     ///
-    /// The call waits while a subscriber is behind, unless that is [skipped](Self::skip_full). It
-    /// may return before the publication has left, with the count of an earlier one on its topic.
+    /// The call waits while a subscriber is behind, unless a slow one is
+    /// [skipped](Self::skip_full). It may return before the publication has left, with the count of
+    /// an earlier one on its topic.
     #[doc(alias = "durable")]
     pub fn transient(mut self) -> Self {
         if self.0.transient.is_empty() {

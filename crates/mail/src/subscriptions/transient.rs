@@ -3,7 +3,8 @@
 //! Each subscription has a *stream* with a window of bytes that its application has not read yet.
 //! Some batches ask for a credit, which the subscriber sends when they are read. A publication waits
 //! while a window is full, and the publisher then probes, which repairs lost batches and credits. A
-//! subscriber that answers no probe is not waited for until it does. `streams` is the subscriber's side.
+//! subscriber that answers no probe is not waited for until it does. The subscriptions with room
+//! get a publication at once, so only the caller is held up. `streams` is the subscriber's side.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,16 +22,47 @@ use crate::sample::Sample;
 
 /// The interval between probes while a publication waits.
 const TICK: Duration = Duration::from_millis(250);
+/// How long a publication that skips full subscriptions waits for one that has kept up so far. Any
+/// window fills in a burst, so a full one alone does not show that its reader is slow.
+const GRACE: Duration = Duration::from_millis(250);
 
 /// The publisher's streams, and the publications that wait for one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outgoing {
     streams: BTreeMap<Member, Stream>,
-    waiting: VecDeque<(Tag, Call)>,
-    /// The topics of those. Later publications on them must not overtake them.
-    held: BTreeSet<String>,
+    waiting: VecDeque<Pending>,
+    /// The audiences that those wait for. A window can grow without a credit, and later
+    /// publications must not overtake them then.
+    held: BTreeSet<AudienceId>,
     timer: Option<Time>,
     epochs: u64,
+}
+
+/// A batch that has not been sent to all its audiences.
+#[derive(Clone, Debug)]
+struct Pending {
+    tag: Tag,
+    call: Call,
+    /// The audiences that are left. `None`: it has gone to none, and may still be refused.
+    owed: Option<BTreeSet<AudienceId>>,
+    /// The number of subscriptions that it has reached.
+    count: usize,
+}
+
+/// Names an audience while the members of its group change.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum AudienceId {
+    Subscription(Member),
+    Group(String),
+}
+
+impl AudienceId {
+    fn of(audience: &[Target]) -> Self {
+        let Target { member, group, .. } = &audience[0];
+        group
+            .clone()
+            .map_or(Self::Subscription(*member), Self::Group)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,13 +79,16 @@ struct Stream {
     probed: Time,
     /// When it counts as stalled, unless it answers before.
     stalls_at: Option<Time>,
+    /// Whether it has been skipped, and has not caught up since. It gets no [`GRACE`] then.
+    is_slow: bool,
 }
 
 /// What a batch would do for one audience.
 enum Choice {
     Send(Target),
     Wait,
-    Omit(&'static str),
+    Skip,
+    Absent,
 }
 
 impl Outgoing {
@@ -70,18 +105,35 @@ impl Outgoing {
     pub(super) fn waiting(&self) -> usize {
         self.waiting
             .iter()
-            .map(|it| it.1.publish.transient.len())
+            .map(|it| it.call.publish.transient.len())
             .sum()
     }
 
     pub(super) fn abandon(&mut self, tag: Tag) {
-        self.waiting.retain(|it| it.0 != tag);
+        self.waiting.retain(|it| it.tag != tag);
     }
 
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
         for (_, stream) in self.streams.range_mut((who, 0)..=(who, u64::MAX)) {
             (stream.stalls_at, stream.probed) = (None, Time::ZERO);
+        }
+    }
+
+    fn hold(&mut self, full: BTreeSet<AudienceId>, pending: Pending, cx: &mut Cx<'_, Endpoint>) {
+        self.held.extend(full);
+        let deadline = pending.call.deadline.unwrap_or(Time::MAX);
+        let next = deadline.min(cx.now() + TICK);
+        if self.timer.is_none_or(|set| next < set) {
+            self.timer = Some(next);
+            cx.wake_in(next.since(cx.now()), Timer::Transient);
+        }
+        self.waiting.push_back(pending);
+    }
+
+    fn note_slow(&mut self, audience: &[Target]) {
+        for target in audience {
+            (self.streams.entry(target.member)).and_modify(|it| it.is_slow = true);
         }
     }
 
@@ -92,11 +144,28 @@ impl Outgoing {
 }
 
 impl Endpoint {
-    /// Sends a batch to all its subscriptions, refuses it, or lets it wait.
-    pub(super) fn try_transient(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, Self>) {
-        let publish = &call.publish;
-        let (audiences, omits_visitor) = self.audiences(publish, cx);
-        let is_late = call.deadline.is_some_and(|at| at <= cx.now());
+    pub(super) fn publish_transient(&mut self, tag: Tag, mut call: Call, cx: &mut Cx<'_, Self>) {
+        if call.publish.skips_full && !call.publish.waits {
+            call.deadline = Some(cx.now() + GRACE);
+        }
+        let pending = Pending {
+            tag,
+            call,
+            owed: None,
+            count: 0,
+        };
+        self.try_transient(pending, cx);
+    }
+
+    /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
+    /// be refused goes to all or to none.
+    fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, Self>) {
+        let Call { publish, deadline } = &pending.call;
+        let (mut audiences, omits_visitor) = self.audiences(publish, cx);
+        if let Some(owed) = &pending.owed {
+            audiences.retain(|it| owed.contains(&AudienceId::of(it)));
+        }
+        let is_late = deadline.is_some_and(|at| at <= cx.now());
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
         let choices = Vec::from_iter(audiences.iter().map(choose));
         for target in audiences
@@ -106,41 +175,53 @@ impl Endpoint {
         {
             self.probe_stream(target.member, publish, cx);
         }
-        if let Some(at) = choices.iter().position(|it| matches!(it, Choice::Wait)) {
-            if is_late {
-                self.subscriptions
-                    .note_missed("refused", publish.transient.len(), cx);
-                let (topic, who) = (&publish.draft.topic, audiences[at][0].member.0);
-                let why = format!(
-                    "nothing was published to {topic:?}, because the subscriber {} has not read \
-                     the earlier ones: allow more time with `wait`, or use `skip_full`",
-                    who.short()
-                );
-                let why = TopicError::full(why, Some(who));
-                return reply(tag, Reply::Published(Err(why)), cx);
-            }
-            let outgoing = &mut self.subscriptions.outgoing;
-            outgoing.held.insert(publish.draft.topic.clone());
-            let next = call.deadline.unwrap_or(Time::MAX).min(cx.now() + TICK);
-            if outgoing.timer.is_none_or(|set| next < set) {
-                outgoing.timer = Some(next);
-                cx.wake_in(next.since(cx.now()), Timer::Transient);
-            }
-            return outgoing.waiting.push_back((tag, call));
+        let full = (audiences.iter().zip(&choices)).filter(|it| matches!(it.1, Choice::Wait));
+        let first = full.clone().next().map(|it| it.0[0].member.0);
+        let full = BTreeSet::from_iter(full.map(|it| AudienceId::of(it.0)));
+        match first.filter(|_| deadline.is_some() && !publish.skips_full) {
+            Some(who) if is_late => return self.refuse_transient(pending.tag, publish, who, cx),
+            Some(_) => return self.subscriptions.outgoing.hold(full, pending, cx),
+            None => {}
         }
-        let mut count = 0;
-        for choice in choices {
+        let size = publish.transient.len();
+        for (audience, choice) in audiences.iter().zip(choices) {
             match choice {
-                Choice::Send(target) => count += usize::from(self.send_batch(&target, publish, cx)),
-                Choice::Omit(reason) => {
-                    self.subscriptions
-                        .note_missed(reason, publish.transient.len(), cx)
+                Choice::Send(to) => pending.count += usize::from(self.send_batch(&to, publish, cx)),
+                Choice::Skip => {
+                    self.subscriptions.outgoing.note_slow(audience);
+                    self.subscriptions.note_missed("skipped", size, cx);
                 }
+                Choice::Absent => self.subscriptions.note_missed("absent", size, cx),
                 Choice::Wait => {}
             }
         }
-        self.note_omissions(publish, audiences.is_empty(), omits_visitor, cx);
-        reply(tag, Reply::Published(Ok(count)), cx);
+        if pending.owed.is_none() {
+            self.note_omissions(publish, audiences.is_empty(), omits_visitor, cx);
+        }
+        if full.is_empty() {
+            return reply(pending.tag, Reply::Published(Ok(pending.count)), cx);
+        }
+        pending.owed = Some(full.clone());
+        self.subscriptions.outgoing.hold(full, pending, cx);
+    }
+
+    fn refuse_transient(
+        &mut self,
+        tag: Tag,
+        publish: &Publish,
+        who: Public,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        self.subscriptions
+            .note_missed("refused", publish.transient.len(), cx);
+        let why = format!(
+            "nothing was published to {:?}, because the subscriber {} has not read the earlier \
+             ones: allow more time with `wait`, or use `skip_full`",
+            publish.draft.topic,
+            who.short()
+        );
+        let why = TopicError::full(why, Some(who));
+        reply(tag, Reply::Published(Err(why)), cx);
     }
 
     fn choose_member(
@@ -159,18 +240,18 @@ impl Endpoint {
                 .unwrap_or_default()
         };
         let is_stalled = |it: &Target| stream(it).stalls_at.is_some_and(|at| at <= cx.now());
-        let present = audience.iter().filter(|it| !it.is_absent);
+        let mut present = audience.iter().filter(|it| !it.is_absent);
         let is_answered = present.clone().any(|it| !is_stalled(it));
         // A lost probe must cost no publication, so a stalled one is sent to while it has room.
-        let free = (present.filter(|it| !is_answered || !is_stalled(it)))
+        let free = (present.clone().filter(|it| !is_answered || !is_stalled(it)))
             .find(|it| stream(it).sent.offset - stream(it).read < self.window(it.member.0, cx));
-        let may_wait = !is_late && (publish.waits || free.is_some());
+        let may_wait = !is_late && (publish.waits || present.any(|it| !stream(it).is_slow));
         match free {
-            Some(target) if !outgoing.held.contains(&publish.draft.topic) => {
+            Some(target) if !outgoing.held.contains(&AudienceId::of(audience)) => {
                 Choice::Send(target.clone())
             }
-            None if !is_answered => Choice::Omit("absent"),
-            _ if publish.skips_full && !may_wait => Choice::Omit("skipped"),
+            None if !is_answered => Choice::Absent,
+            _ if publish.skips_full && !may_wait => Choice::Skip,
             _ => Choice::Wait,
         }
     }
@@ -298,6 +379,7 @@ impl Endpoint {
         };
         stream.read = stream.read.max(credit.offset.min(stream.sent.offset));
         (stream.stalls_at, stream.probed) = (None, cx.now());
+        stream.is_slow &= stream.read < stream.asked;
         let lost = credit
             .count
             .min(stream.sent.count)
@@ -323,8 +405,8 @@ impl Endpoint {
     fn retry_transient(&mut self, cx: &mut Cx<'_, Self>) {
         let outgoing = &mut self.subscriptions.outgoing;
         outgoing.held.clear();
-        for (tag, call) in core::mem::take(&mut outgoing.waiting) {
-            self.try_transient(tag, call, cx);
+        for pending in core::mem::take(&mut outgoing.waiting) {
+            self.try_transient(pending, cx);
         }
     }
 }

@@ -23,9 +23,9 @@ const MIN_LINGER: Duration = Duration::from_secs(2);
 const MAX_LINGER: Duration = Duration::from_secs(30);
 /// The interval at which it checks which contacts are still online.
 const POLL: Duration = Duration::from_millis(20);
-const DISCARDED: &str = "closing has discarded the last publications with `durable=False`, for all \
-                         their subscribers, because one has not read the earlier ones: publish \
-                         with `skip_full`, or with `wait=SECONDS` to learn of it in the call";
+const DISCARDED: &str = "closing has discarded the last publications with `durable=False` for a \
+                         subscriber that has not read the earlier ones: publish with \
+                         `skip_full`, or with `wait=SECONDS` to learn of it in the call";
 
 impl Net {
     /// Stops the peer, for all handles to it, and waits until its file is free.

@@ -33,8 +33,11 @@ impl Scene {
                     numbers.push(message.text().unwrap().parse().unwrap());
                 }
             });
-        let both =
-            futures::future::select(Box::pin(publishing), futures::future::join_all(reading));
+        let reading = futures::future::join(
+            futures::future::join_all(reading),
+            futures::future::pending::<()>(),
+        );
+        let both = futures::future::select(Box::pin(publishing), reading);
         drop(self.world.run_within(SECOND * 3600, both).unwrap());
         read
     }
@@ -105,13 +108,57 @@ fn skip_full_leaves_out_only_the_subscriber_that_is_behind() {
     let mut scene = Scene::new(4);
     let (_bob, healthy) = scene.subscriber("bob", ">");
     let (carol, _unread) = scene.subscriber("carol", ">");
-    for _ in 0..20 {
-        let [read] = scene.stream(10, |it| numbered("t", it).skip_full(), [&healthy]);
-        assert_eq!(read.len(), 10);
-    }
+    let [read] = scene.stream(3_000, |it| numbered("t", it).skip_full(), [&healthy]);
+    assert_eq!(read, Vec::from_iter(0..3_000));
     let skipped = scene.missed(&scene.publisher.clone(), "skipped");
     assert!(skipped > 0);
-    assert_eq!(skipped + scene.metric(&carol, "subscription_backlog"), 200);
+    assert_eq!(
+        skipped + scene.metric(&carol, "subscription_backlog"),
+        3_000
+    );
+}
+
+#[test]
+fn skip_full_waits_once_for_a_slow_subscriber_and_again_when_that_has_caught_up() {
+    let mut scene = Scene::new(11);
+    let (bob, all) = scene.subscriber("bob", ">");
+    let publisher = scene.publisher.clone();
+    let publishing = async {
+        for number in 0..2_000 {
+            let publication = numbered("t", number).skip_full();
+            publisher.publish_with(publication).await.unwrap();
+            publisher.sleep(SECOND / 1_000).await;
+        }
+    };
+    let reading = async {
+        while all.next().await.is_some() {
+            bob.sleep(SECOND / 20).await;
+        }
+    };
+    let both = futures::future::select(Box::pin(publishing), Box::pin(reading));
+    assert!(scene.world.run_within(SECOND * 5 / 2, both).is_some());
+    scene.stream(0, |_| unreachable!(), [&all]);
+    let [read] = scene.stream(3_000, |it| numbered("t", it).skip_full(), [&all]);
+    assert_eq!(read, Vec::from_iter(0..3_000));
+}
+
+#[test]
+fn a_subscription_gets_its_topics_in_order_while_one_of_them_waits() {
+    let mut scene = Scene::new(12);
+    let (_bob, all) = scene.subscriber("bob", ">");
+    let _unread = scene.subscriber("carol", "a");
+    let [read] = scene.stream(200, |it| numbered(["a", "b"][it / 10 % 2], it), [&all]);
+    assert_eq!(read, Vec::from_iter(0..200));
+}
+
+#[test]
+fn a_subscriber_that_begins_while_publications_wait_gets_only_later_ones() {
+    let mut scene = Scene::new(13);
+    let (_bob, early) = scene.subscriber("bob", ">");
+    scene.stream(200, |it| numbered("t", it), []);
+    let (_carol, late) = scene.subscriber("carol", ">");
+    let read = scene.stream(1, |_| numbered("t", 200), [&early, &late]);
+    assert_eq!(read, [Vec::from_iter(0..=200), vec![200]]);
 }
 
 #[test]
@@ -171,9 +218,10 @@ fn what_cannot_be_transient_is_refused_also_after_one_that_could() {
 }
 
 #[test]
-fn closing_sends_those_that_are_queued() {
+fn closing_sends_those_that_are_queued_even_if_another_subscriber_does_not_read() {
     let mut scene = Scene::new(7);
     let (_bob, all) = scene.subscriber("bob", ">");
+    let _unread = scene.subscriber("carol", ">");
     let publisher = scene.publisher.clone();
     let publishing = async {
         for number in 0..500 {
