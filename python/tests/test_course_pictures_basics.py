@@ -220,12 +220,17 @@ def test_each_link_of_the_cascade_has_the_batch_in_its_order_with_one_layer_less
     run, replay = shown("anonymity")
     names = {it["part"]: it["value"]["label"] for it in drawn(replay.still(), "graph_node")}
     for item, call in enumerate(run.history[:4]):
-        to, text = call.call
-        inner = f"K{int(to)}({text})"
+        to, _ = call.call
+        inner = f"K{int(to)}(m{item + 1})"
         path = [names[part.format(item)] for part in ("from {}", "0.{}", "1.{}", "2.{}", "to {}")]
         assert path == [str(call.peer), f"K0(K1({inner}))", f"K1({inner})", inner, str(to)]
-    read = [f"K{it.peer}({it.fields['text']})" for it in steps(run, "delivered")[:4]]
-    assert [label for part, label in names.items() if part.startswith("2.")] == read
+    last = [label.partition("(")[0] for part, label in names.items() if part.startswith("2.")]
+    assert last == [f"K{it.peer}" for it in steps(run, "delivered")[:4]]
+
+
+def test_the_users_of_the_mixes_read_one_text_in_each_round() -> None:
+    texts = [it.fields["text"] for it in steps(shown("anonymity")[0], "delivered")]
+    assert texts == [f"letter {turn}" for turn in range(6) for _ in range(4)]
 
 
 @pytest.mark.parametrize("acks", range(1, 5))

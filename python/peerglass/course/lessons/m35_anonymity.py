@@ -10,8 +10,9 @@ the first one's predecessor is the initiator with probability 1 - p(n-c-1)/n.
 
 Both protocols must tolerate messages that the network or an attacker duplicates.
 
-In `mixes`, K0(m) is m encrypted for p0: follow one message as it loses its layers and its place. In
-`crowds`, follow one request from p0 to the web server, and its response back.
+In `mixes`, m1 is the first message of a batch, and K0(m1) is m1 encrypted for p0: follow one
+message as it loses its layers and its place. In `crowds`, follow one request from p0 to the web
+server, and its response back.
 
 In `mixes`, the first sender's message waits longest at p0. What is it waiting for, and what would
 an eavesdropper learn if it left at once?
@@ -22,7 +23,7 @@ import random
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import count, islice, pairwise, zip_longest
+from itertools import islice, pairwise, zip_longest
 from typing import NamedTuple
 
 import peerglass as pg
@@ -85,9 +86,9 @@ def replayed(rounds: int = 2) -> pg.Scenario:
 
 def mixes(cascade: int = 2, batch: int = 4, rounds: int = 6) -> pg.Scenario:
     """In each round, every user writes to one user, and no two to the same."""
-    users, rng, letters = range(cascade, cascade + batch), random.Random(0), count(1)
+    users, rng = range(cascade, cascade + batch), random.Random(0)
     asks = [
-        pg.ask(user, (pg.Peer(to), f"m{next(letters)}"), 0.1 + 0.1 * (turn * (batch + 2) + place))
+        pg.ask(user, (pg.Peer(to), f"letter {turn}"), 0.1 + 0.1 * (turn * (batch + 2) + place))
         for turn in range(rounds)
         for place, (user, to) in enumerate(zip(users, rng.sample(users, batch), strict=True))
     ]
@@ -211,6 +212,9 @@ def collected(run: pg.Run, cascade: list[int]) -> Iterator[Batch]:
 def draw_batch(show: pg.Show, batch: Batch, cascade: list[int]) -> None:
     """Draws a batch on each link, which no single mix knows, and highlights its first message."""
     graph = f"batch {batch.number}, in its order on each link"
+    texts = [f"{call.call[1]!s:.12}" for call in batch.calls]
+    if len(set(texts)) < len(texts):  # equal texts could not be followed
+        texts = [f"m{place}" for place in range(1, len(texts) + 1)]
 
     def node(name: str, label: str, item: int | None = None) -> None:
         show.graph_node(graph, name, label, highlighted=item == 0)
@@ -219,10 +223,9 @@ def draw_batch(show: pg.Show, batch: Batch, cascade: list[int]) -> None:
         node(f"from {item}", str(call.peer), item)
     for link, order in enumerate(batch.orders):
         for item in order:
-            recipient, text = batch.calls[item].call
-            keys = [*cascade[link:], int(recipient)]
+            keys = [*cascade[link:], int(batch.calls[item].call[0])]
             layers = "".join(f"K{peer}(" for peer in keys)
-            node(f"{link}.{item}", f"{layers}{text!s:.12}{')' * len(keys)}", item)
+            node(f"{link}.{item}", f"{layers}{texts[item]}{')' * len(keys)}", item)
     reached = cascade[: len(batch.orders)]
     for mix in reached:
         node(f"mix {mix}", f"mix p{mix}")
