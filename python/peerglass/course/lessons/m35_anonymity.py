@@ -213,7 +213,7 @@ def draw_batch(show: pg.Show, batch: Batch, cascade: list[int]) -> None:
     """Draws a batch on each link, which no single mix knows, and highlights its first message."""
     graph = f"batch {batch.number}, in its order on each link"
     texts = [f"{call.call[1]!s:.12}" for call in batch.calls]
-    if len(set(texts)) < len(texts):  # equal texts could not be followed
+    if len(set(texts)) == 1 < len(texts):  # as in each scripted round: none could be followed
         texts = [f"m{place}" for place in range(1, len(texts) + 1)]
 
     def node(name: str, label: str, item: int | None = None) -> None:
