@@ -219,6 +219,13 @@ def test_raft_opens_on_logs_with_different_commands() -> None:
     assert frame.state(4)["log"]["labels"] == ["t1: x=1", "t2: x=3"]
 
 
+def test_a_raft_leader_shows_how_far_each_follower_has_its_log() -> None:
+    frame = default("raft", "partition")[1].still()
+    assert frame.state(2)["matchIndex"]["labels"] == ["0", "0", "", "2", "2"]
+    assert frame.state(2)["nextIndex"]["labels"] == ["2", "2", "", "3", "3"]
+    assert [peer for peer in range(5) if "nextIndex" in frame.state(peer)] == [0, 2]
+
+
 def test_figure_8_narrates_votes_elections_and_commits() -> None:
     told = [row["text"] for row in rows(default("raft", "figure-8")[1], "notes", kind="decision")]
     assert {"p2 votes for p4 in term 5", "p4 becomes leader of term 5"} <= set(told)

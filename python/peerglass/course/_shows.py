@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import peerglass as pg
@@ -39,6 +40,12 @@ def raft(self: Raft, show: pg.Show) -> None:
     show.value("voted for", self.voted_for)
     entries = [f"t{term}: {command}" for term, command in self.log[1:]]
     show.cells("log", entries, solid=self.commit_index, first=1)
+    if self.role == "leader":
+        for name, attribute in [("nextIndex", "next_index"), ("matchIndex", "match_index")]:
+            # A student's class may track its followers in another form.
+            with suppress(AttributeError):
+                indices = {int(peer): it for peer, it in getattr(self, attribute).items()}
+                show.cells(name, map(indices.get, range(len(indices) + 1)))
     show.countdown("election", None if self.role == "leader" else self.due)
     show.message_label("RequestVote", "vote in {term}?")
     show.message_label("Vote", "{granted}")

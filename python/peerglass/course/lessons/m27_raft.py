@@ -4,10 +4,11 @@ a majority has it. A server refuses its vote to a candidate whose log is behind 
 later leader has that entry. The committed commands drive a key-value store.
 
 Watch `log`: `t2: x=1` is a put of term 2, and `t2: x?` a get. A cell is dashed until it is
-committed. In the first demonstration the leader p0 is cut off with p1, and still takes commands.
-`figure-8` is the run from the paper in which an entry reaches a majority and is overwritten
-nevertheless. `random-faults` draws commands, crashes and partitions from its seed. `built-in` runs
-the Raft of crates/agree, which also compacts its log into snapshots.
+committed. A leader has a row of `nextIndex` and `matchIndex`, with a cell for each follower. In
+`partition`, the leader p0 is cut off with p1, and still takes commands. `figure-8` is the run from
+the paper in which an entry reaches a majority and is overwritten nevertheless. `random-faults`
+draws commands, crashes and partitions from its seed. `built-in` runs the Raft of crates/agree,
+which also compacts its log into snapshots.
 
 In `partition`, while they are cut off, p0 is asked to put 2 and p1 to get the value. Why does
 neither answer, and what becomes of their entries when the partition heals?
