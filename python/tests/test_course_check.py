@@ -139,9 +139,8 @@ def test_a_report_lists_the_operations_that_did_not_return() -> None:
     quorums = course.load("quorums")
     stuck = quorums.run(faults=[pg.crash(2, 3, 4, at=0.05)])
     assert stuck.verdict == "undecided" and stuck.violation is None
-    assert "2 of 2 requests never returned" in str(stuck) and "p1 got the request `read`" in str(
-        stuck
-    )
+    assert "2 of 2 requests never returned" in str(stuck)
+    assert "p1 got the request `read`" in str(stuck)
     # The client of a crashed peer cannot expect an answer.
     excused = quorums.run(faults=[pg.crash(1, at=0.21)])
     assert excused.verdict == "held" and [call.peer for call in excused.pending] == [1]

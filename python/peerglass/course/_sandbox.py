@@ -86,7 +86,6 @@ def system_model(module: str, demo: str) -> SystemModel:
 
 _ASYNCHRONOUS = ("delay", "fire")
 """Messages and timers take any time, but each message arrives once."""
-_LOSSY = (*_ASYNCHRONOUS, "drop", "partition", "duplicate")
 _CRASH_STOP = (*_ASYNCHRONOUS, "crash")
 
 _MODELS = {
