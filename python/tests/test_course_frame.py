@@ -54,8 +54,22 @@ def test_a_report_begins_with_its_result() -> None:
         (MUTEX.run(duration="350 ms"), "UNDECIDED"),
         (MUTEX.run_bug(), "an invariant is VIOLATED"),
         (course.load("isolation").run(), "write skew."),
+        (course.load("two-generals").run("last-ack"), "p1 attacks alone in battle B."),
+        (course.load("two-generals").run("last-ack", faults=[]), "the invariants held"),
     ]:
         assert str(report).split("\n\n")[1].startswith(f"Result: {result}")
+
+
+def test_a_report_dates_a_deadlock_at_its_last_event() -> None:
+    class BothWin(RicartAgrawala):
+        def has_priority(self, ours: tuple[int, pg.Peer], theirs: tuple[int, pg.Peer]) -> bool:
+            return ours[0] <= theirs[0]
+
+    report = MUTEX.run(protocol=BothWin)
+    assert "  when       from the last event, at 0.25 s, until the check at 30 s\n" in str(report)
+    assert "  when       30.000000000 s of virtual time" in str(report.violation)
+    unsafe = MUTEX.run(protocol=m08_mutex.NoTieBreak)
+    assert unsafe.violation is not None and unsafe.violation in str(unsafe)
 
 
 def test_a_report_says_that_a_crash_has_left_a_request_unanswered() -> None:
@@ -108,6 +122,23 @@ def test_a_later_demonstration_is_not_introduced_as_the_first() -> None:
     shown = {name: str(module._for_demo(name)) for name in ("linearizable", "sequential", "cap")}
     assert [name for name, text in shown.items() if "slow link" in text] == [*shown][:2]
     assert all("Gilbert and Lynch 2002)" in " ".join(text.split()) for text in shown.values())
+
+
+@pytest.mark.parametrize(
+    ("name", "demo", "words"),
+    [
+        ("clock-sync", "ntp", "that of p2"),
+        ("broadcast", "best-effort", "held back"),
+        ("peer-sampling", "cyclon", "p0 broadcasts"),
+        ("flooding", "random-walk", "two fronts"),
+        ("hashing", "rendezvous", "watch the circle"),
+        ("generals", "phase-king", "the commander p0"),
+    ],
+)
+def test_a_lesson_does_not_describe_another_picture(name: str, demo: str, words: str) -> None:
+    module = course.load(name)
+    first, later = (module._for_demo(it).lesson for it in (module.demos[0].name, demo))
+    assert words in " ".join(first.split()) and words not in " ".join(later.split())
 
 
 def test_every_module_asks_about_its_first_demonstration_and_names_it_among_several() -> None:

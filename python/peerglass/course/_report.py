@@ -10,6 +10,7 @@ from typing import Literal
 from peerglass import pictures
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call
+from peerglass.course._violation import dated
 from peerglass.found import Found
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -140,7 +141,8 @@ class Report:
         covered = self.covered.replace(f' of "{self.title}" (', " (")
         if self.violation is not None:
             notes = [fill(f"Note: {gap}") for gap in self.gaps]
-            return [fill(f"Result: an invariant is VIOLATED in {covered}:"), self.violation, *notes]
+            violation = dated(self.violation, self.run)
+            return [fill(f"Result: an invariant is VIOLATED in {covered}:"), violation, *notes]
         start = "Result: UNDECIDED after" if self.gaps else "Result: the invariants held in"
         lines = []
         if self._finding is not None:

@@ -1,10 +1,29 @@
-"""Where the caption of an invariant violation belongs."""
+"""When a violation has happened, which for a deadlock is long before it is judged."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from contextlib import suppress
 
+from peerglass._native import PeerglassError
 from peerglass.replay import Replay
+from peerglass.run import Run
+
+_AT_REST = re.compile(r"(once the run is at rest\n  when +)([\d.]+) s of virtual time.*")
+
+
+def dated(violation: str, run: Run | None) -> str:
+    """Returns the text of a violation. One that is judged at rest gets the last event's time."""
+    found = _AT_REST.search(violation)
+    if found and run is not None:
+        # A run may be too large to replay.
+        with suppress(PeerglassError):
+            judged = float(found[2])
+            if (last := _last_event(run.replay(), judged)) < judged:
+                when = f"from the last event, at {last:g} s, until the check at {judged:g} s"
+                return violation.replace(found[0], found[1] + when)
+    return violation
 
 
 def captioned(
@@ -20,10 +39,15 @@ def captioned(
     if judged is None:
         return dict(captions)
     earlier = {time: it for time, it in captions.items() if time < judged}
-    times = [replay.start, *earlier, *(it["start"] for it in notes if it["kind"] != "violation")]
-    times += [it["start"] for it in replay._rows("states").dicts()]
-    times += [it["end"] or judged for it in replay._rows("messages").dicts()]
-    last = max(times)
+    last = max([_last_event(replay, judged), *earlier])
     if judged - last > last - replay.start:
         return earlier | {last: stalled or text}
     return {**captions, judged: text}
+
+
+def _last_event(replay: Replay, judged: float) -> float:
+    """Returns the time of the last note, change of state or arrival of a message."""
+    times = [it["start"] for it in replay._rows("notes").dicts() if it["kind"] != "violation"]
+    times += [it["start"] for it in replay._rows("states").dicts()]
+    times += [it["end"] or judged for it in replay._rows("messages").dicts()]
+    return max([replay.start, *times])

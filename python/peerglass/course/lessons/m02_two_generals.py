@@ -18,7 +18,7 @@ import peerglass as pg
 from peerglass.course import Bug, Check, Demo, Figure, Module, Script
 from peerglass.course._build import require_peers
 from peerglass.course.lessons._figures import derived
-from peerglass.course.lessons._story import Caption, marked, moments, rows, steps, tell
+from peerglass.course.lessons._story import Caption, Moment, marked, moments, rows, steps, tell
 from peerglass.course.two_generals import General, both_or_neither
 from peerglass.keys import Network
 
@@ -111,16 +111,31 @@ def view(run: pg.Run) -> pg.Replay:
     return tell(replay, captions(run), "space-time")
 
 
+def lone_attacks(run: pg.Run) -> list[Moment]:
+    attacks = steps(run, "attack")
+    battles = Counter(it.fields["battle"] for it in attacks)
+    return [it for it in attacks if battles[it.fields["battle"]] == 1]
+
+
+def disagreement(run: pg.Run) -> str | None:
+    for alone in lone_attacks(run):
+        return (
+            f"p{alone.peer} attacks alone in battle {alone.fields['battle']}. He cannot tell that "
+            "his last message is lost, so acknowledgements do not make the generals agree."
+        )
+    return None
+
+
 def chain_captions(run: pg.Run) -> Iterator[Caption]:
     sent, attacks = moments(run, "kind == sent"), steps(run, "attack")
     yield Caption(sent[0].time, "p0 sends the order. He cannot know whether it arrives.")
     for ack in [it for it in sent if it.fields["number"] == 1][:1]:
         yield Caption(ack.time, "p1 acknowledges it, and now he cannot know whether that arrives.")
-    battles = Counter(it.fields["battle"] for it in attacks)
-    for both in [it for it in attacks if battles[it.fields["battle"]] == 2][1:2]:
+    lone = lone_attacks(run)
+    for both in [it for it in attacks if it not in lone][1:2]:
         text = f"In battle {both.fields['battle']} every message arrives, and both generals attack."
         yield Caption(both.time, text)
-    for alone in [it for it in attacks if battles[it.fields["battle"]] == 1][:1]:
+    for alone in lone[:1]:
         yield Caption(
             run.replay().end,
             f"In battle {alone.fields['battle']} the last message is lost. p{alone.peer} sees "
@@ -152,7 +167,7 @@ MODULE = Module(
     lesson=__doc__ or "",
     demos=[
         Demo(campaign, figures=figures, check=TWO_LOSSES, view=view),
-        Demo(last_ack, view=chain_view),
+        Demo(last_ack, view=chain_view, finding=disagreement),
     ],
     bugs=[
         Bug(

@@ -3,12 +3,13 @@ much: it sees only the round trip. Cristian's client adds half of it. That is ex
 directions take equally long, and otherwise wrong by half their difference. A slow attempt gives a
 poor bound, so the client gives it up and tries again: precision is bought with messages.
 
-The clock of p1 is 1 s ahead and that of p2 is 2 s ahead, so the perfect corrections are -1 s and
--2 s. A client's line shows its clock at the request and at the reply, and then the corrected time
-with its error bound. Compare these with the slopes of the two messages.
+In `cristian`, the clock of p1 is 1 s ahead and that of p2 is 2 s ahead, so the perfect corrections
+are -1 s and -2 s. A client's line shows its clock at the request and at the reply, and then the
+corrected time with its error bound. Compare these with the slopes of the two messages.
 
 The demonstration `ntp` shows NTP's four timestamps, which leave the server's own time out of the
-round trip. Its client gives up no attempt, but trusts the one with the least delay.
+round trip. Its client accepts a reply however late it is, but trusts the sample with the least
+delay.
 
 After its last attempt in `cristian`, is p1's corrected clock ahead of the master's or behind it,
 and which of the two messages was the slower one?

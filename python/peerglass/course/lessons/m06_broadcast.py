@@ -3,9 +3,9 @@ reorder it. Relaying makes it reliable. Order comes from holding a message back 
 precede it is delivered: the sender's earlier messages (FIFO), all that the sender had seen
 (causal), or all with a smaller number from a sequencer (total).
 
-In the demonstration p0 asks a question, Q, and p1 answers, A. Every copy of Q is slow on its way
-to the last peer. Watch its line: A arrives, is held back, and is delivered only after Q. The replay
-omits the relayed copies that arrive as duplicates.
+In `causal`, p0 asks a question, Q, and p1 answers, A. Every copy of Q is slow on its way to the
+last peer. Watch its line: A arrives, is held back, and is delivered only after Q. The replay omits
+the relayed copies that arrive as duplicates.
 
 In `causal`, which entry of A's vector tells the last peer that it has missed something, and from
 whom?

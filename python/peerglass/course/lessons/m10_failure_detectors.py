@@ -3,10 +3,10 @@ mistakes, and is judged by two properties. Completeness: whoever crashes is susp
 Accuracy: whoever runs is trusted in the end. An eventually perfect detector withdraws a suspicion
 when a heartbeat proves it wrong, and waits longer next time.
 
-In the demonstration p1 is cut off twice for the same time, and then the last peer crashes. Watch
-the silence climb to the timeout. The demonstration `phi-accrual` reports a level of suspicion
-instead, and leaves the threshold to the application. In `swim` each peer probes only one other per
-period, so its load does not grow with the group, and a suspect has time to refute.
+In `heartbeats`, p1 is cut off twice for the same time, and then the last peer crashes. Watch the
+silence climb to the timeout. The demonstration `phi-accrual` reports a level of suspicion instead,
+and leaves the threshold to the application. In `swim` each peer probes only one other per period,
+so its load does not grow with the group, and a suspect has time to refute.
 
 In `heartbeats`, why is p1 suspected in its first outage but not in its second, and what does p1 pay
 for that when the real crash comes?

@@ -9,8 +9,8 @@ only hints, I_HAVE. A peer that has a hint but no payload sends GRAFT, which rep
 peer whose active neighbours all crash at once still misses a broadcast. The protocols are in
 crates/overlay/src.
 
-p0 broadcasts at 6, 8 and 10 s, and two peers crash just before the third time.
-Watch the solid eager links thin out to a tree, and the dashed lazy ones repair it.
+In `plumtree`, p0 broadcasts at 6, 8 and 10 s, and two peers crash just before the third time. Watch
+the solid eager links thin out to a tree, and the dashed lazy ones repair it.
 
 In `plumtree`, how many GOSSIP messages do the first and the second broadcast take, and how does the
 third reach the peers whose parent has crashed?

@@ -9,8 +9,8 @@ know each other (high clustering) and paths are long. In `small-world` one link 
 Clustering stays high, but paths become short enough for seven hops to reach everybody. These two
 demonstrations run the protocols in crates/overlay/src.
 
-In the first demonstration, watch the two fronts of the flood run around the ring. Solid arrows
-brought a peer its first copy; the other links carry only duplicates.
+In `flood`, watch the two fronts of the flood run around the ring. Solid arrows brought a peer its
+first copy; the other links carry only duplicates.
 
 In `flood`, how many of the messages bring a peer something new, and which peers are reached last?
 """

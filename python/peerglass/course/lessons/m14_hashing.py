@@ -6,8 +6,8 @@ Random arcs are uneven: with one point each, the busiest of n machines has H(n) 
 or 5.19 times among 100. With v virtual nodes each, loads deviate by about 1/√v. Rendezvous hashing
 needs no circle and is even, but computes n hashes for each key.
 
-Watch the circle while two machines join. Each virtual node of a newcomer takes over the arc before
-it, and only the keys on those arcs move.
+In `ring`, watch the circle while two machines join. Each virtual node of a newcomer takes over the
+arc before it, and only the keys on those arcs move.
 
 In `ring`, from how many machines does the first newcomer get its keys, and how many could it be at
 most with `virtual=1`?

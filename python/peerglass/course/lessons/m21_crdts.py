@@ -9,7 +9,7 @@ The set gives each addition a unique tag, and a removal covers only the tags tha
 Watch the values on the timelines while p0 is cut off: the sides disagree, and both keep working.
 When the partition heals, one exchange of states brings them together.
 
-In `counter`, the two sides read different values during the partition. Which entries does the merge
+In `counter`, what does each side read just before the partition heals? Which entries does the merge
 take from each side, and why does it count no update twice?
 
 In `shopping-cart`, p0 adds milk again during the partition, and p1 removes milk later than that. Is

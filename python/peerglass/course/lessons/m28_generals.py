@@ -8,8 +8,8 @@ value that nearly all support, and otherwise follows that phase's king. One king
 phase all agree, and no later king can part them.
 
 Watch the orders on the arrows, and the majority that one lieutenant takes. In `heard`, 1 is attack,
-0 is retreat, and the entry (0, 2) is what p2 says that p0 said. In the first demonstration the
-commander p0 is the traitor. `seven-generals` has two traitors.
+0 is retreat, and the entry (0, 2) is what p2 says that p0 said. In `oral-messages`, the commander
+p0 is the traitor. `seven-generals` has two traitors.
 
 In `oral-messages`, what does the commander tell each lieutenant, and which of them acts against the
 order that it got?

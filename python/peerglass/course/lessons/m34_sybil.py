@@ -4,11 +4,11 @@ on the k peers closest to the file's key. The attacker's peers route correctly, 
 has the file.
 
 One honest replica is enough. If the attacker has a fraction f of all identities and they are
-random, it owns all k replicas of a key with a probability of only f^k. In the first demonstration
-it has a third of the network, and gains nothing. An attacker that can choose its identifiers needs
-just k of them, next to the key, however large the network is: an eclipse attack. The defences are
-to make identifiers costly to choose, and to spread a record more widely. In `eclipse`, the attacker
-is one identity short.
+random, it owns all k replicas of a key with a probability of only f^k. In `sybil`, it has a third
+of the network, and gains nothing. An attacker that can choose its identifiers needs just k of them,
+next to the key, however large the network is: an eclipse attack. The defences are to make
+identifiers costly to choose, and to spread a record more widely. In `eclipse`, the attacker is one
+identity short.
 
 Watch where on the ring the attackers join at 8 s, and which peers around the key become its
 replicas at 15 s. Arrows then show the answers to the first lookup.
