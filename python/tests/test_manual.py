@@ -4,6 +4,7 @@ import re
 import sys
 from pathlib import Path
 
+import griffe
 import peerglass as pg
 import pytest
 from programs import python, run_offline
@@ -30,7 +31,6 @@ def test_the_reference_has_every_exported_name() -> None:
 
 
 def test_a_docstring_links_to_the_pages_that_it_names() -> None:
-    griffe = pytest.importorskip("griffe")
     extensions = griffe.load_extensions(str(ROOT / "xtask/manual/docstrings.py"))
     code = '"""See docs/reference/testing.md."""'
     with griffe.temporary_visited_module(code, extensions=extensions) as module:
