@@ -22,7 +22,7 @@ LEVELS = (
 )
 
 
-def timed(command: list[str | Path]) -> tuple[float, "subprocess.CompletedProcess[str]"]:
+def timed(command: list[str | Path]) -> tuple[float, subprocess.CompletedProcess[str]]:
     start = time.perf_counter()
     ended = subprocess.run(command, capture_output=True, text=True)
     return time.perf_counter() - start, ended

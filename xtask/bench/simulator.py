@@ -17,7 +17,7 @@ LAB = Path(__file__).resolve().parents[2] / "labs/lookup.toml"
 
 
 def write_lab() -> None:
-    """Writes `lab.toml` without the lab's expectations, which hold only for 100 peers."""
+    """Writes `lab.toml` without the lab's expectations, which large networks miss."""
     lab, _ = LAB.read_text().split("[experiment]")
     Path("lab.toml").write_text(lab)
 

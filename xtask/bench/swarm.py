@@ -85,7 +85,10 @@ def libtorrent(python: str, network: Star, stack: ExitStack) -> Download:
 
 
 def measure(case: Case, emulator: Path, start: Callable[[Star, ExitStack], Download]) -> str:
-    """Returns the seconds, the copies that the sender has sent, and the excess of all bytes."""
+    """Returns the seconds, the copies that the sender has sent, and the excess of all bytes.
+
+    The copies include packets that the queue of the sender's uplink has dropped.
+    """
     shape = Shape(case.rtt_ms, 0, [(up, math.inf) for up in case.uplinks()], MIN_QUEUE_MS)
     with star(shape, emulator) as network, ExitStack() as stack:
         sender, *receivers = network.hosts

@@ -51,14 +51,13 @@ def call(function: Callable[..., object], *arguments: object, **keywords: object
     return Run(time.perf_counter() - began, peak_mib=0)
 
 
-def compare(title: str, trials: Mapping[str, Trial], rounds: int) -> list[float]:
-    """Runs the trials in turns, prints their times, and returns the medians."""
+def compare(title: str, trials: Mapping[str, Trial], rounds: int) -> None:
+    """Runs the trials in turns, and prints their times."""
     turns = [[trial() for trial in trials.values()] for _ in range(rounds)]
     results = [list(runs) for runs in zip(*turns, strict=True)]
     print(title)
     for name, runs in zip(trials, results, strict=True):
         print(f"  {name}: {summary(runs, results[0])}")
-    return [statistics.median(it.seconds for it in runs) for runs in results]
 
 
 def median_ms(trial: Trial, rounds: int = 3) -> str:
