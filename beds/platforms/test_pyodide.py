@@ -258,7 +258,8 @@ def test_a_chapter_plays_its_story_without_python_and_leads_to_the_editor(
     player = f"{frame}?.querySelector('body > div')?.shadowRoot"
     count = f"{player}?.querySelector('.story .time').textContent"
     assert not book.wait_for(count).startswith("1/")
-    book.run(f"{player}.querySelector('button.play').click()")
+    # It pauses again at once, because the first caption lasts only a second.
+    book.run(f"(play => [play.click(), play.click()])({player}.querySelector('button.play'))")
     book.wait_for(f"{count}.startsWith('1/')")
     assert not [file for file in book.served if "pyodide" in file.parts]
     assert book.run("document.documentElement.scrollWidth") <= size[0]

@@ -66,10 +66,9 @@ def test_a_report_dates_a_deadlock_at_its_last_event() -> None:
             return ours[0] <= theirs[0]
 
     report = MUTEX.run(protocol=BothWin)
-    assert "  when       from the last event, at 0.25 s, until the check at 30 s\n" in str(report)
-    assert "  when       30.000000000 s of virtual time" in str(report.violation)
+    assert "\nNote: nothing has happened since 0.25 s.\n" in str(report)
     unsafe = MUTEX.run(protocol=m08_mutex.NoTieBreak)
-    assert unsafe.violation is not None and unsafe.violation in str(unsafe)
+    assert unsafe.violation is not None and "nothing has happened" not in str(unsafe)
 
 
 def test_a_report_says_that_a_crash_has_left_a_request_unanswered() -> None:

@@ -10,7 +10,7 @@ from typing import Literal
 from peerglass import pictures
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call
-from peerglass.course._violation import dated
+from peerglass.course._violation import stalled_since
 from peerglass.found import Found
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -140,9 +140,8 @@ class Report:
         # The title is the line above.
         covered = self.covered.replace(f' of "{self.title}" (', " (")
         if self.violation is not None:
-            notes = [fill(f"Note: {gap}") for gap in self.gaps]
-            violation = dated(self.violation, self.run)
-            return [fill(f"Result: an invariant is VIOLATED in {covered}:"), violation, *notes]
+            notes = [fill(f"Note: {note}") for note in (*_stall(self.run), *self.gaps)]
+            return [fill(f"Result: an invariant is VIOLATED in {covered}:"), self.violation, *notes]
         start = "Result: UNDECIDED after" if self.gaps else "Result: the invariants held in"
         lines = []
         if self._finding is not None:
@@ -180,6 +179,15 @@ def written(command: object) -> str:
             return f"{name}({', '.join(map(str, arguments))})"
         case _:
             return str(command)
+
+
+def _stall(run: Run | None) -> list[str]:
+    """Returns a note that dates a deadlock, whose violation has only the time of the check."""
+    try:
+        since = None if run is None else stalled_since(run.replay())
+    except PeerglassError:  # the run is too large to replay
+        return []
+    return [] if since is None else [f"nothing has happened since {since:g} s."]
 
 
 def combined(reports: Sequence[Report]) -> Report:

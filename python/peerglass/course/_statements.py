@@ -15,7 +15,8 @@ _FOR_STUDENTS = {
     "no-starvation": "A newcomer is unchoked within one rotation of the optimistic slot through "
     "all neighbours.",
 }
-"""Replaces those of the engine's statements that assume a reader who knows the protocol."""
+"""Replaces those of the engine's statements that assume a reader who knows the protocol. The
+engine cannot reword them, because violations store them."""
 
 
 def built_in(scenario: Scenario) -> dict[str, str]:

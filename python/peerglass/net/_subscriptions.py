@@ -163,9 +163,9 @@ class _Subscriptions(_Base):
         waiting for room. The other arguments are those of `send`. A cancelled call may have
         published: repeat it with the same `key`.
 
-        With `durable=False` it is much faster: sent at most once and in the order of its topic,
-        without the disk, to the subscriptions that are open and online. It waits while one of them
-        is behind, unless `skip_full` leaves that one out.
+        With `durable=False` it is much faster: sent in order and at most once, without the disk,
+        to the subscriptions that are open and online. It waits while one of them is behind, unless
+        `skip_full` leaves out a slow one.
         """
         if not isinstance(durable, bool):
             raise TypeError(
