@@ -26,6 +26,8 @@ const FAULT_MARKS = {
 /** The smallest radii that hold several lines of text, and that are drawn as a disc. */
 const ROOMY = 25;
 const LABELLED = 10;
+/** If more dots of a crowd change at once, all are painted. */
+const MOST_REPAINTED = 50;
 
 /** Returns the kinds of fault, out of `CONDITIONS`, that each affected peer has at the cursor. */
 export function conditionsAt({ model, cursor }) {
@@ -38,39 +40,20 @@ export function conditionsAt({ model, cursor }) {
   return conditions;
 }
 
-/** The dots of a crowd. They are kept as an image until a role, a fault or a place changes. */
+/**
+ * The dots of a crowd. They are kept as an image, in which a new role repaints only its own dot:
+ * painting a thousand outlined dots takes a third of a frame (xtask/bench/player.py).
+ */
 export class Crowd {
   #image = new Surface("canvas", "");
+  /** Clipping alters smoothed edges, so changed dots are painted here and copied to the image. */
+  #patches = new Surface("canvas", "");
   #watch = new Watch();
+  #roles = new Map();
 
   draw(surface, view, places) {
-    const { model, cursor } = view;
-    const roles = model.roles.at(cursor);
-    const strips = blocksAt(view);
-    const moment = model.isPlane && cursor.time;
-    if (
-      this.#watch.hasChanged([
-        places,
-        surface.resizes,
-        moment,
-        ...roles,
-        ...strips,
-        ...model.faults.at(cursor),
-      ])
-    ) {
-      const [roleOf, conditions] = [valuesByPeer(roles), conditionsAt(view)];
-      this.#image.resize(surface.width, surface.height, surface.scale);
-      for (const [peer, point] of places.homes) {
-        const faults = conditions.get(peer) ?? [];
-        drawDot(this.#image, model, {
-          point,
-          radius: places.radius,
-          role: roleOf.get(peer),
-          faults,
-        });
-      }
-      for (const strip of strips) drawHeld(this.#image, model, places, strip, conditions);
-    }
+    const { model } = view;
+    this.#update(surface, view, places);
     surface.pen.drawImage(this.#image.node, 0, 0, surface.width, surface.height);
     for (const [peer, point] of places.homes) {
       surface.target({ peer }, Math.max(6, places.radius), point);
@@ -79,6 +62,34 @@ export class Crowd {
       if (isNamed && surface.widthOf(name) <= 2 * places.radius)
         surface.text(name, point.x, point.y);
     }
+  }
+
+  #update({ width, height, scale, resizes }, view, places) {
+    const { model, cursor } = view;
+    const [roles, strips] = [valuesByPeer(model.roles.at(cursor)), blocksAt(view)];
+    const homes = [...places.homes];
+    const changed = homes.filter(([peer]) => roles.get(peer) !== this.#roles.get(peer));
+    this.#roles = roles;
+    const conditions = conditionsAt(view);
+    const paint = (image, dots) => {
+      image.resize(width, height, scale);
+      for (const [peer, point] of dots) {
+        const [role, faults] = [roles.get(peer), conditions.get(peer) ?? []];
+        drawDot(image, model, { point, radius: places.radius, role, faults });
+      }
+      for (const strip of strips) drawHeld(image, model, places, strip, conditions);
+    };
+    const moment = model.isPlane && cursor.time;
+    const scene = [places, resizes, moment, ...strips, ...model.faults.at(cursor)];
+    if (this.#watch.hasChanged(scene) || changed.length > MOST_REPAINTED)
+      return paint(this.#image, homes);
+    if (changed.length === 0) return;
+    // No dot reaches further, with its corners and its outline.
+    const reach = 1.3 * (Math.max(places.radius, 3) + 1) + 2;
+    const isNear = (a, b) => Math.max(Math.abs(a.x - b.x), Math.abs(a.y - b.y)) < 2 * reach;
+    const near = homes.filter(([, point]) => changed.some(([, at]) => isNear(point, at)));
+    paint(this.#patches, near);
+    for (const [, point] of changed) this.#image.copy(this.#patches, point, reach);
   }
 }
 

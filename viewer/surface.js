@@ -57,6 +57,17 @@ export class Surface {
     this.pen.clearRect(0, 0, this.width + 1, this.height + 1);
   }
 
+  /** Replaces the pixels within `reach` of a point by those of an equally large surface. */
+  copy(source, { x, y }, reach) {
+    const pixels = window.devicePixelRatio * this.scale;
+    // An edge that cuts through pixels would leave a seam.
+    const box = [x - reach, y - reach, 2 * reach, 2 * reach].map((it) => Math.round(it * pixels));
+    this.pen.resetTransform();
+    this.pen.clearRect(...box);
+    this.pen.drawImage(source.node, ...box, ...box);
+    this.pen.setTransform(pixels, 0, 0, pixels, 0, 0);
+  }
+
   /** Adds `text` to the legend. `sample` has the style of a message `type`, a `role` or a `line`. */
   explain(text, sample = {}) {
     const [kind = "text"] = Object.keys(sample);

@@ -230,6 +230,33 @@ def test_the_bar_names_all_peers_that_are_down_and_loss_is_no_partition(page: Pa
     assert "side 1" not in page.written(), "no peer has the badge of a side"
 
 
+def test_a_new_role_in_a_crowd_repaints_few_dots_and_gives_the_same_picture(page: Page) -> None:
+    class Relay(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.role = "waiting"
+            cx.wake_in(1 + int(cx.me), "turn")
+
+        def on_timer(self, timer: str, cx: pg.Context) -> None:
+            self.role = "done"
+
+        @pg.shows
+        def show(self, show: pg.Show) -> None:
+            show.role("role", self.role)
+
+    run = pg.Scenario(Relay, peers=400, duration="100 s").simulate()
+    page.open(run.replay().presented(picture="network"), "#t=90.5")
+    page.run("player.seek(3.5)")
+    whole = page.run("look()[1]")
+    page.run("""
+        var [fills, pen] = [0, CanvasRenderingContext2D.prototype], { fill } = pen;
+        pen.fill = function () { fills += !this.canvas.isConnected; fill.call(this); };
+        player.seek(4.5);
+    """)
+    assert 0 < page.run("fills") < 20 and page.run("look()[1]") != whole
+    page.run("player.seek(3.5)")
+    assert page.run("look()[1]") == whole
+
+
 def test_the_diagram_of_a_short_run_leaves_out_its_idle_start(page: Page) -> None:
     asks = [pg.ask(0, pg.Peer(1), at="9 s")]
     page.open(pg.Scenario(PingPong, peers=2, asks=asks).simulate().replay())
