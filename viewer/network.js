@@ -75,10 +75,9 @@ function drawSides(surface, fault, places, isCrowd) {
 
 function drawSideNames(surface, fault, places) {
   fault.sides.forEach((peers, side) => {
-    const name = `${places.radius < 20 ? "" : "side "}${side + 1}`;
     for (const peer of peers) {
       const spots = around(places.of(peer), places.radius + 6, places.outward(peer));
-      surface.label(name, spots, { border: sideColour(side) });
+      surface.label(`side ${side + 1}`, spots, { border: sideColour(side) });
     }
   });
 }

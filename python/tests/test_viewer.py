@@ -230,6 +230,13 @@ def test_the_bar_names_all_peers_that_are_down_and_loss_is_no_partition(page: Pa
     assert "side 1" not in page.written(), "no peer has the badge of a side"
 
 
+def test_small_peers_name_their_side_of_a_partition_in_words(page: Page) -> None:
+    faults = [pg.partition(range(12), range(12, 40))]
+    run = pg.Scenario(PingPong, peers=40, duration="2 s").simulate(faults=faults)
+    page.open(run.replay().presented(picture="network"), "#t=1", 1366, 768)
+    assert {"side 1", "side 2", "1", "2"} & page.places().keys() == {"side 1", "side 2"}
+
+
 def test_a_new_role_in_a_crowd_repaints_few_dots_and_gives_the_same_picture(page: Page) -> None:
     class Relay(pg.Protocol):
         def start(self, cx: pg.Context) -> None:
