@@ -30,7 +30,7 @@ export class LiveActions {
     this.#menus = {
       peer: menu("Peer to control"),
       timer: menu("Timer to fire"),
-      request: menu("Requests of the scenario"),
+      request: menu("Examples of requests to send"),
       message: menu("Message to control"),
       delay: menu("Length of the delay"),
     };
@@ -86,7 +86,8 @@ export class LiveActions {
     const { requests = [], forms = [] } = this.#ofPeer ?? {};
     const labels = [...new Set([...requests.map(([, label]) => label), ...forms])];
     const entries = labels.map((label) => [label, label]);
-    this.#menus.request.list(entries.length > 0 ? [["", "…"], ...entries] : [], "…").choose("");
+    if (entries.length > 0) entries.unshift(["", "Examples"]);
+    this.#menus.request.list(entries, "Examples").choose("");
     const placeholder = labels[0] ?? "No request";
     if (this.#text.placeholder !== placeholder) this.#text.placeholder = placeholder;
     // Disabling the field between two replies would take the focus from it.

@@ -145,6 +145,10 @@ def test_a_typed_request_extends_the_picture_of_a_sandbox(browser: Browser) -> N
         assert browser.run(f"{ROOT}.querySelector('.stage').dataset.picture") == "graph"
         assert len(transactions()) == 3
         page.choose("Peer", "p2")
+        page.choose("Examples", "txn")
+        assert browser.run(f"{ROOT}.querySelector('.live input').value").startswith("txn(")
+        menu = f"{ROOT}.querySelector('.live-examples')"
+        assert browser.run(f"{menu}.selectedOptions[0].text") == "Examples"
         page.type("commit")
         assert "write it like" in page.status()
         page.type("txn([(append, bob, stay)])")
