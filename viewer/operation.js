@@ -57,10 +57,10 @@ function distances(view, steps) {
     const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
     bar.style.width = `${(9 * (distance - bottom)) / (top - bottom)}em`;
     const factor = 2 ** (start - distance);
-    const gain = factor >= 1.5 && factor < 1e9 && ` ${Math.round(factor)} times closer`;
+    const gain = factor >= 1.5 && factor < 1e9 && `${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
-    const cell = element("td", bar, power, element("span.muted", gain));
-    return element("tr", element("th", hop ? `after hop ${hop}` : "start"), cell);
+    const cells = [element("td", bar, power), element("td.muted", gain)];
+    return element("tr", element("th", hop ? `after hop ${hop}` : "start"), cells);
   });
   const title = element("h3", "Distance from the closest known peer to the target");
   return hops.length > 0 && [title, element("table.fields", hops)];

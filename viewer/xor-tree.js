@@ -1,6 +1,7 @@
 // The XOR tree of a Kademlia lookup. The document has laid it out, so this only paints its marks.
 
 import { Way, between } from "./geometry.js";
+import { along } from "./labels.js";
 import { SHORTLIST } from "./operation.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, TINT } from "./palette.js";
 import { LINE, Surface } from "./surface.js";
@@ -55,7 +56,7 @@ class TreePainter {
       for (const mark of marks.filter((it) => it.kind === kind)) this[`${kind}Mark`](mark);
     this.#messages();
     const asker = view.model.label(view.model.operations.where("name", name).rows[0].peer);
-    surface.explain(`bucket i: share exactly i leading bits with ${asker}; how many it knows`);
+    surface.explain(`bucket i: ${asker} knows n of m peers that share exactly i leading bits`);
     surface.explain(`thick frame: known to ${asker}`);
   }
 
@@ -101,7 +102,8 @@ class TreePainter {
     const [from, middle, to] = points.map((point) => this.#point(point));
     const way = new Way(from, to, between(between(from, to, 0.5), middle, 2));
     this.surface.arrow(way.points(), ACCENT, 2);
-    if (this.hasWords) this.surface.label(String(number), [middle], { border: ACCENT });
+    // The middles of two arrows may coincide.
+    if (this.hasWords) this.surface.label(String(number), along(way).on, { border: ACCENT });
     const line = { colour: ACCENT, width: 2, dashes: [] };
     this.surface.explain("route: the closest known peer, as it changes", { line });
   }
