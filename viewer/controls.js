@@ -1,14 +1,13 @@
 // Buttons, menus and keys. Each command has one row, which gives its button, its key and its help.
 
 import { Panel, button, element, labelled, setText } from "./dom.js";
-import { shortened, spoken } from "./format.js";
 import { Search } from "./search.js";
 import { flights } from "./traffic.js";
 
 const MOST_OPTIONS = 2000;
 
 export class Controls {
-  #operations = new Panel("select");
+  #operations = new Panel("select.operations");
   #peers = new Panel("select");
   #speed = element("span.speed");
   #search;
@@ -73,7 +72,7 @@ export class Controls {
     setText(this.#speed, `${model.clock.length(playback.speed)} per second`);
     this.#operations.update([model, operation], () => {
       const listed = new Set(model.operations.rows.slice(0, MOST_OPTIONS));
-      const option = ({ name, call }) => new Option(shortened(`${spoken(name)} ${call}`, 60), name);
+      const option = (row) => new Option(model.title(row), row.name);
       return [
         new Option("All traffic", ""),
         [...(operation ? listed.add(operation) : listed)].map(option),

@@ -65,11 +65,10 @@ function timerLine(model, { name, end }) {
   return element("div", name, end !== null && `, fires at ${model.clock.moment(end)}`);
 }
 
-function operationLink(view, { name, call }) {
+function operationLink(view, operation) {
   return element(
     "div",
-    button("button.link", () => view.focus(name), spoken(name)),
-    ` ${call}`,
+    button("button.link", () => view.focus(operation.name), view.model.title(operation)),
   );
 }
 

@@ -1,8 +1,9 @@
 // Numbers and rows as text.
 
-/** How times are written: a moment, a tick of an axis, and a length. */
+/** How times are written: a moment in full and in brief, a tick of an axis, and a length. */
 export const SECONDS = {
   moment: (time) => `${time.toFixed(3)} s`,
+  brief: (time) => `${Number(time.toFixed(3))} s`,
   tick: (time) => `${Number(time.toFixed(9))} s`,
   length: duration,
   finest: 0,
@@ -12,6 +13,7 @@ export const SECONDS = {
 const EVENT = 0.001;
 export const EVENTS = {
   moment: eventName,
+  brief: eventName,
   tick: eventName,
   length: (length) => `${rounded(length / EVENT)} event${rounded(length / EVENT) === 1 ? "" : "s"}`,
   finest: EVENT,

@@ -2,7 +2,7 @@
 // gives a new one, so whatever is derived from a model can be cached by its identity.
 
 import { laneBars, plotSeries } from "./drawings.js";
-import { EVENTS, SECONDS } from "./format.js";
+import { EVENTS, SECONDS, shortened } from "./format.js";
 import { EdgeStyles, cellKey, cellStyles, roleStyles, typeStyles } from "./palette.js";
 import { Staging, stagingAfter } from "./staging.js";
 import { Table, byStart, endOf, groupBy, objects } from "./table.js";
@@ -29,6 +29,9 @@ const WORDLESS = 12;
 
 /** The longest that a run with file transfers or moving peers plays at first, in real seconds. */
 const LONG_RUN = 60;
+
+/** The most characters of a call in the title of its operation. */
+export const TITLED_CALL = 40;
 
 export class Model {
   static parse(replay) {
@@ -189,6 +192,11 @@ export class Model {
 
   label(peer) {
     return this.peers.get(peer)?.label ?? `p${peer}`;
+  }
+
+  /** Names an operation by what it is, where and when: "enter at p1, 1.5 s". */
+  title({ call, peer, start }) {
+    return `${shortened(call, TITLED_CALL)} at ${this.label(peer)}, ${this.clock.brief(start)}`;
   }
 
   route(row) {

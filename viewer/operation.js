@@ -2,7 +2,7 @@
 
 import { Panel, button, element } from "./dom.js";
 import { isRequest } from "./drawings.js";
-import { spoken } from "./format.js";
+import { TITLED_CALL } from "./model.js";
 import { ACCENT, ALARM, MUTED } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
@@ -29,12 +29,10 @@ export class OperationPanel extends Panel {
       if (!operation) return null;
       const close = button("button.link", () => view.focus(null), "show all traffic");
       return [
-        element(
-          "h2",
-          `${isRequest(operation) ? "The" : "Operation"} ${spoken(operation.name)}`,
-          close,
-        ),
-        element("p", element("b", model.label(operation.peer)), `: ${operation.call}`),
+        element("h2", model.title(operation), close),
+        operation.call.length > TITLED_CALL && element("p", operation.call),
+        // The state panel and `--operation` use this name.
+        !isRequest(operation) && element("p.muted", `Recorded as ${operation.name}`),
         isOver && outcome(model, operation),
         steps.length > 0 && [distances(view, steps), shortlist(view, steps.at(-1))],
       ];

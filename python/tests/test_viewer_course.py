@@ -107,6 +107,15 @@ def test_the_band_of_a_partition_names_its_sides(page: Page) -> None:
     assert "partition: p0 | p1 p2" in page.places()
 
 
+def test_an_operation_is_named_by_its_call_peer_and_start(page: Page) -> None:
+    page.open(opening(course.load("mutex")), "#t=0.3&peer=2")
+    names = page.run("[...$('.operations').options].map((it) => it.text)")
+    assert names[1:] == ["enter at p1, 0.1 s", "enter at p2, 0.1 s", "enter at p0, 0.2 s"]
+    assert page.text(".details td .link") == names[2]
+    page.click(".details td .link")
+    assert page.text(".operation h2").startswith(names[2])
+
+
 def test_the_state_panel_words_what_is_recorded_in_python_notation(page: Page) -> None:
     values = [
         (None, "none"),
