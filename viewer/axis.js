@@ -7,6 +7,13 @@ import { LINE } from "./surface.js";
 
 const MOST_SHADED = 8;
 const MOST_NAMED_PEERS = 7;
+/** What a fault of links does to the messages on them. */
+const LINK_EFFECTS = new Map([
+  ["delay", "are delayed"],
+  ["loss", "may be lost"],
+  ["duplicate", "may be duplicated"],
+  ["corrupt", "may be corrupted"],
+]);
 
 export class TimeAxis {
   /** The axis runs from `left` to `margin` before the right edge. */
@@ -39,7 +46,7 @@ export class TimeAxis {
       surface.faded(0.06, () => surface.box(left, 0, right - left, bottom, ALARM));
       const spots = [0, LINE].map((y) => ({ x: left + 2, y, dx: 1, dy: 1 }));
       const kind = faultLabel(view.model, [fault]);
-      surface.label(kind + sidesOf(view.model, fault), spots, { colour: ALARM, shorter: kind });
+      surface.label(bandLabel(view.model, fault) ?? kind, spots, { colour: ALARM, shorter: kind });
     }
   }
 
@@ -93,8 +100,23 @@ export function nameMargin(surface, model, peers) {
   return Math.min(Math.max(20, ...widths) + 16, surface.width / 4);
 }
 
-/** Says who is cut off from whom, if a few names do. */
-function sidesOf(model, { sides }) {
-  if (!sides || sides.flat().length > MOST_NAMED_PEERS) return "";
-  return `: ${sides.map((side) => side.map((peer) => model.label(peer)).join(" ")).join(" | ")}`;
+/** Says which messages a fault affects, or who is cut off from whom if a few names do. */
+function bandLabel(model, { kind, sides }) {
+  if (!sides) return null;
+  if (LINK_EFFECTS.has(kind)) return `${affectedMessages(model, sides)} ${LINK_EFFECTS.get(kind)}`;
+  if (sides.flat().length > MOST_NAMED_PEERS) return null;
+  const named = sides.map((side) => side.map((peer) => model.label(peer)).join(" "));
+  return `${kind}: ${named.join(" | ")}`;
+}
+
+/** A single side holds both the senders and the receivers. */
+function affectedMessages(model, [senders, receivers = senders]) {
+  const isAll = (peers) => peers.length >= model.peers.size;
+  const named = (peers) =>
+    peers.length > MOST_NAMED_PEERS / 2 || peers.length === 0
+      ? `${peers.length} peers`
+      : peers.map((peer) => model.label(peer)).join(", ");
+  if (senders === receivers && !isAll(senders)) return `messages among ${named(senders)}`;
+  const part = (word, peers) => (isAll(peers) ? "" : ` ${word} ${named(peers)}`);
+  return `messages${part("from", senders)}${part("to", receivers)}`;
 }

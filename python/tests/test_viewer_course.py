@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import peerglass as pg
 import pytest
 from peerglass import course
+from pingpong import PingPong
 from player_page import Page
 
 # Width, height, and the least size of text, in pixels.
@@ -105,6 +106,21 @@ def test_the_mixes_stand_in_a_row_between_their_batches(page: Page) -> None:
 def test_the_band_of_a_partition_names_its_sides(page: Page) -> None:
     page.open(course.load("consistency").run("cap").replay(), "#picture=space-time")
     assert "partition: p0 | p1 p2" in page.places()
+
+
+def test_the_band_of_a_link_fault_says_which_messages_it_affects(page: Page) -> None:
+    bands = {
+        "messages from p0 are delayed": pg.delay(0.2, 0, 1, senders=0),
+        "messages from p1, p2 to p0 may be lost": pg.loss(0.5, 1, 2, senders=[1, 2], receivers=0),
+        "messages may be duplicated": pg.copies(0.5, 2, 3),
+        "messages among 4 peers are delayed": pg.delay(
+            0.2, 3, 4, senders=range(4), receivers=range(4)
+        ),
+    }
+    run = pg.Scenario(PingPong, peers=5, duration=5).simulate(faults=list(bands.values()))
+    page.open(run.replay(), "#picture=space-time&view=picture", *LAPTOP[:2])
+    painted = " ".join(page.written())
+    assert [text for text in bands if text not in painted] == []
 
 
 def test_an_operation_is_named_by_its_call_peer_and_start(page: Page) -> None:
