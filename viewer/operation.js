@@ -51,17 +51,23 @@ function distances(view, steps) {
   const all = known(view.progress.rows).map((row) => row.distance);
   const [top, bottom] = [Math.max(...all), Math.min(...all) - 1];
   const start = known(steps).findLast((row, _, [first]) => row.hop === first.hop)?.distance;
-  const hops = [...groupBy(known(steps), (row) => row.hop)].map(([hop, rows]) => {
+  // Kademlia counts the hops to the closest peer, but also queries peers that it hears of later.
+  const counted = Number(view.operation.result?.match(/^(\d+) hops?\b/)?.[1] ?? Infinity);
+  const stageOf = ({ hop }) =>
+    hop > counted ? "later queries" : hop ? `after hop ${hop}` : "start";
+  const hops = [...groupBy(known(steps), stageOf)].map(([stage, rows]) => {
     const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
     bar.style.width = `${(9 * (distance - bottom)) / (top - bottom)}em`;
     const factor = 2 ** (start - distance);
     const gain = factor >= 1.5 && factor < 1e9 && `${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
     const cells = [element("td", bar, power), element("td.muted", gain)];
-    return element("tr", element("th", hop ? `after hop ${hop}` : "start"), cells);
+    return element("tr", element("th", stage), cells);
   });
   const title = element("h3", "Distance from the closest known peer to the target");
-  return hops.length > 0 && [title, element("table.fields", hops)];
+  const note =
+    steps.at(-1).hop > counted && element("p.muted", "Only the hops to the closest peer count.");
+  return hops.length > 0 && [title, element("table.fields", hops), note];
 }
 
 function shortlist(view, { shortlist: peers, states }) {

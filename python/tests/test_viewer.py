@@ -10,6 +10,7 @@ import random
 import re
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import peerglass as pg
 import pytest
@@ -197,6 +198,15 @@ def test_a_crowd_opens_on_one_lookup_with_its_distances_and_shortlist(
     assert list(map(int, listed)) == steps[-1]["shortlist"]
     page.press("a")
     assert page.text(".operation") == ""
+
+
+def test_a_lookup_lists_no_more_hops_than_it_reports(page: Page, lookups: pg.Replay) -> None:
+    deepest = {row["operation"]: row["hop"] for row in rows(lookups, "progress")}
+    short = [row for row in rows(lookups, "operations") if row["result"] == "1 hop"]
+    name = next(row["name"] for row in short if deepest[row["name"]] > 2)
+    page.open(lookups, f"#t={lookups.end}&op={quote(name)}")
+    stages = page.run("[...$('.operation').querySelectorAll('th')].map((it) => it.textContent)")
+    assert stages == ["start", "after hop 1", "later queries"]
 
 
 def test_a_byzantine_leaders_altered_messages_are_marked(page: Page) -> None:
