@@ -5,6 +5,7 @@ import { Search } from "./search.js";
 import { flights } from "./traffic.js";
 
 const MOST_OPTIONS = 2000;
+const LONGEST_CALL = 40;
 
 export class Controls {
   #operations = new Panel("select.operations");
@@ -72,7 +73,7 @@ export class Controls {
     setText(this.#speed, `${model.clock.length(playback.speed)} per second`);
     this.#operations.update([model, operation], () => {
       const listed = new Set(model.operations.rows.slice(0, MOST_OPTIONS));
-      const option = (row) => new Option(model.title(row), row.name);
+      const option = (row) => new Option(model.title(row, LONGEST_CALL), row.name);
       return [
         new Option("All traffic", ""),
         [...(operation ? listed.add(operation) : listed)].map(option),

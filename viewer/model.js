@@ -30,9 +30,6 @@ const WORDLESS = 12;
 /** The longest that a run with file transfers or moving peers plays at first, in real seconds. */
 const LONG_RUN = 60;
 
-/** The most characters of a call in the title of its operation. */
-export const TITLED_CALL = 40;
-
 export class Model {
   static parse(replay) {
     if (replay?.format !== "peerglass-replay" || replay.version !== 1) {
@@ -195,8 +192,8 @@ export class Model {
   }
 
   /** Names an operation by what it is, where and when: "enter at p1, 1.5 s". */
-  title({ call, peer, start }) {
-    return `${shortened(call, TITLED_CALL)} at ${this.label(peer)}, ${this.clock.brief(start)}`;
+  title({ call, peer, start }, longestCall = Infinity) {
+    return `${shortened(call, longestCall)} at ${this.label(peer)}, ${this.clock.brief(start)}`;
   }
 
   route(row) {

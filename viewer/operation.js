@@ -2,7 +2,6 @@
 
 import { Panel, button, element } from "./dom.js";
 import { isRequest } from "./drawings.js";
-import { TITLED_CALL } from "./model.js";
 import { ACCENT, ALARM, MUTED } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
@@ -30,7 +29,6 @@ export class OperationPanel extends Panel {
       const close = button("button.link", () => view.focus(null), "show all traffic");
       return [
         element("h2", model.title(operation), close),
-        operation.call.length > TITLED_CALL && element("p", operation.call),
         // The state panel and `--operation` use this name.
         !isRequest(operation) && element("p.muted", `Recorded as ${operation.name}`),
         isOver && outcome(model, operation),
