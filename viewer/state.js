@@ -25,7 +25,7 @@ export class StatePanel extends Panel {
     const chosen = view.peer ?? view.operation?.peer ?? null;
     // Cells are compact enough to compare across more peers than other fields.
     const hasStrips = !isFew && !model.isCrowd && chosen === null && model.strips.rows.length > 0;
-    const one = isFew || hasStrips ? null : (chosen ?? subject(view));
+    const one = isFew || hasStrips ? null : (chosen ?? view.subject ?? model.rows.peers[0].id);
     const many = isFew ? model.states : model.strips;
     const table = one === null ? many : model.states.where("peer", one);
     const rows = table.at(cursor).filter((row) => !DRAWN.includes(row.kind));
@@ -50,13 +50,6 @@ export class StatePanel extends Panel {
       ];
     });
   }
-}
-
-/** Returns the first peer that the caption names, or else the first of the run. */
-function subject({ model, captions, cursor }) {
-  const names = captions.at(cursor)[0]?.text.match(/\bp\d+\b/g) ?? [];
-  const named = names.map((name) => Number(name.slice(1))).find((peer) => model.peers.has(peer));
-  return named ?? model.peers.keys().next().value;
 }
 
 /** Returns the fields of `rows` in the order in which the run first shows them. */

@@ -132,6 +132,12 @@ export class View {
     this.changed();
   }
 
+  /** The first peer that the caption names, if any. */
+  get subject() {
+    const names = this.captions.at(this.cursor)[0]?.text.match(/\bp\d+\b/g) ?? [];
+    return names.map((name) => Number(name.slice(1))).find((peer) => this.model.peers.has(peer));
+  }
+
   shows(message) {
     return !this.hidden.has(message.type);
   }

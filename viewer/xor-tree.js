@@ -30,11 +30,13 @@ export class XorTree {
   }
 }
 
-/** Returns the name of the chosen operation, or else of the latest that has a tree. */
-function treeOf({ model, operation, cursor }) {
+/** Names the chosen operation, or else the latest with a tree, preferably of the caption's peer. */
+function treeOf({ model, operation, cursor, subject }) {
   if (operation) return operation.name;
   const hasTree = (row) => model.staging.trees.where("operation", row.name).rows.length > 0;
-  const { name } = model.operations.latest(cursor, Infinity).findLast(hasTree) ?? {};
+  const begun = model.operations.latest(cursor, Infinity);
+  const isTold = (row) => row.peer === subject && hasTree(row);
+  const { name } = begun.findLast(isTold) ?? begun.findLast(hasTree) ?? {};
   return name ?? model.staging.trees.rows[0]?.operation;
 }
 

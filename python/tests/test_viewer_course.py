@@ -208,3 +208,8 @@ def test_the_state_is_that_of_the_peer_in_the_caption(name: str, page: Page) -> 
     peer = page.text(".state h2").removeprefix("State of ")
     says = {"chord": f"leads {peer} on", "kademlia": f"{peer} also asks"}[name]
     assert peer != "p0" and says in page.text(".caption")
+    if name == "kademlia":
+        # Other peers have started lookups by then.
+        page.press("End")
+        assert f"lookup of {peer} ends" in page.text(".caption")
+        assert f"{peer} looks up" in page.written()
