@@ -2,7 +2,7 @@
 // gives a new one, so whatever is derived from a model can be cached by its identity.
 
 import { laneBars, plotSeries } from "./drawings.js";
-import { EVENTS, SECONDS } from "./format.js";
+import { EVENTS, SECONDS, shortened } from "./format.js";
 import { EdgeStyles, cellKey, cellStyles, roleStyles, typeStyles } from "./palette.js";
 import { Staging, stagingAfter } from "./staging.js";
 import { Table, byStart, endOf, groupBy, objects } from "./table.js";
@@ -189,6 +189,11 @@ export class Model {
 
   label(peer) {
     return this.peers.get(peer)?.label ?? `p${peer}`;
+  }
+
+  /** Names an operation by what it is, where and when: "enter at p1, 1.5 s". */
+  title({ call, peer, start }, longestCall = Infinity) {
+    return `${shortened(call, longestCall)} at ${this.label(peer)}, ${this.clock.brief(start)}`;
   }
 
   route(row) {

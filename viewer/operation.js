@@ -2,7 +2,6 @@
 
 import { Panel, button, element } from "./dom.js";
 import { isRequest } from "./drawings.js";
-import { spoken } from "./format.js";
 import { ACCENT, ALARM, MUTED } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
@@ -29,12 +28,9 @@ export class OperationPanel extends Panel {
       if (!operation) return null;
       const close = button("button.link", () => view.focus(null), "show all traffic");
       return [
-        element(
-          "h2",
-          `${isRequest(operation) ? "The" : "Operation"} ${spoken(operation.name)}`,
-          close,
-        ),
-        element("p", element("b", model.label(operation.peer)), `: ${operation.call}`),
+        element("h2", model.title(operation), close),
+        // The state panel and `--operation` use this name.
+        !isRequest(operation) && element("p.muted", `Recorded as ${operation.name}`),
         isOver && outcome(model, operation),
         steps.length > 0 && [distances(view, steps), shortlist(view, steps.at(-1))],
       ];
@@ -53,17 +49,23 @@ function distances(view, steps) {
   const all = known(view.progress.rows).map((row) => row.distance);
   const [top, bottom] = [Math.max(...all), Math.min(...all) - 1];
   const start = known(steps).findLast((row, _, [first]) => row.hop === first.hop)?.distance;
-  const hops = [...groupBy(known(steps), (row) => row.hop)].map(([hop, rows]) => {
+  // Kademlia counts the hops to the closest peer, but also queries peers that it hears of later.
+  const counted = Number(view.operation.result?.match(/^(\d+) hops?\b/)?.[1] ?? Infinity);
+  const stageOf = ({ hop }) =>
+    hop > counted ? "later queries" : hop ? `after hop ${hop}` : "start";
+  const hops = [...groupBy(known(steps), stageOf)].map(([stage, rows]) => {
     const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
     bar.style.width = `${(9 * (distance - bottom)) / (top - bottom)}em`;
     const factor = 2 ** (start - distance);
     const gain = factor >= 1.5 && factor < 1e9 && `${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
     const cells = [element("td", bar, power), element("td.muted", gain)];
-    return element("tr", element("th", hop ? `after hop ${hop}` : "start"), cells);
+    return element("tr", element("th", stage), cells);
   });
   const title = element("h3", "Distance from the closest known peer to the target");
-  return hops.length > 0 && [title, element("table.fields", hops)];
+  const note =
+    steps.at(-1).hop > counted && element("p.muted", "Only the hops to the closest peer count.");
+  return hops.length > 0 && [title, element("table.fields", hops), note];
 }
 
 function shortlist(view, { shortlist: peers, states }) {

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import peerglass as pg
 import pytest
 from peerglass import course
+from pingpong import PingPong
 from player_page import Page
 
 # Width, height, and the least size of text, in pixels.
@@ -107,6 +108,30 @@ def test_the_band_of_a_partition_names_its_sides(page: Page) -> None:
     assert "partition: p0 | p1 p2" in page.places()
 
 
+def test_the_band_of_a_link_fault_says_which_messages_it_affects(page: Page) -> None:
+    bands = {
+        "messages from p0 are delayed": pg.delay(0.2, 0, 1, senders=0),
+        "messages from p1, p2 to p0 may be lost": pg.loss(0.5, 1, 2, senders=[1, 2], receivers=0),
+        "messages may be duplicated": pg.copies(0.5, 2, 3),
+        "messages among 4 peers are delayed": pg.delay(
+            0.2, 3, 4, senders=range(4), receivers=range(4)
+        ),
+    }
+    run = pg.Scenario(PingPong, peers=5, duration=5).simulate(faults=list(bands.values()))
+    page.open(run.replay(), "#picture=space-time&view=picture", *LAPTOP[:2])
+    painted = " ".join(page.written())
+    assert [text for text in bands if text not in painted] == []
+
+
+def test_an_operation_is_named_by_its_call_peer_and_start(page: Page) -> None:
+    page.open(opening(course.load("mutex")), "#t=0.3&peer=2")
+    names = page.run("[...$('.operations').options].map((it) => it.text)")
+    assert names[1:] == ["enter at p1, 0.1 s", "enter at p2, 0.1 s", "enter at p0, 0.2 s"]
+    assert page.text(".details td .link") == names[2]
+    page.click(".details td .link")
+    assert page.text(".operation h2").startswith(names[2])
+
+
 def test_the_state_panel_words_what_is_recorded_in_python_notation(page: Page) -> None:
     values = [
         (None, "none"),
@@ -183,3 +208,8 @@ def test_the_state_is_that_of_the_peer_in_the_caption(name: str, page: Page) -> 
     peer = page.text(".state h2").removeprefix("State of ")
     says = {"chord": f"leads {peer} on", "kademlia": f"{peer} also asks"}[name]
     assert peer != "p0" and says in page.text(".caption")
+    if name == "kademlia":
+        # Other peers have started lookups by then.
+        page.press("End")
+        assert f"lookup of {peer} ends" in page.text(".caption")
+        assert f"{peer} looks up" in page.written()
