@@ -15,7 +15,7 @@ use peerglass_lab::search::{Found, Limits, Options, Searched};
 use serde::Serialize;
 
 use crate::commands::hunt::{on_interrupt, write_new};
-use crate::commands::sim::load;
+use crate::commands::sim::{load, resize};
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, Units, count, name};
@@ -62,7 +62,7 @@ pub(crate) struct CheckArgs {
 
 /// Runs the command.
 pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
-    let scenario = load(&args.scenario, args.peers)?;
+    let scenario = resize(load(&args.scenario)?, args.peers)?;
     let mut model = scenario.model();
     model.fifo |= args.fifo;
     model.permanent_crashes |= args.permanent_crashes;

@@ -17,7 +17,7 @@ use peerglass_runs::Broken;
 use serde::Serialize;
 
 use crate::args::HuntArgs;
-use crate::commands::sim::{in_words, load};
+use crate::commands::sim::{in_words, load, resize};
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Bar, Output, Units, count, name};
@@ -25,7 +25,7 @@ use crate::signals::when_interrupted;
 
 /// Runs the command.
 pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
-    let scenario = load(&args.scenario, args.peers)?;
+    let scenario = resize(load(&args.scenario)?, args.peers)?;
     let threads = args.threads.map_or_else(
         || available_parallelism().map_or(1, usize::from),
         usize::from,

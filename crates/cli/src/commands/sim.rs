@@ -28,11 +28,9 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
         threads: args.threads.into(),
         force: args.force,
     };
-    let scenario = load(&args.scenario, None)?;
-    if let Some(peers) = args.peers {
-        // The run resizes the scenario itself, to name `--peers` in the command that replays it.
-        resize(scenario.clone(), peers)?;
-    }
+    let scenario = load(&args.scenario)?;
+    // The run resizes the scenario itself, to name `--peers` in the command that replays it.
+    resize(scenario.clone(), args.peers)?;
     for warning in scenario.warnings() {
         output.warn(warning);
     }
@@ -110,11 +108,9 @@ fn record_violation(scenario: Scenario, options: &Options, outcome: &Outcome, ou
 
 /// Has real peers carry the scenario out.
 fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
-    let mut scenario = load(&args.scenario, None)?;
+    let scenario = load(&args.scenario)?;
     let written_for = scenario.peers;
-    if let Some(peers) = args.peers {
-        scenario = resize(scenario, peers)?;
-    }
+    let scenario = resize(scenario, args.peers)?;
     for warning in scenario.live_warnings() {
         output.warn(warning);
     }
@@ -159,19 +155,18 @@ fn heading(title: &str, written_for: u32, peers: Option<u32>) -> String {
     }
 }
 
-/// The scenario of a file, with another number of peers if one is given.
-pub(crate) fn load(file: &Path, peers: Option<u32>) -> Result<Scenario, Failure> {
-    let scenario = Scenario::load_about(file, peerglass_catalog::protocols())
-        .blaming_input(|| format!("use the scenario {}", name(file)))?;
-    match peers {
-        Some(peers) => resize(scenario, peers),
-        None => Ok(scenario),
-    }
+/// Reads the scenario in a file.
+pub(crate) fn load(file: &Path) -> Result<Scenario, Failure> {
+    Scenario::load_about(file, peerglass_catalog::protocols())
+        .blaming_input(|| format!("use the scenario {}", name(file)))
 }
 
 /// Applies `--peers`, and checks the protocol's own rules again. The general rules are not checked:
 /// a group or a fault may be left without peers, and so may the workloads of file sharing.
-fn resize(scenario: Scenario, peers: u32) -> Result<Scenario, Failure> {
+pub(crate) fn resize(scenario: Scenario, peers: Option<u32>) -> Result<Scenario, Failure> {
+    let Some(peers) = peers else {
+        return Ok(scenario);
+    };
     let scenario = scenario.with_peers(peers);
     let named = scenario.protocol.as_ref().map(ProtocolSpec::name);
     let mut protocols = peerglass_catalog::protocols().iter();
