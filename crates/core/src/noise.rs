@@ -5,6 +5,10 @@
 
 use snow::Builder;
 use snow::params::{CipherChoice, DHChoice, HashChoice};
+#[cfg(not(feature = "_ring"))]
+use snow::resolvers::DefaultResolver as Ciphers;
+#[cfg(feature = "_ring")]
+use snow::resolvers::RingResolver as Ciphers;
 use snow::resolvers::{CryptoResolver, DefaultResolver};
 use snow::types::{Cipher, Dh, Hash, Random};
 
@@ -43,6 +47,6 @@ impl CryptoResolver for Ephemeral {
         DefaultResolver.resolve_hash(choice)
     }
     fn resolve_cipher(&self, choice: &CipherChoice) -> Option<Box<dyn Cipher>> {
-        DefaultResolver.resolve_cipher(choice)
+        Ciphers.resolve_cipher(choice)
     }
 }
