@@ -240,6 +240,7 @@ impl<K: Copy + Ord, Q: Default> RoundRobin<K, Q> {
         weight: impl Fn(K) -> i64,
         mut pop: impl FnMut(&mut Q) -> Option<Queued>,
     ) -> Option<(K, Queued)> {
+        self.skip_idle_rounds(&weight);
         loop {
             let key = *self.order.front()?;
             let (deficit, queue) = self.flows.get_mut(&key)?;
@@ -253,6 +254,20 @@ impl<K: Copy + Ord, Q: Default> RoundRobin<K, Q> {
                 self.flows.remove(&key);
                 self.order.pop_front();
             }
+        }
+    }
+
+    /// Adds the quanta of the rounds in which no flow may send: hundreds after a long frame.
+    fn skip_idle_rounds(&mut self, weight: impl Fn(K) -> i64) {
+        let mut rounds = i64::MAX;
+        for (key, (deficit, _)) in &self.flows {
+            rounds = rounds.min(-deficit / (QUANTUM * weight(*key)));
+            if rounds <= 0 {
+                return;
+            }
+        }
+        for (key, (deficit, _)) in &mut self.flows {
+            *deficit += rounds * QUANTUM * weight(*key);
         }
     }
 }
