@@ -212,7 +212,7 @@ impl Driver {
         let end = tokio::time::Instant::now() + GOODBYE;
         loop {
             while let Some(input) = self.waiting.pop_front() {
-                if matches!(input, Input::Link(_)) {
+                if matches!(input, Input::Link(_) | Input::Refused(..)) {
                     self.take(input);
                     self.carry_out().await?;
                 }

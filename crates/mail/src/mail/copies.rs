@@ -167,8 +167,13 @@ impl Mail {
         copies.into_iter().map(parts).collect()
     }
 
-    /// Returns the time for dialling a contact and exchanging lists, by the slowest of its paths.
+    /// Returns the time for dialling a contact and exchanging lists.
     pub(crate) fn exchange_timeout(&self, who: Public, config: &Config) -> Duration {
+        self.round_trips(who, config).max(MIN_TIMEOUT)
+    }
+
+    /// Returns the time of four round trips on the slowest path to a contact, within a limit.
+    pub(crate) fn round_trips(&self, who: Public, config: &Config) -> Duration {
         let paths = self
             .people
             .get(who)
@@ -177,7 +182,7 @@ impl Mail {
         let rtts =
             paths.filter_map(|it| it.rtt.max(Some(config.carrier(it.path.carrier)?.typical)));
         let slowest = rtts.max().unwrap_or_default();
-        slowest.saturating_mul(4).clamp(MIN_TIMEOUT, MAX_TIMEOUT)
+        slowest.saturating_mul(4).min(MAX_TIMEOUT)
     }
 
     /// Returns the subscription of each received copy that is not accepted.

@@ -22,8 +22,8 @@ use crate::sample::Sample;
 
 /// The interval between probes while a publication waits.
 const TICK: Duration = Duration::from_millis(250);
-/// How long a publication that skips full subscriptions waits for one that has kept up so far. Any
-/// window fills in a burst, so a full one alone does not show that its reader is slow.
+/// How long at least a publication that skips full subscriptions waits for one that has kept up so
+/// far. Any window fills in a burst, so a full one alone does not show that its reader is slow.
 const GRACE: Duration = Duration::from_millis(250);
 
 /// The publisher's streams, and the publications that wait for one.
@@ -31,9 +31,9 @@ const GRACE: Duration = Duration::from_millis(250);
 pub(super) struct Outgoing {
     streams: BTreeMap<Member, Stream>,
     waiting: VecDeque<Pending>,
-    /// The audiences that those wait for. A window can grow without a credit, and later
+    /// The subscriptions that those wait for. A window can grow without a credit, and later
     /// publications must not overtake them then.
-    held: BTreeSet<AudienceId>,
+    held: BTreeSet<Member>,
     timer: Option<Time>,
     epochs: u64,
 }
@@ -45,6 +45,9 @@ struct Pending {
     call: Call,
     /// The audiences that are left. `None`: it has gone to none, and may still be refused.
     owed: Option<BTreeSet<AudienceId>>,
+    /// The subscriptions that it waits for. One that goes to all or to none keeps those that have
+    /// room again, or other publications could fill them in turns for ever.
+    awaited: BTreeSet<Member>,
     /// The number of subscriptions that it has reached.
     count: usize,
 }
@@ -120,8 +123,8 @@ impl Outgoing {
         }
     }
 
-    fn hold(&mut self, full: BTreeSet<AudienceId>, pending: Pending, cx: &mut Cx<'_, Endpoint>) {
-        self.held.extend(full);
+    fn hold(&mut self, pending: Pending, cx: &mut Cx<'_, Endpoint>) {
+        self.held.extend(&pending.awaited);
         let deadline = pending.call.deadline.unwrap_or(Time::MAX);
         let next = deadline.min(cx.now() + TICK);
         if self.timer.is_none_or(|set| next < set) {
@@ -144,14 +147,12 @@ impl Outgoing {
 }
 
 impl Endpoint {
-    pub(super) fn publish_transient(&mut self, tag: Tag, mut call: Call, cx: &mut Cx<'_, Self>) {
-        if call.publish.skips_full && !call.publish.waits {
-            call.deadline = Some(cx.now() + GRACE);
-        }
+    pub(super) fn publish_transient(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, Self>) {
         let pending = Pending {
             tag,
             call,
             owed: None,
+            awaited: BTreeSet::new(),
             count: 0,
         };
         self.try_transient(pending, cx);
@@ -160,10 +161,15 @@ impl Endpoint {
     /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
     /// be refused goes to all or to none.
     fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, Self>) {
-        let Call { publish, deadline } = &pending.call;
+        let Call { publish, deadline } = &mut pending.call;
         let (mut audiences, omits_visitor) = self.audiences(publish, cx);
         if let Some(owed) = &pending.owed {
             audiences.retain(|it| owed.contains(&AudienceId::of(it)));
+        }
+        if publish.skips_full && !publish.waits && deadline.is_none() {
+            let peers = audiences.iter().flatten().map(|it| it.member.0);
+            let grace = peers.map(|it| self.mail.round_trips(it, cx.config()));
+            *deadline = Some(cx.now() + grace.fold(GRACE, Duration::max));
         }
         let is_late = deadline.is_some_and(|at| at <= cx.now());
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
@@ -176,12 +182,14 @@ impl Endpoint {
             self.probe_stream(target.member, publish, cx);
         }
         let full = (audiences.iter().zip(&choices)).filter(|it| matches!(it.1, Choice::Wait));
-        let first = full.clone().next().map(|it| it.0[0].member.0);
-        let full = BTreeSet::from_iter(full.map(|it| AudienceId::of(it.0)));
-        match first.filter(|_| deadline.is_some() && !publish.skips_full) {
-            Some(who) if is_late => return self.refuse_transient(pending.tag, publish, who, cx),
-            Some(_) => return self.subscriptions.outgoing.hold(full, pending, cx),
-            None => {}
+        let full = Vec::from_iter(full.map(|it| it.0));
+        let awaited = full.iter().copied().flatten().map(|it| it.member);
+        if !full.is_empty() && deadline.is_some() && !publish.skips_full {
+            if is_late {
+                return self.refuse_transient(pending.tag, publish, full[0][0].member.0, cx);
+            }
+            pending.awaited.extend(awaited);
+            return self.subscriptions.outgoing.hold(pending, cx);
         }
         let size = publish.transient.len();
         for (audience, choice) in audiences.iter().zip(choices) {
@@ -201,8 +209,9 @@ impl Endpoint {
         if full.is_empty() {
             return reply(pending.tag, Reply::Published(Ok(pending.count)), cx);
         }
-        pending.owed = Some(full.clone());
-        self.subscriptions.outgoing.hold(full, pending, cx);
+        pending.awaited = awaited.collect();
+        pending.owed = Some(full.iter().map(|it| AudienceId::of(it)).collect());
+        self.subscriptions.outgoing.hold(pending, cx);
     }
 
     fn refuse_transient(
@@ -244,12 +253,11 @@ impl Endpoint {
         let is_answered = present.clone().any(|it| !is_stalled(it));
         // A lost probe must cost no publication, so a stalled one is sent to while it has room.
         let free = (present.clone().filter(|it| !is_answered || !is_stalled(it)))
+            .filter(|it| !outgoing.held.contains(&it.member))
             .find(|it| stream(it).sent.offset - stream(it).read < self.window(it.member.0, cx));
         let may_wait = !is_late && (publish.waits || present.any(|it| !stream(it).is_slow));
         match free {
-            Some(target) if !outgoing.held.contains(&AudienceId::of(audience)) => {
-                Choice::Send(target.clone())
-            }
+            Some(target) => Choice::Send(target.clone()),
             None if !is_answered => Choice::Absent,
             _ if publish.skips_full && !may_wait => Choice::Skip,
             _ => Choice::Wait,
@@ -314,8 +322,12 @@ impl Endpoint {
         let timeout = self.mail.exchange_timeout(who, cx.config());
         let window = self.window(who, cx);
         let stream = self.stream(member);
-        let is_urgent = stream.stalls_at.is_some() || stream.sent.offset - stream.read >= window;
-        if now < stream.probed + if is_urgent { timeout / 8 } else { timeout } {
+        let is_full = stream.sent.offset - stream.read >= window;
+        let is_urgent = is_full || stream.stalls_at.is_some();
+        if is_full && stream.asked <= stream.read {
+            // The window has shrunk, and no credit is due.
+            stream.asked = stream.sent.offset;
+        } else if now < stream.probed + if is_urgent { timeout / 8 } else { timeout } {
             return;
         }
         let is_stalled = *stream.stalls_at.get_or_insert(now + timeout) <= now;

@@ -1,6 +1,8 @@
 //! Publications without the disk.
 
-use peerglass_net::subscriptions::{Publication, Subscriber, TopicErrorKind};
+use futures::FutureExt;
+use futures::future::Either;
+use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicErrorKind};
 use peerglass_net::{Message, Trouble};
 use test_support::sized;
 
@@ -191,6 +193,48 @@ fn the_members_of_a_group_share_them() {
     let mut all = read.concat();
     all.sort_unstable();
     assert!(all == Vec::from_iter(0..1_000) && read.iter().all(|it| it.len() > 300));
+}
+
+#[test]
+fn a_member_that_does_not_read_holds_up_no_topic_of_another_member() {
+    let mut scene = Scene::new(14);
+    let _unread = scene.subscriber("bob", Subscribe::new("a").queue("workers"));
+    let (_carol, other) = scene.subscriber("carol", Subscribe::new("b").queue("workers"));
+    scene.stream(200, |it| numbered("a", it), []);
+    assert_eq!(
+        scene.stream(3, |it| numbered("b", it), [&other]),
+        [[0, 1, 2]]
+    );
+}
+
+#[test]
+fn one_with_a_timeout_gets_its_turn_while_others_keep_each_subscriber_full() {
+    let mut scene = Scene::new(15);
+    let cases = [("bob", "b.*", "b.x", 7), ("carol", "*.c", "x.c", 11)];
+    let publisher = &scene.publisher.clone();
+    let loads = cases.map(|(name, pattern, topic, pause)| {
+        let (net, own) = scene.subscriber(name, pattern);
+        let reading = async move {
+            while own.next().await.is_some() {
+                net.sleep(SECOND * pause / 1_000).await;
+            }
+        };
+        let publishing = async move {
+            loop {
+                let publication = numbered(topic, 0).wait(SECOND * 60);
+                publisher.publish_with(publication).await.unwrap();
+            }
+        };
+        futures::future::join_all([reading.boxed_local(), publishing.boxed_local()])
+    });
+    let call = async {
+        publisher.sleep(SECOND).await;
+        publisher
+            .publish_with(numbered("b.c", 0).wait(SECOND))
+            .await
+    };
+    let both = futures::future::select(Box::pin(call), futures::future::join_all(loads));
+    assert!(matches!(scene.run(both), Either::Left((Ok(2), _))));
 }
 
 #[test]
