@@ -59,7 +59,7 @@ class TreePainter {
     this.#messages();
     const asker = view.model.label(view.model.operations.where("name", name).rows[0].peer);
     surface.explain(`bucket i: ${asker} knows n of m peers that share exactly i leading bits`);
-    surface.explain(`thick frame: known to ${asker}`);
+    surface.explain(`thick frame: in the routing table of ${asker}`);
   }
 
   bucketMark({ top, bottom, text, is_shaded: isShaded }) {

@@ -1,7 +1,7 @@
 """Two generals must attack together, and their messengers may be captured. Acknowledgements do not
 help: whoever sends the last message cannot know whether it arrived, so he acts the same either
-way, and the other does not. No protocol with a bounded number of messages is safe against every
-loss. The demonstration `last-ack` shows such a chain twice: complete, and without its last message.
+way, and the other does not. No protocol makes them attack together whatever is lost. The
+demonstration `last-ack` shows such a chain twice: complete, and without its last message.
 
 What remains is to make failure unlikely. In `campaign`, p0 sends three copies of each order and
 attacks in any case, which fails only if all three are lost. The invariant holds in this run by

@@ -182,7 +182,7 @@ def finger_hops(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     every_key = scenario.but(asks=[pg.ask(1, key) for key in range(SIZE)], invariants=[])
     hops = Counter(it.fields["key"] for it in steps(every_key.simulate(), "forward"))
     most = max(hops.values(), default=0)
-    yield derived("most hops to a key's predecessor", most, BITS, "m", relation="<=")
+    yield derived("most hops to a key's predecessor, of all keys", most, BITS, "m", relation="<=")
 
 
 def chord_hops(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
