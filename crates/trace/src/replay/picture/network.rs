@@ -42,7 +42,10 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     if let Some(lookup) = &scene.lookup {
         lookup.draw_requests(scene, svg);
         legend.push((None, "grey lines: requests".to_owned()));
-        legend.push((Some(DATA), "N: the closest known peer before hop N".to_owned()));
+        legend.push((
+            Some(DATA),
+            "N: the closest known peer before hop N".to_owned(),
+        ));
     } else if scene.layout == Layout::Plane || (!has_edges && labels.is_empty()) {
         // Outside a plane, links are long and would hide the drawings.
         links(scene, svg, &mut legend);
