@@ -50,7 +50,7 @@ def run(folder: Path, code: str, *arguments: str) -> str:
     works = shutil.which("unshare") and subprocess.run([*ISOLATED, "true"]).returncode == 0
     require(works, "network namespaces")
     command = [*ISOLATED, sys.executable, "-c", code, *arguments]
-    ran = subprocess.run(command, cwd=folder, capture_output=True, text=True)
+    ran = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120)
     assert ran.returncode == 0, ran.stderr
     return ran.stdout
 

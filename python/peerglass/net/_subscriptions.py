@@ -165,7 +165,7 @@ class _Subscriptions(_Base):
 
         With `durable=False` it is much faster: sent in order and at most once, without the disk,
         to the subscriptions that are open and online. It waits while one of them is behind, unless
-        `skip_full` leaves out a slow one. The number may then be that of an earlier publication.
+        `skip_full` leaves out a slow one. It may return the number of an earlier publication.
         """
         if not isinstance(durable, bool):
             raise TypeError(
