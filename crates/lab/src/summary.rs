@@ -99,7 +99,7 @@ pub struct MessageSummary {
     pub sent: u64,
     /// The number of messages delivered.
     pub delivered: u64,
-    /// Bytes sent, as the codec would write them.
+    /// The bytes that have left their senders, as the codec would write them.
     pub bytes: u64,
 }
 
@@ -119,7 +119,7 @@ impl Traffic {
             all.entry(name).and_modify(|since| {
                 since.sent -= before.sent;
                 since.delivered -= before.delivered;
-                since.bytes -= before.bytes;
+                since.bytes = since.bytes.saturating_sub(before.bytes);
             });
         }
         all

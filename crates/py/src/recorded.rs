@@ -133,7 +133,9 @@ impl Recorded {
     fn peers(&self, py: Python<'_>) -> PyResult<Table> {
         py.detach(|| {
             let mut peers = Peers::default();
-            let filter = parse(Some("kind in {up, down, sent, received}"))?;
+            let filter = parse(Some(
+                "kind in {up, down, sent, received} || proto == state && type in {unsent, left}",
+            ))?;
             for batch in self.run.scan_columns(filter.as_ref()) {
                 peers.add(&batch.map_err(|why| self.blame(&why))?);
             }
@@ -439,12 +441,11 @@ impl Peers {
                     peer.up = false;
                     peer.downs += 1;
                 }
-                "sent" => {
-                    peer.sent += 1;
-                    peer.bytes_sent += row.bytes().unwrap_or_default();
-                }
-                _ => peer.received += 1,
+                "sent" => peer.sent += 1,
+                "received" => peer.received += 1,
+                _ => {}
             }
+            peer.bytes_sent = peer.bytes_sent.saturating_add_signed(row.bytes_left());
         }
     }
 

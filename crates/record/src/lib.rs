@@ -39,6 +39,8 @@
 pub mod columns;
 pub mod csv;
 pub mod header;
+#[doc(hidden)]
+pub mod internal;
 pub mod journal;
 pub mod json;
 pub mod kind;

@@ -8,6 +8,7 @@
 
 use std::io;
 
+use crate::internal::corrected;
 use crate::{Record, What};
 
 /// The level of detail that a recorder captures.
@@ -54,6 +55,7 @@ impl Capture {
             What::Sent { .. } | What::Received { .. } | What::Dropped { .. } | What::Timer(_) => {
                 self.messages()
             }
+            What::Step { .. } if corrected(&record.what).is_some() => self.messages(),
             What::Step { .. } => self.contents(),
             _ => self != Capture::Off,
         };

@@ -11,6 +11,9 @@
 
 use core::fmt;
 
+use peerglass_core::Value;
+
+use crate::internal::{MESSAGE, corrected};
 use crate::{DropCause, What};
 
 /// The number of a message's name within one [`Totals`].
@@ -26,7 +29,7 @@ pub struct MessageTotal {
     pub delivered: u64,
     /// How many were lost on the way.
     pub dropped: u64,
-    /// Bytes on the wire of those sent.
+    /// Bytes on the wire of those sent. In a simulation, only those that have left their link.
     pub bytes_sent: u64,
     /// Bytes on the wire of those delivered.
     pub bytes_delivered: u64,
@@ -37,7 +40,7 @@ impl MessageTotal {
         self.sent += other.sent;
         self.delivered += other.delivered;
         self.dropped += other.dropped;
-        self.bytes_sent += other.bytes_sent;
+        self.bytes_sent = self.bytes_sent.wrapping_add(other.bytes_sent);
         self.bytes_delivered += other.bytes_delivered;
     }
 }
@@ -110,7 +113,16 @@ impl Totals {
     pub fn sent(&mut self, kind: MessageKind, bytes: u64) {
         if let Some(total) = self.messages.get_mut(usize::from(kind.0)) {
             total.sent += 1;
-            total.bytes_sent += bytes;
+            total.bytes_sent = total.bytes_sent.wrapping_add(bytes);
+        }
+    }
+
+    /// Applies a [correction](crate::internal#corrections). The count wraps, because the totals of
+    /// one thread may correct bytes that those of another have counted.
+    #[doc(hidden)]
+    pub fn correct(&mut self, kind: MessageKind, bytes: i64) {
+        if let Some(total) = self.messages.get_mut(usize::from(kind.0)) {
+            total.bytes_sent = total.bytes_sent.wrapping_add_signed(bytes);
         }
     }
 
@@ -174,6 +186,15 @@ impl Totals {
                 self.dropped(kind, *why);
             }
             What::Event(event) => self.event(event.name),
+            What::Step { .. } => {
+                if let Some((step, bytes)) = corrected(what)
+                    && let Some(Value::Text(name)) = step.fields.get(MESSAGE)
+                {
+                    let known = self.names.iter().find(|known| **known == name);
+                    let kind = self.kind(known.copied().unwrap_or(OTHER));
+                    self.correct(kind, bytes);
+                }
+            }
             _ => {}
         }
     }

@@ -9,7 +9,7 @@
 //!
 //! A closed connection loses its messages, and both ends learn that the other is unreachable.
 //! Streams deliver each message once and in order, whatever the network duplicates or reorders.
-//! Taps and corruption still act on whole messages.
+//! Taps act on a whole message when it is sent, and corruption when its last byte leaves.
 //!
 //! Streams couple all peers, so a simulation that has them is computed on one thread.
 
@@ -19,13 +19,15 @@ use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause};
 
 use crate::connections::Lane;
-use crate::deliver::Passage;
+use crate::deliver::{Passage, stamp_of};
 use crate::link_rules::LinkFaults;
+use crate::links::Queued;
+use crate::meter::{Account, Movement, next_reading};
 use crate::network::flow::Direction;
 use crate::network::transport::IDLE_TIMEOUT;
 use crate::network::{Detection, Packet};
 use crate::queue::Stamp;
-use crate::shard::{Input, Parcel, Pending, Stage, source};
+use crate::shard::{Input, Leg, Parcel, Pending, Stage, source};
 use crate::slab::Slab;
 use crate::streams::{Item, News, Outage, Pair, Path, Streams};
 use crate::window::Flight;
@@ -35,6 +37,8 @@ use crate::{Access, Host, InFlight, LinkFault};
 pub(crate) struct Bulk<P: Protocol> {
     streams: Streams,
     parcels: Slab<Parcel<P>>,
+    /// The next reading of the senders' [meters](crate::meter), while there are messages.
+    reading: Time,
 }
 
 impl<P: Protocol> Clone for Bulk<P> {
@@ -42,6 +46,7 @@ impl<P: Protocol> Clone for Bulk<P> {
         Self {
             streams: self.streams.clone(),
             parcels: self.parcels.clone(),
+            reading: self.reading,
         }
     }
 }
@@ -51,6 +56,7 @@ impl<P: Protocol> Bulk<P> {
         Self {
             streams: Streams::new(seed),
             parcels: Slab::new(),
+            reading: Time::ZERO,
         }
     }
 
@@ -77,7 +83,8 @@ impl<P: Protocol> Bulk<P> {
 
     /// Returns when something next happens on a stream.
     pub(crate) fn next(&mut self) -> Option<Time> {
-        self.streams.next()
+        let reading = (self.len() > 0).then_some(self.reading);
+        self.streams.next().into_iter().chain(reading).min()
     }
 }
 
@@ -96,95 +103,69 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 
     /// Appends a message to its stream.
-    pub(crate) fn stream(
-        &mut self,
-        packet: Packet,
-        (mut parcel, bytes): (Parcel<P>, u64),
-        sent: Cause,
-        tapped: Option<&LinkFaults>,
-    ) {
-        let Packet { from, to, order } = packet;
-        let bulk = P::streamed(&parcel.message).unwrap_or(0);
-        let passage = self.admit(&packet, bytes, tapped).and_then(|passage| {
-            if passage.corrupt {
-                let garbled = self.garble(&packet, &parcel.message, bytes, sent);
-                parcel.message = garbled.ok_or(DropCause::Corrupt)?;
-            }
-            Ok(passage)
-        });
-        let passage = match passage {
+    pub(crate) fn stream(&mut self, mut queued: Queued<P>) {
+        let Packet { from, to, order } = queued.packet;
+        let (bytes, account) = (u64::from(queued.parcel.bytes), queued.account());
+        let bulk = P::streamed(&queued.parcel.message).unwrap_or(0);
+        let passage = match self.admit(&queued) {
             Ok(passage) => passage,
             Err(why) => {
-                self.lose(from, to, &parcel.message, bytes, why, sent);
-                return self.report_written(from, to, bulk, sent);
+                self.drop_queued(&queued, why);
+                self.meter_unsent(from, account, bytes);
+                self.read_meter(from);
+                return self.report_written(from, to, bulk, queued.sent);
             }
         };
         let item = Item {
             key: 0,
             order,
             bytes,
+            unsent: bytes,
             bulk,
+            is_corrupt: passage.corrupt,
             latency: passage.arrives.since(self.shard.now),
-            sent,
+            sent: queued.sent,
         };
-        parcel.queued = true;
-        let copy = passage.copy.map(|_| parcel.clone());
-        self.enqueue((from, to), item, parcel);
+        queued.parcel.leg = Leg::Stream;
+        let copy = passage.copy.map(|_| self.duplicate(&queued.parcel));
+        self.meter(from, account, Movement::Queued(bytes));
+        self.check_stream_meter((from, to));
+        self.enqueue((from, to), item, queued.parcel);
         if let Some(copy) = copy {
-            self.shard.counts.duplicated += 1;
-            self.shard.counts.in_flight += 1;
-            let (order, bulk) = (self.shard.own(from).tick(), 0);
-            self.enqueue(
-                (from, to),
-                Item {
-                    order,
-                    bulk,
-                    ..item
-                },
-                copy,
-            );
+            let item = Item {
+                order: self.shard.own(from).tick(),
+                unsent: 0,
+                bulk: 0,
+                ..item
+            };
+            self.enqueue((from, to), item, copy);
         }
     }
 
-    /// Applies what acts on a whole message: taps, corruption and NATs.
-    fn admit(
-        &mut self,
-        packet: &Packet,
-        bytes: u64,
-        tapped: Option<&LinkFaults>,
-    ) -> Result<Passage, DropCause> {
-        let (world, now, Packet { from, to, .. }) = (self.world, self.shard.now, *packet);
-        let mut faults = tapped.copied().unwrap_or_default();
-        if u32::try_from(bytes).is_err() {
-            return Err(DropCause::TooLong);
-        } else if faults.cut {
-            return Err(DropCause::Fault);
-        }
-        let rules = world.link_rules.faults_for(from, to, LinkFaults::default());
-        faults.add(LinkFault::Corrupt(rules.corrupt));
-        faults.add(LinkFault::Corrupt(world.network.impairment.corrupt));
-        let mut passage = Passage {
-            arrives: now + (world.network).latency_of(world.curve.as_deref(), world.seed, packet),
-            copy: None,
-            corrupt: false,
-        };
-        self.befall(packet, faults, &mut passage)?;
-        let mapped = self.map_outbound(from, to);
-        let is_open = self.passes_nat(from, to, mapped);
+    /// Applies what acts on a whole message when it is sent: taps and NATs.
+    fn admit(&mut self, queued: &Queued<P>) -> Result<Passage, DropCause> {
+        let (world, packet) = (self.world, &queued.packet);
+        let latency = (world.network).latency_of(world.curve.as_deref(), world.seed, packet);
+        let mut passage = Passage::at(self.shard.now + latency);
+        self.befall(packet, queued.faults, &mut passage)?;
+        let mapped = self.map_outbound(packet.from, packet.to);
+        let is_open = self.passes_nat(packet.from, packet.to, mapped);
         is_open.then_some(passage).ok_or(DropCause::Filtered)
     }
 
     fn enqueue(&mut self, (from, to): Pair, item: Item, parcel: Parcel<P>) {
-        let order = item.order;
+        let (now, order) = (self.shard.now, item.order);
         self.take_place(from, to, order);
-        let ready = self.connect(&Packet { from, to, order }, Lane::Stream);
-        // Packets that are on the uplink already have taken no capacity from this stream.
-        let ready = ready.max(self.shard.own(from).up_busy);
-        let (now, path) = (
-            self.shard.now,
-            (self.world.transport, self.path((from, to))),
-        );
+        let connected = self.connect(&Packet { from, to, order }, Lane::Stream);
+        // A packet that a link is serving already has taken no capacity from this stream.
+        let busy = |peer, direction| self.shard.slot(peer)?.links.as_ref()?.busy_until(direction);
+        let busy = busy(from, Direction::Up).max(busy(to, Direction::Down));
+        let ready = busy.map_or(connected, |busy| busy.max(connected));
+        let path = (self.world.transport, self.path((from, to)));
         if let Some(bulk) = &mut self.shard.bulk {
+            if bulk.len() == 0 {
+                bulk.reading = next_reading(now);
+            }
             let key = bulk.parcels.insert(parcel);
             (bulk.streams).push(now, (from, to), path, ready, Item { key, ..item });
         }
@@ -194,10 +175,16 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Does what is due on the streams at `now`.
     pub(crate) fn run_streams(&mut self, now: Time) {
         self.shard.now = self.shard.now.max(now);
+        let (now, mut senders) = (self.shard.now, Vec::new());
         if let Some(bulk) = &mut self.shard.bulk {
-            bulk.streams.run(self.shard.now);
+            bulk.streams.run(now);
+            if now >= bulk.reading {
+                bulk.reading = next_reading(now);
+                senders = bulk.streams.measure(now);
+            }
         }
         self.act_on_news();
+        senders.into_iter().for_each(|from| self.read_meter(from));
     }
 
     /// Applies a fault or its end to the streams of `peer`, or to all streams.
@@ -241,20 +228,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                     let input = Input::Arriving { from, bytes };
                     self.schedule((from, to), time, Cause::NONE, input);
                 }
-                News::Left(item, time) => {
-                    let stamp = Stamp {
-                        time,
-                        dest: to.0,
-                        source: source(from),
-                        order: item.order,
-                    };
-                    let parcel = self.unload(&item);
-                    self.launch(stamp, parcel, item.sent);
+                News::Moved { key, bytes } => {
+                    let account = Account::of(to, &self.bulk().parcels[key].message);
+                    self.meter(from, account, Movement::Left(bytes));
+                    self.check_stream_meter((from, to));
                 }
+                News::Left(item, time) => self.leave_stream((from, to), &item, time),
                 News::Lost(item, why) => {
-                    let message = self.unload(&item).message;
-                    self.vacate(from, to, item.order);
-                    self.lose(from, to, &message, item.bytes, why, item.sent);
+                    let queued = self.unload((from, to), &item);
+                    self.meter(from, queued.account(), Movement::Discarded(item.unsent));
+                    self.discard(queued, why);
+                    self.check_stream_meter((from, to));
                 }
                 News::Closed => {
                     for (me, peer) in [(from, to), (to, from)] {
@@ -272,10 +256,35 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    fn unload(&mut self, item: &Item) -> Parcel<P> {
-        let bulk = self.shard.bulk.as_mut();
-        let bulk = bulk.expect("only streams have items");
-        bulk.parcels.remove(item.key)
+    /// The last byte of a message has left, and arrives at `time`.
+    fn leave_stream(&mut self, (from, to): Pair, item: &Item, time: Time) {
+        let mut queued = self.unload((from, to), item);
+        let mut faults = LinkFaults::default();
+        faults.add(LinkFault::Corrupt(self.faults_of(&queued, 0).corrupt));
+        faults.add(LinkFault::Corrupt(self.world.network.impairment.corrupt));
+        let mut passage = Passage::at(time);
+        passage.corrupt = item.is_corrupt;
+        let passes = self.befall(&queued.packet, faults, &mut passage).is_ok();
+        if passes && (!passage.corrupt || self.garble(&mut queued)) {
+            self.launch(stamp_of(queued.packet, time), queued.parcel, item.sent);
+        } else {
+            self.discard(queued, DropCause::Corrupt);
+        }
+    }
+
+    fn unload(&mut self, (from, to): Pair, item: &Item) -> Queued<P> {
+        let (order, parcel) = (item.order, self.bulk().parcels.remove(item.key));
+        Queued::new(Packet { from, to, order }, parcel, item.sent)
+    }
+
+    fn bulk(&mut self) -> &mut Bulk<P> {
+        self.shard.bulk.as_mut().expect("only streams have items")
+    }
+
+    /// Holds the sender's count against the slower of a stream's access links.
+    fn check_stream_meter(&mut self, (from, to): Pair) {
+        let rates = [self.access_of(from).up.rate, self.access_of(to).down.rate];
+        self.check_meter(from, rates.into_iter().flatten().min());
     }
 
     /// Reports to `from` that bulk data for `to` was written or given up.

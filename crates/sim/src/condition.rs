@@ -10,7 +10,7 @@
 //!                             waiting ──Resume, when no longer busy──▶ happens, in the order it came
 //! ```
 //!
-//! Joins and faults wait for nobody.
+//! Joins, faults and the access links do not wait for the peer.
 
 use core::mem::take;
 use core::time::Duration;
@@ -22,7 +22,7 @@ use peerglass_record::DropCause;
 use crate::clock::Clock;
 use crate::network::Nat;
 use crate::queue::Stamp;
-use crate::shard::{Input, Pending, Stage, source};
+use crate::shard::{Input, Leg, Pending, Stage, source};
 use crate::slot::State;
 use crate::{Access, Adversary, Host};
 
@@ -136,12 +136,13 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let (peer, now) = (Peer(stamp.dest), self.shard.now);
         let slot = self.shard.own(peer);
         let condition = slot.condition.as_deref_mut()?;
-        if slot.state != State::Up
-            || matches!(
-                pending.input,
-                Input::Join | Input::Fault(_) | Input::Injected(_) | Input::Resume
-            )
-        {
+        let needs_peer = match &pending.input {
+            Input::Packet(parcel) => parcel.leg == Leg::Delivery,
+            Input::Join | Input::Fault(_) | Input::Injected(_) => false,
+            Input::Departure(_) | Input::Resume => false,
+            _ => true,
+        };
+        if slot.state != State::Up || !needs_peer {
             return Some(pending);
         }
         if !condition.is_busy(now) {

@@ -171,17 +171,10 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 accesses.push(access);
                 accesses.len() - 1
             });
-        let links = |simulation: &Self| {
-            simulation.slot(peer).map_or_else(Access::default, |slot| {
-                slot.access(&simulation.world.accesses)
-            })
-        };
-        let before = links(self);
         self.shard_of(peer).own(peer).access = u32::try_from(kind).unwrap_or_default();
-        let (now, after) = (self.now, links(self));
-        let slot = self.shard_of(peer).own(peer);
-        slot.change_access(before, after, now);
-        self.reroute_streams(Some(peer));
+        let mut stage = self.stage_of(peer);
+        stage.retime_links(peer);
+        stage.reroute_streams(Some(peer));
         Ok(())
     }
 

@@ -1,15 +1,17 @@
 //! Messages: from a protocol's send to the other protocol's handler, or to the reason why not.
 //!
 //! ```text
-//!   send ──▶  rules  ──▶ uplink ──▶ network ──▶ (queue) ──▶ arrive ──▶ downlink ──▶ (queue) ──▶ arrive again ──▶ handler
-//!             │cut,loss    │full       │lost,corrupt           │down, no such peer      │full
-//!             ▼            ▼           ▼                       ▼                        ▼
-//!           dropped      dropped     dropped                 dropped ──▶ (queue) ──▶ unreachable, at the sender
+//!   send ──▶ uplink ──▶ rules, network ──▶ (queue) ──▶ arrive ──▶ downlink ──▶ newer rules ──▶ handler
+//!            │full      │cut, lost, corrupt            │down      │full        │cut, lost
+//!            ▼          ▼                              ▼          ▼            ▼
+//!          dropped    dropped                        dropped    dropped      dropped
+//!                                                      ╰──▶ (queue) ──▶ unreachable, at the sender
 //! ```
 //!
 //! A packet keeps its sender's counter all the way, so every event made of it has a place of its
-//! own in the order. A message that has left its sender arrives even if the sender crashes
-//! meanwhile. Bulk data takes another way as far as the receiver ([`crate::bulk`]).
+//! own in the order. It waits in limited [links](crate::links), and one that has left its sender
+//! arrives even if the sender crashes meanwhile. Bulk data takes another way as far as the receiver
+//! ([`crate::bulk`]).
 
 use core::time::Duration;
 
@@ -20,15 +22,19 @@ use peerglass_record::{Cause, Described, DropCause, What};
 use crate::Host;
 use crate::fault::LinkFault;
 use crate::link_rules::LinkFaults;
+use crate::links::Queued;
+use crate::meter::Account;
 use crate::network::flow::Direction;
 use crate::network::{Packet, Source, Transport, Verdict};
 use crate::queue::Stamp;
-use crate::shard::{Input, Parcel, Pending, Stage, source};
+use crate::shard::{Input, Leg, Parcel, Pending, Stage, source};
 use crate::slot::State;
 use crate::world::Meddling;
 
 /// Sets the dice of link rules apart from those of the network.
 const LINK_RULES: u64 = 0x7765_6174_6865_7221;
+/// Separates a packet's RNG at the downlink from that at the uplink.
+const DOWNLINK: u64 = 1 << 62;
 
 /// What befalls a packet on its way.
 pub(crate) struct Passage {
@@ -36,6 +42,36 @@ pub(crate) struct Passage {
     /// When a second copy arrives, if it was duplicated.
     pub(crate) copy: Option<Time>,
     pub(crate) corrupt: bool,
+}
+
+impl Passage {
+    /// Returns the passage of a packet that arrives once and intact.
+    pub(crate) fn at(arrives: Time) -> Self {
+        Self {
+            arrives,
+            copy: None,
+            corrupt: false,
+        }
+    }
+}
+
+/// Returns the stamp of an event at the receiver of `packet`.
+pub(crate) fn stamp_of(packet: Packet, time: Time) -> Stamp {
+    Stamp {
+        time,
+        dest: packet.to.0,
+        source: source(packet.from),
+        order: packet.order,
+    }
+}
+
+/// Returns the packet whose arrival has this stamp.
+pub(crate) fn packet_of(stamp: Stamp) -> Packet {
+    Packet {
+        from: Peer(stamp.source.wrapping_sub(1)),
+        to: Peer(stamp.dest),
+        order: stamp.order,
+    }
 }
 
 /// Returns the record of what taps did to the message `name`.
@@ -157,177 +193,167 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let cause = self.log.note_sent(&view, self.world.frames.codec(), cause);
         let order = self.shard.own(from).tick();
         let packet = Packet { from, to, order };
-        // A message of 4 GiB or more has no arrival: see `depart`.
-        let mut parcel: Parcel<P> = Parcel {
-            message,
-            bytes: bytes as u32,
-            source: Source::PUBLIC,
-            queued: false,
-        };
-        if !PLAIN && self.is_streamed(from, to, &parcel.message, bytes) {
-            self.stream(packet, (parcel, bytes), cause, tapped);
+        let Ok(size) = u32::try_from(bytes) else {
+            self.lose(from, to, &message, bytes, DropCause::TooLong, cause);
+            self.meter_unsent(from, Account::of(to, &message), bytes);
+            self.read_meter(from);
             return cause;
-        }
-        let passage = match self.depart::<PLAIN>(packet, bytes, tapped) {
-            Ok(passage) => passage,
-            Err(why) => {
-                self.lose(from, to, &parcel.message, bytes, why, cause);
-                return cause;
-            }
+        };
+        let parcel: Parcel<P> = Parcel {
+            message,
+            bytes: size,
+            source: Source::PUBLIC,
+            rules: self.world.link_rules.count,
+            leg: Leg::Network,
         };
         if PLAIN {
-            let stamp = Stamp {
-                time: passage.arrives,
-                dest: to.0,
-                source: source(from),
-                order,
-            };
-            self.shard.push(
-                stamp,
-                Pending {
-                    cause,
-                    input: Input::Packet(parcel),
-                },
-            );
+            self.send_plain(packet, parcel, cause);
             return cause;
         }
-        parcel.source = self.map_outbound(from, to);
+        let mut queued = Queued::new(packet, parcel, cause);
+        queued.faults = tapped.copied().unwrap_or_default();
+        if self.is_streamed(from, to, &queued.parcel.message, bytes) {
+            self.stream(queued);
+            return cause;
+        }
         self.take_place(from, to, order);
-        if let Some(time) = passage.copy {
-            // What happens to the one does not happen to the other.
-            let order = self.shard.own(from).tick();
-            self.shard.counts.duplicated += 1;
-            self.shard.counts.in_flight += 1;
-            let copy = Parcel {
-                message: parcel.message.clone(),
-                ..parcel
-            };
-            let stamp = Stamp {
-                time,
-                dest: to.0,
-                source: source(from),
-                order,
-            };
-            self.launch(stamp, copy, cause);
+        if from == to {
+            let arrives = self.shard.now + self.world.network.loopback;
+            self.launch(stamp_of(packet, arrives), queued.parcel, cause);
+        } else if self.must_queue(from, Direction::Up) {
+            self.reserve_copy(&mut queued);
+            self.queue(from, Direction::Up, queued);
+        } else {
+            self.leave_uplink(queued);
         }
-        if passage.corrupt {
-            match self.garble(&packet, &parcel.message, bytes, cause) {
-                Some(message) => parcel.message = message,
-                None => {
-                    self.lose(from, to, &parcel.message, bytes, DropCause::Corrupt, cause);
-                    self.vacate(from, to, order);
-                    return cause;
-                }
-            }
-        }
-        let stamp = Stamp {
-            time: passage.arrives,
-            dest: to.0,
-            source: source(from),
-            order,
-        };
-        self.launch(stamp, parcel, cause);
         cause
     }
 
-    /// What befalls a packet that leaves now.
-    #[inline]
-    fn depart<const PLAIN: bool>(
-        &mut self,
-        packet: Packet,
-        bytes: u64,
-        tapped: Option<&LinkFaults>,
-    ) -> Result<Passage, DropCause> {
-        if u32::try_from(bytes).is_err() {
-            return Err(DropCause::TooLong);
+    /// Fast path: only loss and latency apply.
+    #[inline(always)]
+    fn send_plain(&mut self, packet: Packet, parcel: Parcel<P>, cause: Cause) {
+        let (world, Packet { from, to, .. }) = (self.world, packet);
+        let after = if from == to {
+            Some(world.network.loopback)
+        } else {
+            let bad = &mut self.shard.own(from).bad;
+            (world.network).travel(world.curve.as_deref(), world.seed, &packet, bad)
+        };
+        let Some(after) = after else {
+            let bytes = parcel.bytes.into();
+            self.lose(from, to, &parcel.message, bytes, DropCause::Loss, cause);
+            return;
+        };
+        let (stamp, input) = (
+            stamp_of(packet, self.shard.now + after),
+            Input::Packet(parcel),
+        );
+        self.shard.push(stamp, Pending { cause, input });
+    }
+
+    /// A packet has passed its sender's uplink. On a connection it may wait for a handshake or a
+    /// retransmission.
+    pub(crate) fn leave_uplink(&mut self, queued: Queued<P>) {
+        if self.world.transport == Transport::Ideal || self.faults_of(&queued, 0).cut {
+            return self.transmit(queued);
         }
-        if packet.from == packet.to {
-            return Ok(Passage {
-                arrives: self.shard.now + self.world.network.loopback,
-                copy: None,
-                corrupt: false,
-            });
+        match self.connection_delay(&queued.packet, queued.parcel.bytes.into()) {
+            None => self.discard(queued, DropCause::Loss),
+            Some(Duration::ZERO) => self.transmit(queued),
+            Some(delay) => self.hold_for_connection(self.shard.now + delay, queued),
         }
-        let (now, seed, curve) = (self.shard.now, self.world.seed, self.world.curve.as_deref());
-        if PLAIN {
-            let after = self
-                .world
-                .network
-                .travel(curve, seed, &packet, &mut self.shard.own(packet.from).bad)
-                .ok_or(DropCause::Loss)?;
-            return Ok(Passage {
-                arrives: now + after,
-                copy: None,
-                corrupt: false,
-            });
+    }
+
+    /// A packet leaves its sender, and the network decides its outcome.
+    pub(crate) fn transmit(&mut self, mut queued: Queued<P>) {
+        let packet = queued.packet;
+        let passage = match self.passage(&packet, self.faults_of(&queued, 0)) {
+            Ok(passage) => passage,
+            Err(why) => return self.discard(queued, why),
+        };
+        queued.parcel.source = self.map_outbound(packet.from, packet.to);
+        queued.parcel.rules = self.world.link_rules.count;
+        if let Some(time) = passage.copy {
+            // What happens to the one does not happen to the other.
+            let order = (queued.copy_order).unwrap_or_else(|| self.shard.own(packet.from).tick());
+            let copy = self.duplicate(&queued.parcel);
+            self.launch(
+                stamp_of(Packet { order, ..packet }, time),
+                copy,
+                queued.sent,
+            );
         }
-        let mut faults = self.faults_for(&packet, tapped)?;
-        let up = self.access_of(packet.from).up;
-        let left = up.admit(&mut self.shard.own(packet.from).up_busy, now, bytes);
-        let mut left = left.ok_or(DropCause::UplinkFull)?;
-        self.overtake_streams((packet.from, Direction::Up), bytes);
-        let is_reliable = self.world.transport != Transport::Ideal;
-        if is_reliable {
-            left += self
-                .connection_delay(&packet, bytes)
-                .ok_or(DropCause::Loss)?;
-            // That delay has the loss of link rules in it.
-            if let Some(faults) = &mut faults {
-                faults.loss = tapped.map_or(0.0, |tapped| tapped.loss);
-            }
+        if passage.corrupt && !self.garble(&mut queued) {
+            return self.discard(queued, DropCause::Corrupt);
         }
+        self.launch(
+            stamp_of(packet, passage.arrives),
+            queued.parcel,
+            queued.sent,
+        );
+    }
+
+    /// Returns the passage of a packet that leaves its sender now.
+    fn passage(&mut self, packet: &Packet, faults: LinkFaults) -> Result<Passage, DropCause> {
+        if faults.cut {
+            return Err(DropCause::Fault);
+        }
+        let (world, now) = (self.world, self.shard.now);
+        let is_reliable = world.transport != Transport::Ideal;
         let bad = (!is_reliable).then_some(&mut self.shard.own(packet.from).bad);
         let Verdict::Arrives {
             after,
             copy,
             corrupt,
-        } = self.world.network.judge(curve, seed, &packet, bad)
+        } = (world.network).judge(world.curve.as_deref(), world.seed, packet, bad)
         else {
             return Err(DropCause::Loss);
         };
         let mut passage = Passage {
-            arrives: left + after,
-            copy: copy.map(|after| left + after),
+            arrives: now + after,
+            copy: copy.map(|after| now + after),
             corrupt,
         };
-        if let Some(faults) = faults {
-            self.befall(&packet, faults, &mut passage)?;
-        }
+        self.befall(packet, faults, &mut passage)?;
         Ok(passage)
     }
 
-    /// What is understood of a packet whose bits flip on the way; `None` if the codec notices. What
-    /// it was turned into, or why not, is recorded.
+    /// Returns a copy of a message, and counts it.
+    pub(crate) fn duplicate(&mut self, parcel: &Parcel<P>) -> Parcel<P> {
+        self.shard.counts.duplicated += 1;
+        self.shard.counts.in_flight += 1;
+        parcel.clone()
+    }
+
+    /// Replaces a message by what is decoded of it when its bits flip, and records that. Returns
+    /// false if the codec notices.
     #[cold]
-    pub(crate) fn garble(
-        &mut self,
-        packet: &Packet,
-        message: &P::Message,
-        bytes: u64,
-        cause: Cause,
-    ) -> Option<P::Message> {
-        let codec = self.world.frames.codec()?;
-        let (now, Packet { from, to, order }) = (self.shard.now, *packet);
+    pub(crate) fn garble(&mut self, queued: &mut Queued<P>) -> bool {
+        let Some(codec) = self.world.frames.codec() else {
+            return false;
+        };
+        let (now, Packet { from, to, order }) = (self.shard.now, queued.packet);
         let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, from, !order);
         let view = PacketView {
             time: now,
             from,
             to,
-            message,
-            bytes,
+            message: &queued.parcel.message,
+            bytes: queued.parcel.bytes.into(),
         };
         let understood = codec.damage(&view, &mut dice);
-        self.log.note(now, from, cause, |words| match &understood {
-            Ok(message) => What::Fault {
-                name: "garbled",
-                detail: words.in_words(message).into(),
-            },
-            Err(why) => What::Fault {
-                name: "garbled",
-                detail: format!("rejected: {why}").into(),
-            },
-        });
-        understood.ok()
+        self.log
+            .note(now, from, queued.sent, |words| match &understood {
+                Ok(message) => What::Fault {
+                    name: "garbled",
+                    detail: words.in_words(message).into(),
+                },
+                Err(why) => What::Fault {
+                    name: "garbled",
+                    detail: format!("rejected: {why}").into(),
+                },
+            });
+        understood.map(|it| queued.parcel.message = it).is_ok()
     }
 
     /// What the receiver's NAT will see of a packet that passes the sender's.
@@ -352,26 +378,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         nat.is_none_or(|nat| nat.inbound(from, source, now))
     }
 
-    /// What rules and taps have in store for a packet; `None` for nothing.
-    #[inline]
-    fn faults_for(
-        &self,
-        packet: &Packet,
-        tapped: Option<&LinkFaults>,
-    ) -> Result<Option<LinkFaults>, DropCause> {
-        if self.world.link_rules.is_empty() && tapped.is_none() {
-            return Ok(None);
+    /// Returns a packet's own faults, and those of the link rules but the first `known` that were
+    /// set.
+    pub(crate) fn faults_of(&self, queued: &Queued<P>, known: u32) -> LinkFaults {
+        let (rules, Packet { from, to, .. }) = (&self.world.link_rules, queued.packet);
+        if rules.is_empty() {
+            return queued.faults;
         }
-        let faults = self.world.link_rules.faults_for(
-            packet.from,
-            packet.to,
-            tapped.copied().unwrap_or_default(),
-        );
-        if faults.cut {
-            Err(DropCause::Fault)
-        } else {
-            Ok(Some(faults).filter(|faults| *faults != LinkFaults::default()))
+        let mut faults = rules.faults_since(known, from, to, queued.faults);
+        // A connection retransmits what link rules lose, unless they lose everything.
+        if self.world.transport != Transport::Ideal && faults.loss < 1.0 {
+            faults.loss = queued.faults.loss;
         }
+        faults
     }
 
     pub(crate) fn befall(
@@ -380,8 +399,11 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         faults: LinkFaults,
         passage: &mut Passage,
     ) -> Result<(), DropCause> {
+        if faults == LinkFaults::default() {
+            return Ok(());
+        }
         let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, packet.from, packet.order);
-        if dice.chance(faults.loss) {
+        if faults.cut || dice.chance(faults.loss) {
             return Err(DropCause::Fault);
         }
         passage.arrives += faults.delay;
@@ -393,6 +415,25 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 .or(Some(passage.arrives + Duration::from_nanos(1)));
         }
         Ok(())
+    }
+
+    /// Loses a message before it has left its sender, so that it holds up no other.
+    pub(crate) fn discard(&mut self, queued: Queued<P>, why: DropCause) {
+        self.drop_queued(&queued, why);
+        let Packet { from, to, order } = queued.packet;
+        self.vacate(from, to, order);
+    }
+
+    pub(crate) fn drop_queued(&mut self, queued: &Queued<P>, why: DropCause) {
+        let (Packet { from, to, .. }, parcel) = (queued.packet, &queued.parcel);
+        self.lose(
+            from,
+            to,
+            &parcel.message,
+            parcel.bytes.into(),
+            why,
+            queued.sent,
+        );
     }
 
     /// A message that was in flight is lost. Gives the record of it.
@@ -417,63 +458,91 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             })
     }
 
-    /// A packet reaches its receiver's downlink or, once it has passed that, the receiver itself.
+    /// A message reaches its receiver's NAT and downlink or, once it has passed them, the receiver.
     #[inline]
     pub(crate) fn arrive(&mut self, stamp: Stamp, parcel: Parcel<P>, cause: Cause) {
-        let (from, to, now) = (
-            Peer(stamp.source.wrapping_sub(1)),
-            Peer(stamp.dest),
-            self.shard.now,
-        );
-        let Some(slot) = self.shard.slot_mut(to) else {
-            return self.refuse(from, to, stamp, &parcel, DropCause::NoSuchPeer, cause);
+        let packet = packet_of(stamp);
+        let Some(slot) = self.shard.slot(packet.to) else {
+            return self.refuse(packet, &parcel, DropCause::NoSuchPeer, cause);
         };
         if slot.state != State::Up {
-            return self.refuse(from, to, stamp, &parcel, DropCause::PeerDown, cause);
+            return self.refuse(packet, &parcel, DropCause::PeerDown, cause);
         }
-        let down = slot.access(&self.world.accesses).down;
-        let is_new = !parcel.queued && from != to;
-        if is_new && slot.condition.is_some() && !self.passes_nat(from, to, parcel.source) {
+        // `plain` rules out limited links, unless a throttle gives the peer a condition.
+        let is_direct = self.plain && slot.condition.is_none();
+        if is_direct || parcel.leg == Leg::Delivery {
+            self.deliver(packet.from, packet.to, parcel, cause);
+        } else {
+            self.enter(Queued::new(packet, parcel, cause));
+        }
+    }
+
+    /// Passes a message through its receiver's NAT, and into the downlink.
+    fn enter(&mut self, queued: Queued<P>) {
+        let Packet { from, to, .. } = queued.packet;
+        let is_packet = queued.parcel.leg == Leg::Network && from != to;
+        if is_packet && !self.passes_nat(from, to, queued.parcel.source) {
             // Silently: the sender learns nothing, as on the Internet.
-            self.lose(
-                from,
-                to,
-                &parcel.message,
-                u64::from(parcel.bytes),
-                DropCause::Filtered,
-                cause,
-            );
-            return;
+            return self.drop_queued(&queued, DropCause::Filtered);
         }
-        let mut waits = None;
-        if down.rate.is_some() && is_new {
-            let bytes = u64::from(parcel.bytes);
-            waits = down.admit(&mut self.shard.own(to).down_busy, now, bytes);
-            if waits.is_none() {
-                self.lose(
-                    from,
-                    to,
-                    &parcel.message,
-                    bytes,
-                    DropCause::DownlinkFull,
-                    cause,
-                );
-                return;
-            }
-            self.overtake_streams((to, Direction::Down), bytes);
-        }
-        if self.world.fifo {
-            waits = self.turn_of(stamp, waits);
-        }
-        let Some(time) = waits else {
-            return self.deliver(from, to, parcel, cause);
+        let passed = if is_packet && self.must_queue(to, Direction::Down) {
+            return self.queue(to, Direction::Down, queued);
+        } else if self.world.fifo && self.must_queue(to, Direction::Down) {
+            self.follow_packets(queued)
+        } else {
+            Some(queued)
         };
-        let input = Input::Packet(Parcel {
-            queued: true,
-            ..parcel
-        });
-        self.shard
-            .push(Stamp { time, ..stamp }, Pending { cause, input });
+        if let Some(queued) = passed {
+            self.hand_over(queued, self.shard.now);
+        }
+    }
+
+    /// A message has passed its receiver's downlink. The link rules that were set since a packet
+    /// left its sender act on it now.
+    pub(crate) fn leave_downlink(&mut self, mut queued: Queued<P>) {
+        let faults = match queued.parcel.leg {
+            Leg::Network => self.faults_of(&queued, queued.parcel.rules),
+            Leg::Stream | Leg::Delivery => queued.faults,
+        };
+        let (packet, mut passage) = (queued.packet, Passage::at(self.shard.now));
+        let order = packet.order ^ DOWNLINK;
+        if let Err(why) = self.befall(&Packet { order, ..packet }, faults, &mut passage) {
+            return self.drop_queued(&queued, why);
+        }
+        let copy = passage.copy.map(|_| self.duplicate(&queued.parcel));
+        let sent = queued.sent;
+        if passage.corrupt && !self.garble(&mut queued) {
+            self.drop_queued(&queued, DropCause::Corrupt);
+        } else {
+            self.hand_over(queued, passage.arrives);
+        }
+        // The original may crash its receiver, so the copy is an event, which checks that.
+        if let (Some(copy), Some(time)) = (copy, passage.copy) {
+            self.hand_over(Queued::new(packet, copy, sent), time);
+        }
+    }
+
+    /// Delivers a message at `time`, or later if it is not its turn or its receiver is busy.
+    fn hand_over(&mut self, queued: Queued<P>, time: Time) {
+        let Queued {
+            packet,
+            mut parcel,
+            sent: cause,
+            ..
+        } = queued;
+        parcel.leg = Leg::Delivery;
+        let turn = self.turn_of(packet.from, packet.to, time);
+        if turn.is_none() && self.shard.own(packet.to).condition.is_none() {
+            return self.deliver(packet.from, packet.to, parcel, cause);
+        }
+        let (stamp, input) = (
+            stamp_of(packet, turn.unwrap_or(time)),
+            Input::Packet(parcel),
+        );
+        match turn {
+            Some(_) => self.shard.push(stamp, Pending { cause, input }),
+            None => self.happen_unless_busy(stamp, Pending { cause, input }),
+        }
     }
 
     #[inline]
@@ -504,13 +573,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// The receiver is not there: the message is lost, and its sender hears of it after a while.
     pub(crate) fn refuse(
         &mut self,
-        from: Peer,
-        to: Peer,
-        stamp: Stamp,
+        packet: Packet,
         parcel: &Parcel<P>,
         why: DropCause,
         cause: Cause,
     ) {
+        let Packet { from, to, order } = packet;
         let cause = self.lose(
             from,
             to,
@@ -522,21 +590,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if from == to {
             return;
         }
-        if let Some(delay) = self.world.network.refuse(
-            self.world.curve.as_deref(),
-            self.world.seed,
-            &Packet {
-                from,
-                to,
-                order: stamp.order,
-            },
-        ) {
+        if let Some(delay) =
+            self.world
+                .network
+                .refuse(self.world.curve.as_deref(), self.world.seed, &packet)
+        {
             // The packet's own place in the order is free again, and now at its sender.
             let stamp = Stamp {
                 time: self.shard.now + delay.max(self.world.transport.detection(false)),
                 dest: from.0,
-                source: stamp.source,
-                order: stamp.order,
+                source: source(from),
+                order,
             };
             self.shard.push(
                 stamp,

@@ -228,7 +228,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 detail: detail.into(),
             });
         self.world.link_rules.set(id, rule);
-        self.reroute_streams(None);
+        self.reroute_streams();
     }
 
     pub(crate) fn lift_rule(&mut self, id: RuleId) {
@@ -238,17 +238,20 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                     name: rule.what.name(),
                     detail: rule.text(true).to_string().into(),
                 });
-            self.reroute_streams(None);
+            self.reroute_streams();
         }
     }
 
-    /// Applies a change of the network to the streams of `peer`, or to all streams.
-    pub(crate) fn reroute_streams(&mut self, peer: Option<Peer>) {
-        let shard = &mut self.shards[0];
-        if shard.bulk.is_some() {
-            shard.now = self.now;
-            Stage::new(&self.world, shard, &mut self.log).reroute_streams(peer);
-        }
+    /// Applies a change of the link rules to all streams.
+    pub(crate) fn reroute_streams(&mut self) {
+        self.stage_of(Peer(0)).reroute_streams(None);
+    }
+
+    /// Returns the stage of the shard that has `peer`, at the present time.
+    pub(crate) fn stage_of(&mut self, peer: Peer) -> Stage<'_, P, H> {
+        self.set_now(self.now);
+        let at = peer.index() & (self.shards.len() - 1);
+        Stage::new(&self.world, &mut self.shards[at], &mut self.log)
     }
 
     /// Whether every message sent was delivered, dropped, or is in flight.

@@ -10,9 +10,9 @@
 //!   LinkRule  ──▶ packets that go from one set of peers to another, from when it is set until it is lifted
 //! ```
 //!
-//! Link rules are evaluated when a packet is sent, and act at once on the bytes that remain in a
-//! [stream](crate::Network::bulk). All matching rules apply: cuts first, then losses, then delays,
-//! which add up.
+//! Every fault acts on whatever has not left its link: the packets in an uplink or a downlink, and
+//! the bytes that remain in a [stream](crate::Network::bulk). All matching link rules apply: cuts
+//! first, then losses, then delays, which add up.
 
 use core::fmt;
 use core::time::Duration;

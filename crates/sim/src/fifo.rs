@@ -6,8 +6,8 @@
 //!
 //! ```text
 //!   send ──▶ uplink, latency, flow ──▶ Outbound ──▶ NAT, downlink ──▶ Inbound ──▶ handler
-//!            jitter and delays differ,              a throttle ends, or a flow
-//!            and a flow takes longer                bypasses the queue
+//!            jitter and delays differ,              a delay begins or ends
+//!            and a flow takes longer                while packets queue
 //! ```
 //!
 //! Packets that are due at the same instant are ordered by their sender's counter, so it suffices
@@ -20,7 +20,7 @@ use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
 
 use crate::queue::Stamp;
-use crate::shard::{Input, Parcel, Pending, Shard, Stage};
+use crate::shard::{Input, Parcel, Pending, Stage};
 use crate::slab::Slab;
 use crate::stepping::InFlight;
 use crate::window::Flight;
@@ -35,7 +35,8 @@ type Ends<End> = BTreeMap<(Peer, Peer), End>;
 /// The links that are in use.
 pub(crate) struct Fifo<P: Protocol> {
     outbound: Ends<Outbound>,
-    inbound: Ends<Inbound>,
+    /// At the receiver's end: when the last packet that had to wait there is delivered.
+    inbound: Ends<Time>,
     parcels: Slab<Parcel<P>>,
     /// How many ends were left when the idle ones were last removed.
     kept: usize,
@@ -53,13 +54,6 @@ struct Outbound {
 
 /// The arrival of a packet, its key in [`Fifo::parcels`], and its `sent` record.
 type Departure = (Stamp, usize, Cause);
-
-/// The receiver's end of a link: the last packet that had to wait there.
-#[derive(Clone, Copy)]
-struct Inbound {
-    order: u64,
-    until: Time,
-}
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Makes every link FIFO for the messages that are sent from now on: a message waits until all
@@ -89,7 +83,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// follow.
     pub(crate) fn take_place(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
-            self.shard.forget_idle_links();
+            self.shard.fifo.forget_idle(self.shard.now);
             self.shard.fifo.end(from, to).hold(order, None);
         }
     }
@@ -125,24 +119,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Returns until when a packet that has arrived waits, if it does. `downlink` is when it has
-    /// passed the receiver's downlink, if it queues there.
-    #[cold]
-    pub(crate) fn turn_of(&mut self, stamp: Stamp, downlink: Option<Time>) -> Option<Time> {
-        let ((from, to), now) = (link(stamp), self.shard.now);
-        let last = self.shard.fifo.inbound.get(&(to, from));
-        if last.is_some_and(|last| stamp.order <= last.order) {
-            return downlink; // It has waited already.
+    /// Returns until when a message waits that has passed its receiver's downlink and is due at
+    /// `time`, or `None` if it can be delivered at once.
+    #[inline]
+    pub(crate) fn turn_of(&mut self, from: Peer, to: Peer, time: Time) -> Option<Time> {
+        let now = self.shard.now;
+        let own = (time > now).then_some(time);
+        if !self.world.fifo {
+            return own;
         }
-        // A busy receiver handles this arrival later than `stamp` says, and may not have handled
-        // the end of the other packet's wait yet.
-        let ahead = last.filter(|last| last.until >= stamp.time);
-        let until = downlink.max(ahead.map(|last| last.until.max(now)))?;
-        let order = stamp.order;
-        self.shard
-            .fifo
-            .inbound
-            .insert((to, from), Inbound { order, until });
+        let inbound = &mut self.shard.fifo.inbound;
+        let ahead = inbound.get(&(to, from)).filter(|last| **last >= now);
+        let until = own.max(ahead.copied())?;
+        inbound.insert((to, from), until);
         Some(until)
     }
 }
@@ -150,35 +139,6 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 /// Returns the sender and the receiver of a packet.
 fn link(stamp: Stamp) -> (Peer, Peer) {
     (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest))
-}
-
-impl<P: Protocol, H> Shard<P, H> {
-    /// Removes the ends that can hold up nothing any more, whenever their number has doubled.
-    fn forget_idle_links(&mut self) {
-        let Self {
-            fifo,
-            slots,
-            now,
-            bits,
-            ..
-        } = self;
-        if fifo.len() < FEW.max(2 * fifo.kept) {
-            return;
-        }
-        let may_be_busy = |peer: Peer| slots[peer.index() >> *bits].condition.is_some();
-        remove_idle(&mut fifo.outbound, &mut fifo.inbound, *now, &may_be_busy);
-        fifo.kept = fifo.len();
-    }
-}
-
-fn remove_idle(
-    outbound: &mut Ends<Outbound>,
-    inbound: &mut Ends<Inbound>,
-    now: Time,
-    may_be_busy: &dyn Fn(Peer) -> bool,
-) {
-    outbound.retain(|_, end| end.last >= now || !end.held.is_empty());
-    inbound.retain(|(peer, _), end| end.until >= now || may_be_busy(*peer));
 }
 
 impl<P: Protocol> Fifo<P> {
@@ -212,6 +172,15 @@ impl<P: Protocol> Fifo<P> {
     pub(crate) fn block(&mut self, from: Peer, to: Peer, time: Time) {
         let end = self.end(from, to);
         end.last = end.last.max(time);
+    }
+
+    /// Removes the ends that can hold up nothing any more, whenever their number has doubled.
+    fn forget_idle(&mut self, now: Time) {
+        if self.len() >= FEW.max(2 * self.kept) {
+            (self.outbound).retain(|_, end| end.last >= now || !end.held.is_empty());
+            self.inbound.retain(|_, last| *last >= now);
+            self.kept = self.len();
+        }
     }
 
     fn len(&self) -> usize {

@@ -122,6 +122,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Slot<P, H> {
             protocol: self.protocol.clone(),
             host: self.host.clone(),
             condition: self.condition.clone(),
+            links: self.links.clone(),
             connections: self.connections.clone(),
             ..*self
         }
@@ -166,6 +167,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Input<P, H> {
                 life: *life,
             },
             Input::Injected(parcel) => Input::Injected(parcel.clone()),
+            Input::Departure(place) => Input::Departure(*place),
             Input::Resume => Input::Resume,
         }
     }
@@ -175,9 +177,7 @@ impl<P: Protocol> Clone for Parcel<P> {
     fn clone(&self) -> Self {
         Self {
             message: self.message.clone(),
-            bytes: self.bytes,
-            source: self.source,
-            queued: self.queued,
+            ..*self
         }
     }
 }

@@ -9,10 +9,14 @@ use peerglass_core::{Describe, Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause, Recorder, What};
 
 use crate::clock::Clock;
-use crate::deliver::intercepted;
+use crate::deliver::{intercepted, packet_of, stamp_of};
 use crate::link_rules::LinkFaults;
+use crate::links::{Place, Queued};
+use crate::meter::Movement;
+use crate::network::Packet;
+use crate::network::flow::Direction;
 use crate::queue::Stamp;
-use crate::shard::{Input, Mail, Parcel, Pending, Stage};
+use crate::shard::{Input, Leg, Mail, Pending};
 use crate::{Host, LinkFault, Simulation};
 
 /// A change to a pending message or timer, which its stamp names, or to the link rules.
@@ -75,23 +79,79 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     fn deliver_now(&mut self, stamp: Stamp) -> bool {
-        let mut overtakes = false;
-        self.shard_of(Peer(stamp.dest))
-            .queue
-            .visit(&mut |it, pending| {
-                overtakes |= matches!(pending.input, Input::Packet(_))
-                    && (it.source, it.dest) == (stamp.source, stamp.dest)
-                    && it.order < stamp.order;
-            });
-        let may_arrive = !(self.world.fifo && overtakes);
-        let Some(pending) = may_arrive.then(|| self.take_packet(stamp)).flatten() else {
+        let (packet, mut overtakes) = (packet_of(stamp), false);
+        self.in_flight(&mut |it| {
+            overtakes |= (it.from, it.to) == (packet.from, packet.to)
+                && it.due.is_some_and(|due| due.order < stamp.order);
+        });
+        if self.world.fifo && overtakes {
+            return false;
+        }
+        let Some(pending) = self.take_packet(stamp).or_else(|| self.take_waiting(stamp)) else {
             return false;
         };
         let time = self.now;
-        self.stage_of(Peer(stamp.dest))
+        self.stage_of(packet.to)
             .play(Stamp { time, ..stamp }, pending);
         self.exchange();
         true
+    }
+
+    /// Finds a packet in the links of its sender or its receiver. The time of its stamp is only an
+    /// estimate.
+    fn find_waiting(&self, stamp: Stamp) -> Option<(Peer, Place, usize)> {
+        let packet = packet_of(stamp);
+        [packet.from, packet.to].into_iter().find_map(|peer| {
+            let links = self.slot(peer)?.links.as_ref()?;
+            let is_it = |key| stamp_of(links.packet(key).packet, stamp.time) == stamp;
+            let (key, place, _) = links.departures().find(|(key, ..)| is_it(*key))?;
+            Some((peer, place, key))
+        })
+    }
+
+    /// Takes a packet from a link, as if the link had no limit.
+    fn take_waiting(&mut self, stamp: Stamp) -> Option<Pending<P, H>> {
+        let (peer, place, key) = self.find_waiting(stamp)?;
+        let mut stage = self.stage_of(peer);
+        let mut queued = stage.take_queued(peer, place, key, Movement::Left);
+        let Packet { from, to, order } = queued.packet;
+        if place == Place::Link(Direction::Down) {
+            queued.parcel.leg = Leg::Stream;
+        } else {
+            queued.parcel.source = stage.map_outbound(from, to);
+            stage.vacate(from, to, order);
+        }
+        let (cause, input) = (queued.sent, Input::Packet(queued.parcel));
+        Some(Pending { cause, input })
+    }
+
+    /// Drops a packet that waits in a link, or adds a fault that acts when it leaves.
+    fn impair_waiting(&mut self, stamp: Stamp, fault: LinkFault) -> bool {
+        let Some((peer, place, key)) = self.find_waiting(stamp) else {
+            return false;
+        };
+        let mut stage = self.stage_of(peer);
+        let queued = stage.links(peer).packet_mut(key);
+        queued.faults.add(fault);
+        let (name, sent) = (queued.parcel.message.name(), queued.sent);
+        self.note_intercepted(stamp, name, sent, fault);
+        if fault == LinkFault::Cut {
+            let mut stage = self.stage_of(peer);
+            let queued = stage.take_queued(peer, place, key, Movement::Discarded);
+            match place {
+                Place::Link(Direction::Down) => stage.drop_queued(&queued, DropCause::Fault),
+                _ => stage.discard(queued, DropCause::Fault),
+            }
+            self.exchange();
+        }
+        true
+    }
+
+    fn note_intercepted(&mut self, stamp: Stamp, name: &str, sent: Cause, fault: LinkFault) {
+        let (Packet { from, to, .. }, mut faults) = (packet_of(stamp), LinkFaults::default());
+        faults.add(fault);
+        let what = |_: &mut _| intercepted(name, to, &faults);
+        self.log.note(self.now, from, sent, what);
     }
 
     /// Takes one message off the queue. Its duplicate has the same stamp.
@@ -107,31 +167,30 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             input: Input::Packet(parcel),
         }) = self.take_packet(stamp)
         else {
-            return false;
+            return self.impair_waiting(stamp, fault);
         };
-        let (from, to) = (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest));
-        let mut faults = LinkFaults::default();
-        faults.add(fault);
-        let what = |_: &mut _| intercepted(parcel.message.name(), to, &faults);
-        self.log.note(self.now, from, cause, what);
-        let mut stage = self.stage_of(to);
-        if faults.cut {
-            let bytes = u64::from(parcel.bytes);
-            stage.lose(from, to, &parcel.message, bytes, DropCause::Fault, cause);
-            return true;
-        }
-        if faults.duplicate > 0.0 {
-            stage.shard.counts.duplicated += 1;
-            stage.shard.counts.in_flight += 1;
+        self.note_intercepted(stamp, parcel.message.name(), cause, fault);
+        let Packet { from, to, .. } = packet_of(stamp);
+        let (mut stage, mut time) = (self.stage_of(to), stamp.time);
+        match fault {
+            LinkFault::Cut => {
+                let queued = Queued::new(packet_of(stamp), parcel, cause);
+                stage.drop_queued(&queued, DropCause::Fault);
+                return true;
+            }
             // Equal events may share a stamp, and no other message can then come between them.
-            let message = parcel.message.clone();
-            let input = Input::Packet(Parcel { message, ..parcel });
-            stage.shard.push(stamp, Pending { cause, input });
+            LinkFault::Duplicate(_) => {
+                let input = Input::Packet(stage.duplicate(&parcel));
+                stage.shard.push(stamp, Pending { cause, input });
+            }
+            LinkFault::Delay(extra) => time += extra,
+            LinkFault::Loss(_) | LinkFault::Corrupt(_) => {}
         }
-        let (time, input) = (stamp.time + faults.delay, Input::Packet(parcel));
-        stage
-            .shard
-            .push(Stamp { time, ..stamp }, Pending { cause, input });
+        if parcel.leg == Leg::Delivery {
+            stage.turn_of(from, to, time);
+        }
+        let input = Input::Packet(parcel);
+        (stage.shard).push(Stamp { time, ..stamp }, Pending { cause, input });
         if self.world.fifo {
             self.shard_of(from).fifo.block(from, to, time);
             self.postpone_behind(stamp, time);
@@ -198,11 +257,5 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             stage.play(Stamp { time, ..stamp }, pending);
         }
         self.exchange();
-    }
-
-    fn stage_of(&mut self, peer: Peer) -> Stage<'_, P, H> {
-        self.set_now(self.now);
-        let at = peer.index() & (self.shards.len() - 1);
-        Stage::new(&self.world, &mut self.shards[at], &mut self.log)
     }
 }

@@ -75,6 +75,7 @@
 //! | `engine`, `world`, `shard` | [`Simulation`] and its step; state shared by all peers; a subset of the peers |
 //! | `effects`, `deliver`, `lifecycle` | one step: handlers and their effects; message delivery; joins, crashes, faults and panics |
 //! | `disk` | persistent state, restored after a crash |
+//! | `links`, `meter` | packets that wait on access links, and their faults; the count of bytes that have left |
 //! | `bulk`, `streams`, `connections` | bulk data and its faults; the streams that carry it; handshakes |
 //! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
 //! | `show` | records of the fields that a protocol shows |
@@ -105,6 +106,8 @@ mod intervene;
 pub mod laws;
 mod lifecycle;
 mod link_rules;
+mod links;
+mod meter;
 pub mod network;
 mod parallel;
 pub mod queue;

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! A crash takes nothing with it but the peer's future: its protocol and host stay to be looked at,
-//! its messages that have left still arrive, and its timers, being of a life that is over, fire
-//! no more. A restart makes the protocol anew from what it had saved ([`crate::disk`]).
+//! its messages that have left still arrive, those in its links are lost, and its timers, being of a
+//! life that is over, fire no more. A restart makes the protocol anew from what it had saved ([`crate::disk`]).
 
 use core::any::Any;
 use std::borrow::Cow;
@@ -70,6 +70,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.log
             .note(self.shard.now, peer, cause, |_| What::Down { why });
         self.abandon(peer);
+        self.empty_links(peer);
         self.reroute_streams(Some(peer));
     }
 
@@ -134,12 +135,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 .clock
                 .get_or_insert(Clock::right(now))
                 .change(now, skew, drift),
-            PeerFault::Access(access) => {
-                let before = self.access_of(peer);
-                self.condition(peer).access = access;
-                let access = self.access_of(peer);
-                self.shard.own(peer).change_access(before, access, now);
-            }
+            PeerFault::Access(access) => self.condition(peer).access = access,
             PeerFault::Bend(adversary) => self.condition(peer).adversary = adversary,
             PeerFault::Disk(disk) => {
                 self.set_disk(peer, disk);
@@ -155,6 +151,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.recover(peer);
         self.log
             .note(now, peer, Cause::NONE, |_| What::Fault { name, detail });
+        self.retime_links(peer);
         self.reroute_streams(Some(peer));
     }
 }

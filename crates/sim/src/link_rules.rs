@@ -44,7 +44,10 @@ impl LinkFaults {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LinkRules {
-    rules: BTreeMap<RuleId, LinkRule>,
+    /// Each with the number of rules that had been set before it.
+    rules: BTreeMap<RuleId, (u32, LinkRule)>,
+    /// How many rules have been set so far.
+    pub(crate) count: u32,
     everybody: Vec<RuleId>,
     by_sender: Index,
     by_receiver: Index,
@@ -139,7 +142,7 @@ impl LinkRules {
         let cuts = self
             .rules
             .iter()
-            .filter(|(_, rule)| rule.what == LinkFault::Cut);
+            .filter(|(_, (_, rule))| rule.what == LinkFault::Cut);
         cuts.map(|(id, _)| *id).collect()
     }
 
@@ -150,12 +153,13 @@ impl LinkRules {
             (_, PeerSet::These(receivers)) => self.by_receiver.add(receivers, id),
             (PeerSet::All, PeerSet::All) => self.everybody.push(id),
         }
-        self.rules.insert(id, rule);
+        self.rules.insert(id, (self.count, rule));
+        self.count += 1;
     }
 
     /// Ends a rule, and gives it. `None` when it did not hold.
     pub(crate) fn lift(&mut self, id: RuleId) -> Option<LinkRule> {
-        let rule = self.rules.remove(&id)?;
+        let (_, rule) = self.rules.remove(&id)?;
         match (&rule.from, &rule.to) {
             (PeerSet::These(senders), _) => self.by_sender.forget(senders, id),
             (_, PeerSet::These(receivers)) => self.by_receiver.forget(receivers, id),
@@ -166,17 +170,29 @@ impl LinkRules {
 
     /// What befalls a packet, beside what is known already.
     #[inline]
-    pub(crate) fn faults_for(&self, from: Peer, to: Peer, mut faults: LinkFaults) -> LinkFaults {
+    pub(crate) fn faults_for(&self, from: Peer, to: Peer, faults: LinkFaults) -> LinkFaults {
+        self.faults_since(0, from, to, faults)
+    }
+
+    /// The same, without the first `count` rules that were set.
+    #[inline]
+    pub(crate) fn faults_since(
+        &self,
+        count: u32,
+        from: Peer,
+        to: Peer,
+        mut faults: LinkFaults,
+    ) -> LinkFaults {
         for id in self
             .everybody
             .iter()
             .chain(self.by_sender.get(from))
             .chain(self.by_receiver.get(to))
         {
-            if let Some(rule) = self
-                .rules
-                .get(id)
-                .filter(|rule| rule.from.contains(from) && rule.to.contains(to))
+            if let Some((before, rule)) = self.rules.get(id)
+                && *before >= count
+                && rule.from.contains(from)
+                && rule.to.contains(to)
             {
                 faults.add(rule.what);
             }

@@ -28,7 +28,9 @@ use crate::disk::PeerDisk;
 use crate::fault::PeerFault;
 use crate::fifo::Fifo;
 use crate::lifecycle::Panic;
+use crate::links::Place;
 use crate::network::Source;
+use crate::network::flow::Direction;
 use crate::queue::{Queue, Stamp};
 use crate::slot::Slot;
 use crate::world::World;
@@ -97,6 +99,8 @@ pub(crate) enum Input<P: Protocol, H> {
     },
     /// A message that code sends in the peer's name.
     Injected(Box<(Peer, P::Message)>),
+    /// A packet that waits at the peer may be due to leave.
+    Departure(Place),
     /// A peer that was busy or stood still goes on.
     Resume,
 }
@@ -107,8 +111,20 @@ pub(crate) struct Parcel<P: Protocol> {
     pub(crate) bytes: u32,
     /// What the receiver's NAT sees of it.
     pub(crate) source: Source,
-    /// Whether it has passed the receiver's NAT and downlink.
-    pub(crate) queued: bool,
+    /// How many link rules had been set when it left its sender.
+    pub(crate) rules: u32,
+    pub(crate) leg: Leg,
+}
+
+/// The part of its path that a message is on.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Leg {
+    /// A packet, with the receiver's NAT and downlink still to pass.
+    Network,
+    /// A message of a stream, which has passed both.
+    Stream,
+    /// Only a busy receiver can still hold it up.
+    Delivery,
 }
 
 /// The sink that handlers push into.
@@ -368,7 +384,7 @@ pub(crate) struct Stage<'a, P: Protocol, H> {
     pub(crate) log: &'a mut Journal<dyn Recorder + 'a>,
     /// Whether the network is [plain](World::is_plain), which cannot change while events are
     /// played.
-    plain: bool,
+    pub(crate) plain: bool,
 }
 
 impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
@@ -415,7 +431,10 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
     pub(crate) fn play(&mut self, stamp: Stamp, Pending { cause, input }: Pending<P, H>) {
         // What was asked for too late happens now: time never goes back.
         self.shard.now = self.shard.now.max(stamp.time);
-        self.shard.counts.events += 1;
+        // Leaving a sender is part of being sent, as on a stream.
+        let is_leaving =
+            matches!(input, Input::Departure(at) if at != Place::Link(Direction::Down));
+        self.shard.counts.events += u64::from(!is_leaving);
         match self.shard.slot(Peer(stamp.dest)) {
             Some(slot) if slot.condition.is_some() => {
                 self.happen_unless_busy(stamp, Pending { cause, input })
@@ -440,6 +459,7 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
             Input::Injected(parcel) => self.injected(peer, *parcel),
             Input::Join => self.join(peer),
             Input::Fault(fault) => self.strike(peer, *fault),
+            Input::Departure(place) => self.run_place(stamp, place),
             Input::Resume => self.resume(peer),
         }
     }

@@ -3,7 +3,7 @@
 //! A map or a deque that contains messages is compiled again for every protocol. One that contains
 //! their keys is compiled once.
 
-use std::ops::Index;
+use std::ops::{Index, IndexMut};
 
 const IN_USE: &str = "a key is used only between `insert` and `remove`";
 
@@ -39,6 +39,10 @@ impl<T> Slab<T> {
         self.free.push(key);
         self.values[key].take().expect(IN_USE)
     }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.values.iter_mut().flatten()
+    }
 }
 
 impl<T> Index<usize> for Slab<T> {
@@ -46,6 +50,12 @@ impl<T> Index<usize> for Slab<T> {
 
     fn index(&self, key: usize) -> &T {
         self.values[key].as_ref().expect(IN_USE)
+    }
+}
+
+impl<T> IndexMut<usize> for Slab<T> {
+    fn index_mut(&mut self, key: usize) -> &mut T {
+        self.values[key].as_mut().expect(IN_USE)
     }
 }
 

@@ -1,10 +1,11 @@
-//! [`Slot`]: what the engine keeps of one peer besides its protocol and host: 56 bytes.
+//! [`Slot`]: what the engine keeps of one peer besides its protocol and host: 48 bytes.
 
 use peerglass_core::{Protocol, Time};
 
 use crate::Access;
 use crate::condition::Condition;
 use crate::connections::Connections;
+use crate::links::Links;
 
 /// One peer's place in the engine.
 ///
@@ -28,10 +29,8 @@ pub(crate) struct Slot<P: Protocol, H> {
     pub(crate) bad: bool,
     pub(crate) protocol: P,
     pub(crate) host: H,
-    /// When the uplink will be idle.
-    pub(crate) up_busy: Time,
-    /// When the downlink will be idle.
-    pub(crate) down_busy: Time,
+    /// What waits on its access links.
+    pub(crate) links: Option<Box<Links<P>>>,
     /// Its connections, if they cost handshakes.
     pub(crate) connections: Option<Box<Connections>>,
 }
@@ -50,8 +49,7 @@ impl<P: Protocol, H> Slot<P, H> {
             protocol,
             host,
             count: 0,
-            up_busy: Time::ZERO,
-            down_busy: Time::ZERO,
+            links: None,
             connections: None,
             condition: None,
             life: 0,
@@ -77,13 +75,6 @@ impl<P: Protocol, H> Slot<P, H> {
             .as_deref()
             .and_then(|condition| condition.access);
         restrained.unwrap_or(kinds[self.access as usize])
-    }
-
-    /// The access links that it had until now are `after` from `now` on. Messages that had been
-    /// taken in keep the moment at which they arrive.
-    pub(crate) fn change_access(&mut self, before: Access, after: Access, now: Time) {
-        self.up_busy = after.up.take_over(&before.up, self.up_busy, now);
-        self.down_busy = after.down.take_over(&before.down, self.down_busy, now);
     }
 
     /// What the peer's own clock shows.

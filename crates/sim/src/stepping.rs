@@ -4,6 +4,10 @@
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
 
+use crate::deliver::stamp_of;
+use crate::links::{Place, Queued};
+use crate::network::Packet;
+use crate::network::flow::Direction;
 use crate::queue::{Queue, Stamp};
 use crate::shard::{Input, Mail, Parcel, Pending, RUN, Stage};
 use crate::{Host, Simulation};
@@ -26,8 +30,8 @@ pub struct InFlight<'a, M> {
     pub bytes: u64,
     /// Its `sent` record.
     pub sent: Cause,
-    /// Its arrival at the receiver or its downlink. `None` while the arrival depends on other
-    /// traffic, or on a paused receiver.
+    /// Its arrival at the receiver or its downlink, which is an estimate while it waits in a link.
+    /// `None` in a stream, behind one, and at a paused receiver.
     pub due: Option<Stamp>,
 }
 
@@ -80,11 +84,37 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                     }
                 }
             }
+            for links in shard.slots.iter().flat_map(|slot| &slot.links) {
+                for (key, place, leaves) in links.departures() {
+                    let queued = links.packet(key);
+                    let due = stamp_of(queued.packet, self.expected_arrival(queued, place, leaves));
+                    let Packet { from, to, .. } = queued.packet;
+                    visit(InFlight::of(
+                        from,
+                        to,
+                        &queued.parcel,
+                        queued.sent,
+                        Some(due),
+                    ));
+                }
+            }
             if let Some(bulk) = &shard.bulk {
                 bulk.visit(visit);
             }
             shard.fifo.visit(visit);
         }
+    }
+
+    /// Returns when a packet that leaves its place at `leaves` arrives, if nothing changes.
+    fn expected_arrival(&self, queued: &Queued<P>, place: Place, leaves: Time) -> Time {
+        let (world, packet) = (&self.world, &queued.packet);
+        if place == Place::Link(Direction::Down) {
+            return leaves + queued.faults.delay;
+        }
+        let faults = (world.link_rules).faults_for(packet.from, packet.to, queued.faults);
+        leaves
+            + faults.delay
+            + (world.network).latency_of(world.curve.as_deref(), world.seed, packet)
     }
 
     /// Carries out what callers have scheduled for this instant, and leaves its other events.

@@ -16,6 +16,7 @@ use peerglass_core::codec::PacketView;
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Capture, Cause, Record, Recorder};
 
+use crate::network::Packet;
 use crate::shard::{Input, Parcel};
 use crate::{Host, Simulation};
 
@@ -50,10 +51,19 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.deal(1);
         let mut queued = self.take_pending(&mut |_, _| true);
         let shard = &mut self.shards[0];
-        let conditions = shard.slots.iter_mut().flat_map(|slot| &mut slot.condition);
-        let waiting = conditions.flat_map(|condition| condition.waiting_mut());
+        let (conditions, links): (Vec<_>, Vec<_>) = (shard.slots.iter_mut())
+            .map(|slot| (slot.condition.as_deref_mut(), slot.links.as_deref_mut()))
+            .unzip();
+        let waiting = conditions
+            .into_iter()
+            .flatten()
+            .flat_map(|it| it.waiting_mut());
         let mut flights: Vec<Flight<'_, P>> = shard.fifo.flights().collect();
         flights.extend(shard.bulk.iter_mut().flat_map(|bulk| bulk.flights()));
+        for it in links.into_iter().flatten().flat_map(|it| it.packets_mut()) {
+            let Packet { from, to, order } = it.packet;
+            flights.push((from, order, to, &it.parcel, &mut it.sent));
+        }
         for (stamp, pending) in queued.iter_mut().chain(waiting) {
             pending.cause = Cause::NONE;
             if let Input::Packet(parcel) = &pending.input {
@@ -75,6 +85,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             *cause = self
                 .log
                 .note_sent(&packet, self.world.frames.codec(), Cause::NONE);
+        }
+        for (from, slot) in (0..).map(Peer).zip(&shard.slots) {
+            for (account, bytes) in slot.links.iter().flat_map(|it| it.meter.uncounted()) {
+                let what = |_: &mut _| account.correction(bytes);
+                self.log.note_traffic(start, from, Cause::NONE, what);
+            }
         }
         for (stamp, pending) in queued {
             shard.queue.push(stamp, pending);

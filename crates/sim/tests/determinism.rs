@@ -60,7 +60,7 @@ fn records(seed: u64, network: Network) -> Vec<Record> {
 fn bytes(records: &[Record]) -> Vec<u8> {
     // The version in which these records last changed.
     let header = RunHeader {
-        engine: "0.1.0".to_owned(),
+        engine: "0.1.4".to_owned(),
         ..RunHeader::sim("storm", 1)
     };
     let mut out = JsonLines::new(Vec::new(), &header);
@@ -191,9 +191,11 @@ fn a_summary_holds_the_same_records_without_steps_and_contents() {
     }
     storm(&mut sim, 40);
     sim.run_until_idle(1_000_000);
-    assert_eq!(sim.recorder().count("step"), 0);
+    // Corrections of the bytes sent are recorded with the messages.
+    let corrections = full.iter().filter(|record| record.is_state()).count() as u64;
+    assert_eq!(sim.recorder().count("step"), corrections);
     assert_eq!(
-        sim.recorder().total(),
+        sim.recorder().total() - corrections,
         counting.total() - counting.count("step")
     );
 }

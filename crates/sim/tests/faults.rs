@@ -227,7 +227,7 @@ fn what_waits_at_a_throttled_link_leaves_at_its_own_rate_once_that_is_back() {
     }
     sim.run_until_idle(100);
     // Nine kilobytes are left at 1200 ms: the link is idle at 1209 ms, and not at 10,200.
-    assert_eq!(arrivals(&sim, 1), [ms(1260), ms(10_250)]);
+    assert_eq!(arrivals(&sim, 1), [ms(1259), ms(1260)]);
 }
 
 #[test]

@@ -23,9 +23,9 @@ enum Trouble {
     Jitter,
     Delay,
     Duplicates,
-    Throttle,
     Flows,
-    /// These two reorder nothing by themselves.
+    /// These three reorder nothing by themselves.
+    Throttle,
     Pauses,
     Losses,
 }
@@ -34,8 +34,8 @@ const ALL: [Trouble; 7] = [
     Trouble::Jitter,
     Trouble::Delay,
     Trouble::Duplicates,
-    Trouble::Throttle,
     Trouble::Flows,
+    Trouble::Throttle,
     Trouble::Pauses,
     Trouble::Losses,
 ];
@@ -165,7 +165,7 @@ fn overtaken(heard: &Heard) -> usize {
 
 #[test]
 fn each_trouble_reorders_messages_unless_links_are_fifo() {
-    for trouble in &ALL[..5] {
+    for trouble in &ALL[..4] {
         let [free, fifo] =
             [false, true].map(|fifo| finish(simulation(1, 3, 1, &[*trouble], fifo), 1));
         assert!(overtaken(&free) > 0, "{trouble:?}");

@@ -10,6 +10,7 @@ mod futures;
 mod laws;
 mod links;
 mod peers;
+mod queued;
 mod saved;
 mod streams;
 mod theory;

@@ -145,24 +145,39 @@ impl Tallies {
     ///
     /// When it would be in a group beyond [`MAX_GROUPS`].
     pub fn add<L: Look + ?Sized>(&mut self, row: &L) -> Result<(), TooManyGroups> {
+        if let Some(bytes) = row.correction() {
+            let group = match self.by {
+                By::Kind => Some(Group::Word(Kind::Sent.name().to_owned())),
+                By::Type => row.corrected_type().map(Group::Word),
+                By::Pair => row.other().map(|to| Group::Pair(row.peer(), to)),
+                By::Peer | By::Time(_) => self.group(row),
+            };
+            if let Some(tally) = group.map(|group| self.tally(group)).transpose()? {
+                tally.bytes = tally.bytes.saturating_add_signed(bytes);
+            }
+        }
         let Some(group) = self.group(row) else {
             return Ok(());
         };
-        if self.groups.len() >= MAX_GROUPS && !self.groups.contains_key(&group) {
-            return Err(TooManyGroups);
-        }
-        let tally = self.groups.entry(group).or_default();
+        let tally = self.tally(group)?;
         tally.records += 1;
         match row.which() {
             Some(Kind::Sent) => {
                 tally.sent += 1;
-                tally.bytes += row.bytes().unwrap_or_default();
+                tally.bytes = tally.bytes.saturating_add_signed(row.bytes_left());
             }
             Some(Kind::Received) => tally.received += 1,
             Some(Kind::Dropped) => tally.dropped += 1,
             _ => {}
         }
         Ok(())
+    }
+
+    fn tally(&mut self, group: Group) -> Result<&mut Tally, TooManyGroups> {
+        if self.groups.len() >= MAX_GROUPS && !self.groups.contains_key(&group) {
+            return Err(TooManyGroups);
+        }
+        Ok(self.groups.entry(group).or_default())
     }
 
     fn group<L: Look + ?Sized>(&self, row: &L) -> Option<Group> {

@@ -11,6 +11,7 @@
 use std::fmt;
 
 use peerglass_core::Peer;
+use peerglass_trace::filter::Look;
 use peerglass_trace::{Record, What};
 use serde::Serialize;
 
@@ -87,6 +88,10 @@ impl Load {
                 let carried = self.of(record.peer);
                 carried.received += 1;
                 carried.bytes_received += bytes;
+            }
+            What::Step { .. } if record.is_state() => {
+                let sent = &mut self.of(record.peer).bytes_sent;
+                *sent = sent.saturating_add_signed(record.view().bytes_left());
             }
             _ => {}
         }

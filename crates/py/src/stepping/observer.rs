@@ -12,6 +12,7 @@ use std::rc::Rc;
 use peerglass_core::describe::Step;
 use peerglass_core::{Fields, Peer, Time};
 use peerglass_lab::Runner;
+use peerglass_record::internal::corrected;
 use peerglass_trace::filter::Look;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Record, Recorder, Walk, What, json};
@@ -209,6 +210,7 @@ impl Observed {
                 let event = Named::of(record, event.name, &event.fields);
                 self.events.push((record.peer, event));
             }
+            What::Step { .. } if corrected(&record.what).is_some() => return,
             What::Step { step, .. } if record.is_state() => self.show(record, step),
             _ => return,
         }

@@ -13,7 +13,7 @@ use peerglass_record::{Journal, Off};
 use super::View;
 use crate::fault::PeerFault;
 use crate::link_rules::LinkRules;
-use crate::shard::{RUN, Stage};
+use crate::shard::RUN;
 use crate::{Host, Impairment, Loss, Simulation};
 
 impl<P, H> View<'_, P, H>
@@ -69,14 +69,14 @@ impl<P: Protocol, H: Host<P>> Simulation<P, H, Off> {
                 debug_assert!(known.is_ok(), "the peers of a simulation are known to it");
             }
             let now = self.now;
-            let at = peer.index() & (self.shards.len() - 1);
-            let shard = &mut self.shards[at];
-            if let Some(condition) = shard.own(peer).condition.as_deref_mut() {
+            let mut stage = self.stage_of(peer);
+            if let Some(condition) = stage.shard.own(peer).condition.as_deref_mut() {
                 condition.thaw(now);
             }
-            Stage::new(&self.world, shard, &mut self.log).resume(peer);
+            stage.retime_links(peer);
+            stage.resume(peer);
         }
-        self.reroute_streams(None);
+        self.reroute_streams();
         self.exchange();
     }
 }

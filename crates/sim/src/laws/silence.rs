@@ -13,6 +13,7 @@
 //! ```
 
 use peerglass_core::{Peer, Protocol};
+use peerglass_record::internal::corrected;
 use peerglass_record::{Record, What};
 
 use super::{Breach, Law, Verdict};
@@ -112,6 +113,8 @@ impl<P: Protocol, H> Law<P, H> for Silence {
             | What::Fault { .. }
             | What::LinkUp { .. }
             | What::LinkDown { .. } => Ok(()),
+            // A stream notices only later what has not left a peer that went down.
+            What::Step { .. } if corrected(&record.what).is_some() => Ok(()),
             // What comes from others, or tells of them, may be older than this life.
             What::Received { .. } | What::Unreachable { .. } => self.living(record, false),
             What::Sent { .. }

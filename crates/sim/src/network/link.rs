@@ -2,8 +2,9 @@
 //!
 //! A packet of `b` bytes keeps a link of rate `r` bits a second busy for `8·b / r` seconds, rounded
 //! up to a whole nanosecond. What comes meanwhile waits in a buffer; what finds the buffer full is
-//! dropped (tail drop). Because the service time is known on arrival, one number is the whole
-//! state: the instant at which all that was taken in will have left.
+//! dropped (tail drop). While the rate is constant, one number is the whole state: the instant at
+//! which all that was taken in will have left. The simulator keeps the packets too, because faults
+//! act on them.
 //!
 //! ```text
 //!   arrivals  ──▶ ▒▒▒▒▒▒▒▒▒▒▒▒▒ ──▶ ████ ──▶
@@ -82,25 +83,16 @@ impl Link {
             return Some(now);
         };
         let start = now.max(*busy_until);
-        let backlog = bytes_in(start.since(now).as_nanos(), rate);
-        if backlog > 0 && backlog.saturating_add(u128::from(bytes)) > u128::from(self.buffer) {
+        if !self.has_room(bytes_in(start.since(now).as_nanos(), rate), bytes) {
             return None;
         }
         *busy_until = start + service(bytes, rate);
         Some(*busy_until)
     }
 
-    /// When the link will be idle that from `now` on takes the place of `before`, which would have
-    /// been busy until `busy_until`: what waits leaves at the new rate.
-    #[must_use]
-    pub(crate) fn take_over(&self, before: &Link, busy_until: Time, now: Time) -> Time {
-        match (before.rate, self.rate) {
-            (Some(before), Some(rate)) if busy_until > now => {
-                let backlog = bytes_in(busy_until.since(now).as_nanos(), before);
-                now + service(u64::try_from(backlog).unwrap_or(u64::MAX), rate)
-            }
-            _ => now,
-        }
+    /// Returns whether the buffer takes a packet beside the `backlog` of bytes that it holds.
+    pub(super) fn has_room(&self, backlog: u128, bytes: u64) -> bool {
+        backlog == 0 || backlog.saturating_add(u128::from(bytes)) <= u128::from(self.buffer)
     }
 }
 
@@ -116,7 +108,7 @@ impl Default for Link {
 /// How long `bytes` keep a link busy, at least a nanosecond: so no two packets leave at one
 /// instant, and their order is kept.
 #[inline]
-fn service(bytes: u64, rate: u64) -> core::time::Duration {
+pub(super) fn service(bytes: u64, rate: u64) -> core::time::Duration {
     const BIT_NANOS: u64 = 8_000_000_000;
     let nanos = match bytes.checked_mul(BIT_NANOS) {
         Some(work) => work.div_ceil(rate),
@@ -130,6 +122,6 @@ fn service(bytes: u64, rate: u64) -> core::time::Duration {
 
 /// How many bytes leave within `nanos`, rounded up.
 #[inline]
-fn bytes_in(nanos: u128, rate: u64) -> u128 {
+pub(super) fn bytes_in(nanos: u128, rate: u64) -> u128 {
     (nanos * u128::from(rate)).div_ceil(8_000_000_000)
 }

@@ -2,14 +2,13 @@
 //!
 //! ```text
 //!   sender ──▶ uplink queue ──▶ loss ──▶ latency + jitter ──▶ impairment ──▶ downlink queue ──▶ receiver
-//!              Link::admit     ╰─────────── Network::verdict ───────────╯    Link::admit
-//!              (tail drop)              from the packet's own RNG            (in order of arrival,
-//!                                                                             tail drop)
+//!              first come,     ╰─────────── Network::verdict ───────────╯    first come,
+//!              first served             from the packet's own RNG            first served
 //! ```
 //!
-//! The uplink and the network decide a packet's outcome when it is sent. The downlink decides on
-//! arrival, because only then are the earlier arrivals known. A packet's RNG is derived from (seed,
-//! sender, the sender's counter), so it does not depend on the order in which peers are computed.
+//! The network decides a packet's outcome when its last byte leaves the uplink. A packet's RNG is
+//! derived from (seed, sender, the sender's counter), so it does not depend on the order in which
+//! peers are computed.
 //!
 //! The models are small and independent: [`Loss`], [`Latency`], [`Jitter`], [`Impairment`],
 //! [`Link`]. A peer's messages to itself bypass them and take [`Network::loopback`]. In addition,
@@ -19,6 +18,7 @@
 //! The model maps a [`Packet`] to a [`Verdict`]. To add another effect, wrap [`Network::verdict`]
 //! in a function of the same shape.
 
+mod backlog;
 mod check;
 pub mod flow;
 pub mod impairment;
@@ -49,6 +49,7 @@ pub use loss::Loss;
 pub use nat::{Nat, NatKind, Source};
 pub use transport::Transport;
 
+pub(crate) use backlog::Backlog;
 pub(crate) use latency::Curve;
 
 use crate::SetupError;

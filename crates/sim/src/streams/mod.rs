@@ -59,6 +59,10 @@ pub(crate) struct Item {
     /// The sender's counter.
     pub(crate) order: u64,
     pub(crate) bytes: u64,
+    /// How many of them are still to be reported as [`News::Moved`].
+    pub(crate) unsent: u64,
+    /// Whether a tap has damaged it.
+    pub(crate) is_corrupt: bool,
     /// The result of [`Protocol::streamed`](peerglass_core::Protocol::streamed), or zero.
     pub(crate) bulk: u32,
     /// The latency of its last byte, without the delay of link rules.
@@ -74,6 +78,8 @@ pub(crate) enum News {
     Written(Item),
     /// The number of bytes of a message with bulk data that have arrived by this time.
     Progress(u32, Time),
+    /// More bytes of the message with this key have left. This precedes `Left` and `Lost`.
+    Moved { key: usize, bytes: u64 },
     /// The last byte of a message has left, and arrives at this time.
     Left(Item, Time),
     /// The connection has closed before a message had left.
@@ -173,13 +179,25 @@ impl Streams {
         for id in self.wires.flows.complete(now) {
             let pair = stream::pair_of(id);
             if let Some(stream) = self.streams.get_mut(&pair) {
-                stream.end_segment(now, self.wires.seed);
+                stream.end_segment(now, &mut self.wires);
                 self.advance(now, pair);
             }
         }
         while let Some((_, pair)) = self.timers.first().filter(|(time, _)| *time <= now) {
             self.advance(now, *pair);
         }
+    }
+
+    /// Reports the bytes that have left of the messages that are leaving. Returns the senders
+    /// that have messages.
+    pub(crate) fn measure(&mut self, now: Time) -> Vec<Peer> {
+        let mut senders = Vec::new();
+        for ((from, _), stream) in self.streams.iter_mut().filter(|(_, it)| !it.is_empty()) {
+            stream.measure(now, &mut self.wires);
+            senders.push(*from);
+        }
+        senders.dedup();
+        senders
     }
 
     pub(crate) fn take_news(&mut self) -> Vec<(Pair, News)> {
@@ -229,6 +247,7 @@ impl Streams {
                 continue;
             };
             stream.interrupt(now, &mut self.wires);
+            stream.measure(now, &mut self.wires);
             let cause = stream.stalled_by().unwrap_or(cause);
             let lost = stream.items().map(|item| (pair, News::Lost(*item, cause)));
             self.wires.news.extend(lost);

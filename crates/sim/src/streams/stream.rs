@@ -203,8 +203,15 @@ impl Stream {
     }
 
     /// Notes that the running segment has left.
-    pub(super) fn end_segment(&mut self, now: Time, seed: u64) {
+    pub(super) fn end_segment(&mut self, now: Time, wires: &mut Wires) {
         self.offset = self.segment.take().unwrap_or(self.offset);
+        if self
+            .queue
+            .front()
+            .is_some_and(|(end, _)| *end <= self.offset)
+        {
+            self.report_moved(self.offset, wires);
+        }
         let Some((_, item)) = self.queue.pop_front_if(|(end, _)| *end <= self.offset) else {
             return;
         };
@@ -215,7 +222,7 @@ impl Stream {
             .round_trip
             .div_duration_f64(now.since(self.began))
             .min(1.0);
-        let rng = &mut Rng::for_step(seed ^ RETRANSMISSIONS, self.pair.0, item.order);
+        let rng = &mut Rng::for_step(wires.seed ^ RETRANSMISSIONS, self.pair.0, item.order);
         let delay = retransmission(
             tail * packets(item.bytes),
             route.loss,
@@ -225,6 +232,23 @@ impl Stream {
         self.lingering
             .push_back((now + delay.unwrap_or(IDLE_TIMEOUT), item));
         (self.began, self.reported) = (now, now);
+    }
+
+    /// Reports the bytes of the first message that have left by now.
+    pub(super) fn measure(&mut self, now: Time, wires: &mut Wires) {
+        self.report_moved(self.position(wires.flows.delivered(now, self.id())), wires);
+    }
+
+    fn report_moved(&mut self, position: u64, wires: &mut Wires) {
+        let Some((end, item)) = self.queue.front_mut() else {
+            return;
+        };
+        // A packet that overtakes a flow sets its position back.
+        let (key, bytes) = (item.key, item.unsent.saturating_sub(*end - position));
+        if bytes > 0 {
+            item.unsent -= bytes;
+            wires.news.push((self.pair, News::Moved { key, bytes }));
+        }
     }
 
     /// Ends the running segment where it is.

@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 
 use peerglass_record::line::Shortened;
 
+use crate::filter::Look;
 use crate::pairs::Summary;
 use crate::{Exchange, Kind, Pairs, Row};
 
@@ -256,11 +257,15 @@ impl Counts {
         match row.which() {
             Some(Kind::Sent) => {
                 self.count(name(), Counted::Sent, 1);
-                self.count(name(), Counted::Bytes, row.bytes.unwrap_or_default());
+                self.count(name(), Counted::Bytes, row.bytes_left());
             }
             Some(Kind::Received) => self.count(name(), Counted::Received, 1),
             Some(Kind::Dropped) => self.count(name(), Counted::Dropped, 1),
-            Some(Kind::Step) if row.is_state() => {}
+            Some(Kind::Step) if row.is_state() => {
+                if let Some(name) = row.corrected_type() {
+                    self.count(name, Counted::Bytes, row.bytes_left());
+                }
+            }
             Some(Kind::Step) => self.count(name(), Counted::Steps, 1),
             _ if row.name.is_some() => {
                 self.count(format!("{} {}", row.kind, name()), Counted::Happened, 1)
@@ -273,13 +278,13 @@ impl Counts {
             .for_each(|exchange| self.summary.add(&exchange));
     }
 
-    fn count(&mut self, of: String, what: Counted, count: u64) {
+    fn count(&mut self, of: String, what: Counted, count: impl Into<i128>) {
         let mut counter = Counter { of, what };
         if self.counts.len() >= MAX_COUNTERS && !self.counts.contains_key(&counter) {
             "…".clone_into(&mut counter.of);
         }
         let sum = self.counts.entry(counter).or_default();
-        *sum = sum.saturating_add(count);
+        *sum = (i128::from(*sum) + count.into()).clamp(0, u64::MAX.into()) as u64;
     }
 
     fn finish(mut self) -> BTreeMap<Counter, u64> {

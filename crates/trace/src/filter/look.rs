@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use peerglass_core::show::STATE;
 use peerglass_core::{Fields, Peer, Time, Value};
+use peerglass_record::internal::{AMOUNT, MESSAGE, PROTOCOL, sign, signed};
 
 use crate::{Kind, Row, View};
 
@@ -53,6 +54,35 @@ pub trait Look {
     #[doc(hidden)]
     fn is_state(&self) -> bool {
         self.protocol() == Some(STATE.protocol) && self.operation_number() == Some(STATE.number)
+    }
+    /// The bytes that it adds to its peer's count, if it is a
+    /// [correction](peerglass_record::internal#corrections).
+    #[doc(hidden)]
+    fn correction(&self) -> Option<i64> {
+        let name = self.name().filter(|name| sign(name).is_some())?;
+        signed(name, &*self.field(AMOUNT).filter(|_| self.is_state())?)
+    }
+    /// The bytes that it adds to those that have left its peer. Every view counts with this.
+    #[doc(hidden)]
+    fn bytes_left(&self) -> i64 {
+        match self.which() {
+            Some(Kind::Sent) => self
+                .bytes()
+                .map_or(0, |it| it.try_into().unwrap_or(i64::MAX)),
+            Some(Kind::Step) => self.correction().unwrap_or(0),
+            _ => 0,
+        }
+    }
+    /// The protocol and the name of the messages that a correction is about, as one text.
+    #[doc(hidden)]
+    fn corrected_type(&self) -> Option<String> {
+        self.correction()?;
+        let [protocol, name] =
+            [PROTOCOL, MESSAGE].map(|field| match self.field(field).as_deref() {
+                Some(Value::Text(text)) => text.clone(),
+                _ => String::new(),
+            });
+        Some(format!("{protocol} {name}").trim_start().to_owned())
     }
     /// Its fields as JSON text, if that is how it holds them.
     #[doc(hidden)]
