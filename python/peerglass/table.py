@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import csv
 import html
 import importlib
-import io
 import itertools
 import json
 import math
@@ -94,13 +92,12 @@ class Table:
     def to_csv(self, file: str | Path | None = None) -> str | Path:
         """Returns the table as CSV with a header, or writes that to `file` and returns the path.
 
-        A missing value is empty, bytes are hexadecimal, and a list is JSON.
+        A missing value is empty, bytes are hexadecimal, and a list is JSON. A text that a
+        spreadsheet would run as a formula gets a leading apostrophe.
         """
-        text = io.StringIO()
-        writer = csv.writer(text)
-        writer.writerow(self.columns)
-        writer.writerows(map(_plain, row) for row in self._tuples())
-        return text.getvalue() if file is None else _saving.write(file, text.getvalue())
+        rows = ([*map(_plain, row)] for row in self._tuples())
+        text = _native.to_csv(itertools.chain([self.columns], rows))
+        return text if file is None else _saving.write(file, text)
 
     @overload
     def to_json(self, file: None = None) -> str: ...

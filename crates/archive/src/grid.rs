@@ -11,7 +11,7 @@ use arrow_schema::{DataType, Field, Schema};
 use parquet::arrow::ArrowWriter;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
-use peerglass_trace::csv::guard;
+use peerglass_trace::csv::writer::{Cell, Dialect};
 
 use crate::files::in_io;
 use crate::schema::MAKER;
@@ -40,16 +40,16 @@ impl Cells {
         }
     }
 
-    /// As CSV has it: a text in quotes, so that no program takes it for a number.
-    fn csv(&self, row: usize) -> String {
-        match self {
-            Cells::Texts(texts) => texts.get(row).map_or_else(String::new, |text| quoted(text)),
-            Cells::Counts(counts) => counts.get(row).map_or_else(String::new, u64::to_string),
+    fn cell(&self, row: usize) -> Cell<'_> {
+        let cell = match self {
+            Cells::Texts(texts) => texts.get(row).map(|text| Cell::Text(text)),
+            Cells::Counts(counts) => counts.get(row).copied().map(Cell::Count),
             Cells::Numbers(numbers) => {
-                let number = numbers.get(row).copied().flatten();
-                number.map_or_else(String::new, |number| number.to_string())
+                let number = numbers.get(row).and_then(Option::as_ref);
+                number.map(|number| Cell::Number(number))
             }
-        }
+        };
+        cell.unwrap_or(Cell::Empty)
     }
 
     fn array(&self) -> (DataType, ArrayRef) {
@@ -108,19 +108,13 @@ impl Grid {
     #[must_use]
     pub fn csv(&self) -> String {
         let rows = self.0.first().map_or(0, |(_, cells)| cells.len());
-        let names = self.0.iter().map(|(name, _)| quoted(name));
-        let mut csv = names.collect::<Vec<_>>().join(",") + "\r\n";
+        let mut csv = Vec::new();
+        Dialect::QUOTED.put_row(&mut csv, self.0.iter().map(|(name, _)| Cell::Text(name)));
         for row in 0..rows {
-            let cells = self.0.iter().map(|(_, cells)| cells.csv(row));
-            csv += &cells.collect::<Vec<_>>().join(",");
-            csv += "\r\n";
+            Dialect::QUOTED.put_row(&mut csv, self.0.iter().map(|(_, cells)| cells.cell(row)));
         }
-        csv
+        String::from_utf8_lossy(&csv).into_owned()
     }
-}
-
-fn quoted(text: &str) -> String {
-    format!("\"{}\"", guard(text).replace('"', "\"\""))
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod class;
 mod command;
 mod contacts;
 mod context;
+mod csv;
 mod data;
 mod discovery;
 mod error;
@@ -83,6 +84,8 @@ mod _native {
     use super::command::run_command;
     #[pymodule_export]
     use super::context::Context;
+    #[pymodule_export]
+    use super::csv::to_csv;
     #[pymodule_export]
     use super::error::{PeerglassError, redact};
     #[pymodule_export]

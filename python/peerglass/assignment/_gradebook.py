@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import csv
-import io
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.assignment import reports
 from peerglass.assignment._failure import printable
@@ -71,15 +70,13 @@ def _solution(entry: Path) -> Path:
 
 def to_csv(rows: Sequence[Row]) -> str:
     """Returns the rows with a header. A test that a row lacks has an empty cell."""
-    text = io.StringIO()
-    writer = csv.DictWriter(text, [*dict.fromkeys([*_FIRST, *(it for row in rows for it in row)])])
-    writer.writeheader()
-    writer.writerows({name: _cell(value) for name, value in row.items()} for row in rows)
-    return text.getvalue()
+    names = [*dict.fromkeys([*_FIRST, *(name for row in rows for name in row)])]
+    return _native.to_csv([names, *([_rounded(row.get(it, "")) for it in names] for row in rows)])
 
 
-def _cell(value: str | float) -> str:
-    if not isinstance(value, str):
-        return f"{value:g}"
-    # A spreadsheet would run a student's text as a formula.
-    return f"'{value}" if value.lstrip().startswith(("=", "+", "-", "@")) else value
+def _rounded(value: str | float) -> str | float:
+    """Rounds points to six significant digits, and drops the `.0` of whole ones."""
+    if isinstance(value, str):
+        return value
+    points = float(f"{value:g}")
+    return int(points) if points.is_integer() else points
