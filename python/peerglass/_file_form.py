@@ -1,4 +1,7 @@
-"""Converts Python values to those of a scenario file, as their types in `peerglass.keys` direct."""
+"""Converts Python values to those of a scenario file, as their types in `peerglass.keys` direct.
+
+Short forms are left for the engine to expand (crates/lab/src/scenario/short_forms.rs).
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,6 @@ from datetime import timedelta
 from pathlib import Path
 from types import UnionType
 from typing import (
-    Annotated,
     Any,
     NotRequired,
     Required,
@@ -44,10 +46,9 @@ def in_file_form(value: Any, hint: Any = None, path: KeyPath = ()) -> Any:
         return [in_file_form(it, form.item, (*path, index)) for index, it in enumerate(value)]
     is_time = isinstance(value, str | timedelta | SupportsFloat) and not isinstance(value, bool)
     try:
-        plain = as_text(value) if form.is_duration and is_time else _scalar(value)
+        return as_text(value) if form.is_duration and is_time else _scalar(value)
     except PeerglassError as why:
         raise PeerglassError(f"cannot use the scenario: `{written(path)}`: {why}") from None
-    return form.expand(plain) if form.expand and is_time else plain
 
 
 def written(path: KeyPath) -> str:
@@ -65,16 +66,11 @@ class Form:
         """The type of each key, if the value can be a table."""
         self.item: Any = None
         """The type of the items, if the value can be a list."""
-        self.expand: Any = None
-        """The function that makes a table of a duration."""
         self._add(hint)
 
     def _add(self, hint: Any) -> None:
         origin, arguments = get_origin(hint), get_args(hint)
-        if origin is Annotated:
-            self.expand = arguments[1]
-            self._add(arguments[0])
-        elif origin in (Union, UnionType, Required, NotRequired):
+        if origin in (Union, UnionType, Required, NotRequired):
             for alternative in arguments:
                 self._add(alternative)
         elif origin is Sequence:
@@ -91,6 +87,8 @@ form_of = functools.cache(Form)
 def _scalar(value: Any) -> Any:
     if isinstance(value, Path):
         return str(value)
+    if isinstance(value, timedelta):
+        return as_text(value)
     if hasattr(value, "item") and getattr(value, "size", 1) == 1:  # a NumPy scalar
         value = value.item()
     if isinstance(value, float) and not math.isfinite(value):

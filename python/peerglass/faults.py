@@ -17,17 +17,19 @@ True
 
 from __future__ import annotations
 
+import json
 import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict, Unpack, cast
 
+from peerglass import _native
 from peerglass._arguments import peer_number
 from peerglass._file_form import in_file_form
 from peerglass._guesses import explains_keywords
 from peerglass._native import PeerglassError
 from peerglass._protocol_keys import Integer, Number
 from peerglass.keys import Behaviour, DiskState, Fault, FaultDict, Lie, Scope
-from peerglass.units import Duration, as_text, nanoseconds
+from peerglass.units import Duration, as_text
 
 Peers = Integer | Iterable[Integer] | Scope
 
@@ -247,24 +249,17 @@ def eclipse(
 
 def as_table(fault: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
-    table = {"at": "0 s"} | in_file_form({**fault}, Fault, (fault.get("kind", "fault"),))
-    if (until := table.pop("until", None)) is not None:
-        if "for" in table:
-            raise PeerglassError(f"{table['kind']} fault has both `until` and `for`: remove one")
-        lasts = nanoseconds(until) - nanoseconds(table["at"])
-        if lasts <= 0:
-            raise PeerglassError(
-                f"{table['kind']} fault would end at {until}, before it begins: set a later end"
-            )
-        table["for"] = f"{lasts} ns"
-    return table
+    table = in_file_form({**fault}, Fault, (fault.get("kind", "fault"),))
+    expanded = json.loads(_native.expand_fault(json.dumps(table)))
+    # A float may change in its last digit on the way through JSON.
+    return {key: table.get(key, value) for key, value in expanded.items()}
 
 
 def _warn_of_void_partitions(faults: Iterable[Any], peers: object) -> None:
     """Warns of each partition whose only side holds all peers."""
     for fault in faults:
         match fault:
-            case {"kind": "partition", "sides": [{"peers": list(side)}]} if len(
+            case {"kind": "partition", "sides": [{"peers": list(side)} | list(side)]} if len(
                 set(side)
             ) == peers and set(side) == set(range(len(set(side)))):
                 text = "the partition has all peers on one side, so it cuts nothing: leave some out"

@@ -5,15 +5,15 @@ is kept in a variable needs its type for that:
 
 >>> slow: Network = {"latency": 0.2, "up": "1 Mbit/s"}
 
-The types also say which values are converted for the engine: every `Duration` becomes text, and a
-function in `Annotated` expands a short form. Only the engine validates a scenario.
+The types also say which values are converted for the engine: every `Duration` becomes text. Only
+the engine expands short forms and validates a scenario.
 """
 
 # No postponed annotations: they are read at run time.
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Literal, NotRequired, Required, TypedDict
+from typing import TYPE_CHECKING, Any, Literal, NotRequired, Required, TypedDict
 
 from peerglass._protocol_keys import Integer, Number, ProtocolName, ProtocolTables
 from peerglass.protocol import Ask, Protocol, World
@@ -32,8 +32,8 @@ class Selector(TypedDict, total=False):
     of: str
 
 
-Scope = str | Selector
-"""The name of a group, or a selector."""
+Scope = str | Sequence[Integer] | Selector
+"""The name of a group, a list of peers, or a selector."""
 
 
 class Group(Selector):
@@ -111,12 +111,8 @@ class Reorder(TypedDict):
     within: Duration
 
 
-def _constant(mean: Duration) -> Latency:
-    return {"kind": "constant", "mean": mean}
-
-
 class Network(TypedDict, total=False):
-    latency: Annotated[Duration, _constant] | Latency
+    latency: Duration | Latency
     spread: Literal["per-pair", "per-packet"]
     jitter: Duration | None
     loss: Number | Loss
@@ -237,7 +233,7 @@ FaultTable = TypedDict(
     },
     total=False,
 )
-"""A fault that is written as a dict. In Python, `until` can take the place of `for`."""
+"""A fault that is written as a dict. `until` can take the place of `for`."""
 
 if TYPE_CHECKING:
 

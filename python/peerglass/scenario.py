@@ -163,7 +163,7 @@ class Scenario:
     @property
     def title(self) -> str:
         """The one-line title."""
-        return str(self._keys.get("title", ""))
+        return _UNTITLED if (title := self._keys.get("title")) is None else str(title)
 
     @property
     def lesson(self) -> str:
@@ -229,10 +229,6 @@ class Scenario:
         if self._text is not None:
             return self._text
         keys = {key: value for key, value in self._keys.items() if key != "builtin_laws"}
-        if keys.get("title") is None:
-            keys["title"] = _UNTITLED
-        if isinstance(keys.get("fault"), list | tuple):
-            keys["fault"] = [as_table(it) if isinstance(it, dict) else it for it in keys["fault"]]
         _arguments.refuse_instance(keys.get("protocol"))
         if self._protocol is not None:
             unused = keys | {"workload": None} if self._has_workloads else keys
@@ -386,7 +382,7 @@ class Scenario:
         return scenario
 
     def _faults_with(self, more: Iterable[Any]) -> list[Any]:
-        return [*(self._keys.get("fault") or ()), *map(as_table, more)]
+        return [*_several(self._keys.get("fault") or (), dict), *map(as_table, more)]
 
     @contextlib.contextmanager
     def _naming_arguments(self) -> Iterator[None]:

@@ -61,7 +61,7 @@ GUESSES = [
     ("b.simulate(faults=pg.crash(3))", "pass a later at=…"),
     ("b.simulate(faults=pg.loss(10))", "`share` of the loss fault at 0 s: 10 is not"),
     ("b.start(faults=byzantine | {'behavior': 'silent'})", "did you mean `behaviour`?"),
-    ("b.start(faults=byzantine | {'who': [3]})", '{"peers": [0, 3]}'),
+    ("b.start(faults=byzantine | {'who': 3})", '{"peers": [0, 3]}'),
     ("b.start(faults=byzantine | {'behaviour': 'lie'})", '"lie" with lie = "contacts"'),
     ("b.simulate().messages[0]", "list(table.head(n))"),
     ("b.simulate().replay().save('r.gif')", ".svg, .png"),
@@ -98,12 +98,12 @@ def test_a_wrong_guess_is_answered_with_the_right_call(guess: str, says: str) ->
 
 
 def test_a_line_is_named_only_if_the_user_wrote_it(tmp_path: Path) -> None:
-    (file := tmp_path / "lab.toml").write_text('title = "t"\npeers = 2\nduration = 5\n')
+    (file := tmp_path / "lab.toml").write_text('title = "t"\npeers = 2\nduration = true\n')
     lab = pg.Scenario.from_file(file)
     with pytest.raises(pg.PeerglassError, match=r"lab\.toml:3:12: invalid type"):
         lab.simulate()
     with pytest.raises(pg.PeerglassError, match=r"scenario: `peers`: invalid type"):
-        lab.but({"peers": "many"}).simulate()
+        lab.but({"peers": "many", "duration": 5}).simulate()
 
 
 def test_python_needs_no_title() -> None:

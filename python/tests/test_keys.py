@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal, get_args, get_origin
@@ -47,7 +47,7 @@ def words(hint: Any) -> set[str]:
 
 
 def leaves(hint: Any) -> set[Any]:
-    if get_origin(hint) in (Literal, Mapping) or form_of(hint).item:
+    if get_origin(hint) in (Literal, Mapping, Sequence):
         return set()
     return {hint}.union(*map(leaves, get_args(hint)))
 
@@ -97,11 +97,10 @@ def expected(said: list[str]) -> set[str]:
 @named(place for place in PLACES.items() if form_of(place[1]).keys)
 def test_a_table_has_the_keys_of_the_engine(path: Place, hint: Any, tmp_path: Path) -> None:
     typed = set(form_of(hint).keys)
-    # The engine takes these out before it reads the rest, and Python converts `until`.
+    # The engine takes these out before it reads the rest.
     apart = {"protocol", "model", "order", "experiment", "compare", "sweep"}
     typed -= {
         (): {*apart, *PYTHON_KEYS, "builtin_laws", *ProtocolTables.__annotations__} - {"kademlia"},
-        ("fault", 0): {"until"},
     }.get(path, {"kind"} if path in TAGGED else set())
     assert expected(refusals((*path, "colour"), 1, tmp_path)) == typed
 
@@ -127,7 +126,7 @@ def test_every_protocol_has_a_name_and_a_table() -> None:
 def test_every_key_takes_values_of_its_type_and_no_others(tmp_path: Path) -> None:
     checked = 0
     for path, hint in PLACES.items():
-        if not path or path[-1] == 0 or path == ("fault", 0, "until"):
+        if not path or path[-1] == 0:
             continue
         # A duration is the only type that takes a `timedelta`.
         samples = [(timedelta, timedelta(seconds=1)), (float, 0.5), (int, 1), (bool, True)]

@@ -365,7 +365,7 @@ fn parameters_are_read_by_their_names_and_mistakes_are_explained() {
         ("[tracker]\ntrise = 5", "did you mean `tries`?"),
         ("[tracker]\ntries = 0", "tries must be more than nothing"),
         ("[tracker]\ntries = \"5\"", "write numbers without quotes"),
-        ("[tracker]\nrefresh = 5", "such as"),
+        ("[tracker]\nrefresh = true", "such as"),
     ] {
         let error = parse(table).expect_err(table);
         assert!(error.contains(why), "{error}\nnot {why}");

@@ -8,7 +8,7 @@ use peerglass_archive::Recording;
 use peerglass_core::{Key, Time};
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
-use peerglass_lab::scenario::ScenarioError;
+use peerglass_lab::scenario::{ScenarioError, short_forms};
 use peerglass_lab::stepping::sharing_row;
 use peerglass_lab::subject::{Subject, row};
 use peerglass_lab::{Findings, Runner, Scenario, memory};
@@ -26,12 +26,22 @@ use crate::subject::Students;
 /// So often the interpreter is asked whether the user wants to stop.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(50);
 
-/// The text of a scenario file for a scenario given as JSON.
+/// The text of a scenario file for a scenario given as JSON, with its short forms expanded.
 #[pyfunction]
 pub(crate) fn scenario_to_toml(json: &str) -> PyResult<String> {
-    let value: toml::Table =
-        serde_json::from_str(json).map_err(|why| raise("read the scenario", &why))?;
-    toml::to_string(&value).map_err(|why| raise("serialize the scenario", &why))
+    let keys = short_forms::expand_short_forms(&table(json)?).map_err(PeerglassError::new_err)?;
+    toml::to_string(&keys).map_err(|why| raise("serialize the scenario", &why))
+}
+
+/// Expands the short forms of a fault. Both are JSON.
+#[pyfunction]
+pub(crate) fn expand_fault(json: &str) -> PyResult<String> {
+    let fault = short_forms::expand_fault(table(json)?).map_err(PeerglassError::new_err)?;
+    serde_json::to_string(&fault).map_err(|why| raise("serialize the fault", &why))
+}
+
+fn table(json: &str) -> PyResult<toml::Table> {
+    serde_json::from_str(json).map_err(|why| raise("read the scenario", &why))
 }
 
 /// The text of a file as an editor saved it. `None`: its encoding is not known.

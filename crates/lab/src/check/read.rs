@@ -9,7 +9,9 @@ use super::spelling::{explain, take_any_brackets};
 use crate::experiment;
 use crate::registry;
 use crate::runner::AnyProtocol;
-use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model, take_transport};
+use crate::scenario::{
+    Scenario, ScenarioError, Wrong, position, short_forms, take, take_model, take_transport,
+};
 use peerglass_core::text;
 
 impl Scenario {
@@ -100,6 +102,7 @@ fn not_utf8(bytes: &[u8], file: &Path) -> ScenarioError {
 fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, Wrong> {
     let mut top = DeTable::parse(text)?;
     take_any_brackets(top.get_mut());
+    short_forms::expand(top.get_mut())?;
     // How a scenario is varied says nothing about one run of it.
     for table in experiment::TABLES {
         top.get_mut().remove(table);

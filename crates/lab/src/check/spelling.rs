@@ -46,7 +46,7 @@ pub(super) fn take_any_brackets(file: &mut DeTable<'_>) {
 const TABLES: [(&str, &str); 2] = [
     (
         "internally tagged enum LatencySpec",
-        "a table such as { kind = \"constant\", mean = \"30 ms\" }",
+        "a duration, or a table such as { kind = \"constant\", mean = \"30 ms\" }",
     ),
     (
         "struct DistributionKeys",
@@ -63,7 +63,8 @@ pub(super) fn explain(wrong: Wrong, text: &str, protocols: &[&dyn AnyProtocol]) 
     let message = TABLES.iter().fold(message, |message, (name, table)| {
         message.replace(name, table)
     });
-    // The parser does not know this key of `[network]`, which was taken out beforehand.
+    // The parser does not know these keys of `[[fault]]` and `[network]`, which were taken out.
+    let message = message.replace("`for`, `every`", "`for`, `until`, `every`");
     let message = message.replace(
         "`buffer`, `bandwidth`",
         "`buffer`, `bandwidth`, `transport`",
@@ -213,7 +214,7 @@ mod tests {
             ("= 10", "= ten", "words stand in quotes: \"ten\""),
             ("\"60 s\"", "“60 s”", "x.toml:3:12: "),
             ("\"60 s\"", "“60 s”", "write straight ones"),
-            ("\"60 s\"", "60", "such as"),
+            ("\"60 s\"", "true", "such as"),
             (
                 "[[lookup]]",
                 "[network]\nloss = 0,05\n[[lookup]]",
@@ -228,8 +229,8 @@ mod tests {
             ("[[lookup]]", "[sweeps]", "did you mean `sweep`?"),
             (
                 "[[lookup]]",
-                "[network]\nlatency = \"30 ms\"\n[[lookup]]",
-                "expected a table such as { kind = \"constant\"",
+                "[network]\nlatency = \"cities\"\n[[lookup]]",
+                "or a table such as { kind = \"constant\"",
             ),
             (
                 "[[lookup]]",

@@ -111,7 +111,7 @@ fn every_mistake_is_named_with_its_line_and_what_is_allowed() {
             "path = \"no/such\"",
             "x.toml:9: there is no no/such",
         ),
-        ("title = \"t\"", "", "missing field `title`"),
+        ("duration =", "# duration =", "missing field `duration`"),
         (
             "publishers = 2",
             "publishers = 2\npublishers_from = \"fetchers\"",

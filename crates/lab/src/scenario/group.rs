@@ -8,6 +8,7 @@
 //!
 //! Wherever peers are asked for (`who`, `from`, `to`, `sides`, …), the name of a group stands for
 //! its members, and a table says them on the spot: `who = { fraction = 0.1, of = "servers" }`.
+//! A list stands for the peers with those numbers: `who = [3, 5]`.
 //! Three names are always there: `all`, and `publishers` and `fetchers`, those of the scenario's
 //! `[[content]]`.
 //!
@@ -16,8 +17,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{self, Deserializer, MapAccess, Visitor};
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Scenario;
@@ -259,6 +260,14 @@ impl<'de> Deserialize<'de> for Scope {
 
             fn visit_str<E: de::Error>(self, name: &str) -> Result<Scope, E> {
                 Ok(Scope::Group(name.to_owned()))
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, peers: A) -> Result<Scope, A::Error> {
+                let keys = ScopeKeys {
+                    peers: Some(Vec::deserialize(SeqAccessDeserializer::new(peers))?),
+                    ..ScopeKeys::default()
+                };
+                keys.try_into().map_err(de::Error::custom)
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Scope, A::Error> {

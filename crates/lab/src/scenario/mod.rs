@@ -15,6 +15,7 @@
 //! | `faults` | `[[fault]]`, `[[crash]]` |
 //! | `churn` | `[churn]`, and distributions |
 //! | `workload` | `[[workload]]` |
+//! | `short_forms` | the short forms of all tables |
 //! | `crate::files::scenario` | `[kademlia]`, `[[content]]`, `[[lookup]]` |
 //!
 //! ```
@@ -48,6 +49,8 @@ mod network;
 mod protocol;
 #[cfg(test)]
 pub(crate) mod samples;
+#[doc(hidden)]
+pub mod short_forms;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -20,6 +20,7 @@ use serde::de::IntoDeserializer;
 use toml::de::{DeTable, DeValue};
 
 use super::WorkloadSpec;
+use super::short_forms::add_units;
 use super::workload::OtherWorkload;
 use crate::runner::AnyProtocol;
 use crate::search::Turn;
@@ -139,8 +140,9 @@ pub(crate) fn take(
         return Ok(None);
     }
     let parameters = match file.remove(protocol.name()) {
-        Some(table) => {
+        Some(mut table) => {
             protocol.read(table.clone())?;
+            add_units(&mut table, *protocol);
             toml::Table::deserialize(table.into_deserializer())?
         }
         None => toml::Table::new(),

@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use super::InjectError;
 use crate::plan::{Join, Members, Part, Strike, dice};
+use crate::scenario::short_forms::expand_fault;
 use crate::scenario::{Fault, FaultSpec, Operation, OtherWorkload, Scenario, WorkloadSpec};
 use crate::units::Span;
 
@@ -19,6 +20,7 @@ pub(super) fn with_fault(
     fault: toml::Table,
     now: Time,
 ) -> Result<Scenario, InjectError> {
+    let fault = expand_fault(fault).map_err(InjectError::Invalid)?;
     let fault = FaultSpec::deserialize(fault).map_err(invalid)?;
     let (at, mut amended) = (fault.at, scenario.clone());
     amended.fault.push(fault);

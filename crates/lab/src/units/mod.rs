@@ -6,6 +6,7 @@
 //! are ordinary files.
 
 mod number;
+mod seconds;
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,6 +16,7 @@ use serde::de::{self, Deserializer};
 use serde::{Deserialize, Serialize, Serializer};
 
 use number::{Digits, Scaled, write};
+pub(crate) use seconds::Seconds;
 
 const SPANS: [(&str, u64, Digits); 7] = [
     ("d", 86_400_000_000_000, Digits::Whole),
@@ -35,7 +37,9 @@ fn nanos(text: &str) -> Result<u64, String> {
         .rev()
         .map(|(unit, factor, _)| (*unit, *factor))
         .collect();
-    let nanos = Scaled::read(text, "duration", &units)?.whole();
+    // The micro sign and the Greek letter look alike.
+    let ascii = text.replace("µs", "us").replace("μs", "us");
+    let nanos = Scaled::read(&ascii, "duration", &units)?.whole();
     if nanos > CENTURY {
         Err(format!(
             "`{text}` is longer than a century: write a shorter duration"
@@ -45,7 +49,7 @@ fn nanos(text: &str) -> Result<u64, String> {
     }
 }
 
-/// A length of time: `"250 ms"`, `"1.5 s"`, `"2 min"`.
+/// A length of time: `"250 ms"`, `"1.5 s"`, `"2 min"`. A file may also have a number of seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub Duration);
 
@@ -275,6 +279,12 @@ impl<'de> Deserialize<'de> for Share {
 /// Reads text, and says what it should look like where there is none.
 struct Text(&'static str);
 
+impl Text {
+    fn read<'de, D: Deserializer<'de>>(self, deserializer: D) -> Result<String, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
 impl de::Visitor<'_> for Text {
     type Value = String;
 
@@ -292,10 +302,10 @@ impl de::Visitor<'_> for Text {
 }
 
 macro_rules! as_text {
-    ($($unit:ty, $example:literal => $write:expr),* $(,)?) => {
+    ($($unit:ty, $reader:expr => $write:expr),* $(,)?) => {
         $(impl<'de> Deserialize<'de> for $unit {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = deserializer.deserialize_str(Text($example))?;
+                let text = $reader.read(deserializer)?;
                 text.parse().map_err(de::Error::custom)
             }
         }
@@ -309,11 +319,11 @@ macro_rules! as_text {
 }
 
 as_text! {
-    Span, "60 s" => ToString::to_string,
-    Skew, "-2 s" => ToString::to_string,
-    Size, "8 MiB" => |size| size.exactly(),
-    Rate, "20 Mbit/s" => ToString::to_string,
-    Frequency, "5 /s" => ToString::to_string,
+    Span, Seconds => ToString::to_string,
+    Skew, Seconds => ToString::to_string,
+    Size, Text("8 MiB") => |size| size.exactly(),
+    Rate, Text("20 Mbit/s") => ToString::to_string,
+    Frequency, Text("5 /s") => ToString::to_string,
 }
 
 #[cfg(test)]
