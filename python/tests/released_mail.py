@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import re
 import sys
 import time
 from pathlib import Path
@@ -169,6 +170,49 @@ async def found_anywhere() -> None:
         async with net.open("newcomer.db", carriers=["anywhere"]) as newcomer:
             await newcomer.send(newcomer.add(token("card", "cleo")), "hello")
             assert (await receive(cleo)).text == "hello"
+
+
+async def jobs() -> None:
+    """Release 9b4473cb: a work queue with its keys and leases."""
+    ids = [number for kind, _, number, _ in WORDS if kind == "message"]
+    async with net.open(settings="shop.toml") as shop:
+
+        async def unfinished() -> float:
+            counts = re.findall(r"^peerglass_net_jobs\S* (\S+)$", await shop.metrics(), re.M)
+            return sum(map(float, counts))
+
+        assert (shop.key, await unfinished()) == (KEYS["shop"], 5)
+        for key in ("order-1", "order-4"):
+            await shop.publish("order.rolls", "repeated", key=key)
+        assert await unfinished() == 5
+        async with net.open("oven.db", carriers=["websocket"]) as oven:
+            orders = await oven.subscribe("order.>", queue="bakers", durable="oven", prefetch=2)
+            got = []
+            for _ in range(5):
+                got.append(job := await anext(orders))
+                job.accept()
+            assert [it.value["number"] for it in got] == [2, 3, 4, 5, 6], got
+            assert [it.id for it in got if it.again] == ids, got
+            while await unfinished():
+                await asyncio.sleep(0.02)
+
+
+async def shared_bodies() -> None:
+    """Release 9b4473cb: publications whose copies share a body."""
+    async with net.open(settings="shop.toml") as shop:
+        await shop.publish("news.menu", "repeated", key="menu")
+        assert await shop.publish("news.end", "nothing else came") == 2
+        got: dict[str, dict[str, net.Message]] = {}
+        for name in ("north", "south"):
+            async with net.open(f"{name}.db", carriers=["websocket"]) as peer:
+                news, got[name] = await peer.subscribe("news.*", durable="news"), {}
+                while (message := await anext(news)).topic != "news.end":
+                    assert got[name].setdefault(message.topic, message) is message
+                    message.accept()
+    north, south = got.values()
+    assert (set(north), set(south)) == ({"news.menu", "news.hours", "news.prices"}, {"news.prices"})
+    assert (north["news.menu"].text, north["news.hours"].priority) == ("rolls " * 1000, "urgent")
+    assert north["news.prices"].body == south["news.prices"].body == b"\x01" * 3000
 
 
 if __name__ == "__main__":

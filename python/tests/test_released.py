@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import csv
 import functools
+import gzip
 import importlib
 import inspect
 import json
@@ -18,17 +20,18 @@ import tomllib
 from pathlib import Path
 from typing import Any
 
+import networkx
 import peerglass as pg
 import pytest
 from assignments import warm
 from peerglass.assignment import _mutants
 from prerequisites import require
 from programs import python, run_offline
-from sizes import LONG, sized
+from sizes import LONG
 
 ROOT = Path(__file__).resolve().parents[2]
-SECOND, THIRD, FOURTH = RELEASES = [
-    ROOT / "released" / commit for commit in ("5675c0d", "4be2d850", "9b733a4d")
+SECOND, THIRD, FOURTH, FIFTH = RELEASES = [
+    ROOT / "released" / commit for commit in ("5675c0d", "4be2d850", "9b733a4d", "9b4473cb")
 ]
 each_release = pytest.mark.parametrize("samples", RELEASES, ids=lambda samples: samples.name)
 
@@ -98,7 +101,7 @@ def output_of(command: str) -> str:
 
 
 @pytest.mark.untraced
-@pytest.mark.parametrize(("samples", "commands"), [(THIRD, 7), (FOURTH, 8)])
+@pytest.mark.parametrize(("samples", "commands"), [(THIRD, 7), (FOURTH, 8), (FIFTH, 9)])
 def test_the_commands_in_python_have_their_flags_and_defaults(samples: Path, commands: int) -> None:
     text = (samples / "cli.txt").read_text().replace("= peerglass ", "= python -m peerglass ")
     sections = text.split("\n======== python -m ")
@@ -139,10 +142,34 @@ def test_drawings_and_captions_come_out_as_they_did(
 
 def test_stored_runs_have_all_their_records() -> None:
     runs = [run for samples in RELEASES for run in (samples / "runs").iterdir() if run.is_dir()]
-    assert len(runs) == 17 + 9 + 3
+    assert len(runs) == 17 + 9 + 3 + 3
     for run in runs:
-        lines = run.with_suffix(".jsonl").read_text().splitlines()
+        plain, packed = run.with_suffix(".jsonl"), run.with_suffix(".jsonl.gz")
+        data = plain.read_bytes() if plain.exists() else gzip.decompress(packed.read_bytes())
+        lines = data.decode().splitlines()
         assert len(pg.open(run).records) == sum('"seq"' in line for line in lines), run.name
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_an_overlay_has_the_links_that_it_had(
+    is_stored: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.syspath_prepend(FIFTH / "python")
+    lab = importlib.import_module("overlay").LAB
+    run = pg.open(FIFTH / "runs/overlay") if is_stored else lab.simulate(seed=1)
+    files = (run.topology().save(tmp_path / "new.graphml"), FIFTH / "runs/overlay.graphml")
+    new, old = (set(networkx.read_graphml(file).edges(data="kind")) for file in files)
+    assert new == old and len(old) == 5
+
+
+@each_sample("found/*.json")
+def test_a_saved_counterexample_shows_its_bug_until_that_is_fixed(
+    sample: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.syspath_prepend(FIFTH / "python")
+    lab = importlib.import_module("faulty").LABS[sample.stem]
+    assert lab(False).recheck(sample)
+    assert not lab(True).recheck(sample)
 
 
 def test_a_stored_experiment_reports(tmp_path: Path) -> None:
@@ -194,6 +221,7 @@ def test_a_stored_node_keeps_the_types_of_its_state(
         (SECOND, "messages", "2036-12-26"),
         *((THIRD, case, "2026-12-27") for case in ("shop", "bundles", "private_transports")),
         *((FOURTH, case, "2026-12-29") for case in ("subscriptions", "ledger", "anywhere")),
+        *((FIFTH, case, "2026-12-31") for case in ("jobs", "shared_bodies")),
     ],
     ids=lambda value: getattr(value, "name", value),
 )
@@ -255,6 +283,20 @@ def test_a_stored_assignment_caps_an_unsafe_solution(tmp_path: Path) -> None:
 
 
 @pytest.mark.untraced
+def test_a_stored_class_gets_the_same_gradebook(tmp_path: Path) -> None:
+    folder = shutil.copytree(FIFTH / "gradebook", tmp_path / "gradebook")
+    arguments = [folder / "class", "--task", folder / "block-picker", "-o", tmp_path / "new.csv"]
+    python("-m", "peerglass", "assignment", "gradebook", *arguments)
+
+    def cells(file: Path) -> list[list[tuple[str, object]]]:
+        rows = csv.DictReader(file.read_text(encoding="utf-8-sig").splitlines())
+        # The wording of a note may change.
+        return [[*(row | {"note": bool(row["note"])}).items()] for row in rows]
+
+    assert cells(tmp_path / "new.csv") == cells(folder / "class.csv")
+
+
+@pytest.mark.untraced
 @pytest.mark.timeout(1800)
 def test_a_stored_assignment_is_verified_with_its_mutants(tmp_path: Path) -> None:
     folder = shutil.copytree(FOURTH / "assignments/ping", tmp_path / "ping")
@@ -265,19 +307,6 @@ def test_a_stored_assignment_is_verified_with_its_mutants(tmp_path: Path) -> Non
         assert reasons.keys() <= mutants.keys(), name
     if LONG:
         python("-m", "peerglass", "assignment", "verify", "--mutants", folder)
-
-
-@pytest.mark.untraced
-@pytest.mark.timeout(3600)
-def test_the_notebooks_of_the_last_release_run(tmp_path: Path) -> None:
-    commit = RELEASES[-1].name
-    export = ["git", "archive", "-o", tmp_path / "notebooks.tar.gz", commit, "notebooks"]
-    is_there = shutil.which("git") and subprocess.run(export, cwd=ROOT).returncode == 0
-    require(is_there, f"the commit {commit} in git's history: run `git fetch --unshallow`")
-    # The solutions run the notebooks of the course.
-    chosen = sized(["solutions/test_week01.py"], ["--nbmake", "--ignore=course", "."])
-    command = [sys.executable, "-m", "pytest", "--quiet", *chosen]
-    run_offline(command, unpack(tmp_path, "notebooks", tmp_path))
 
 
 def test_told_gives_the_class_with_its_commands_survivors_and_laws() -> None:

@@ -13,6 +13,7 @@ mod breaks;
 mod closed;
 mod moved;
 mod programs;
+pub(crate) mod release;
 pub(crate) mod rustdoc;
 
 use std::fs;
@@ -24,7 +25,7 @@ use serde::Deserialize;
 use crate::tools::{self, Failure};
 
 /// The commit of the last release.
-const RELEASED: &str = "9b733a4d";
+const RELEASED: &str = "9b4473cb";
 /// The file of exceptions.
 const EXCEPTIONS: &str = "xtask/compat.toml";
 

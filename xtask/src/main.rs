@@ -30,7 +30,7 @@ The project's own tasks. Run them from anywhere inside the repository.
   cargo xtask test [--beds | --long] [--no-run] [--changed | NAME…]
       The tests that need only Rust, Python and Node. Ends with `N passed, N failed`.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.
-      --long     The same tests, the slow ones at their full size.
+      --long     The same tests, the slow ones at their full size, and those with the last release.
       --no-run   Only installs and builds what the tests need.
       --changed  Only the crates with uncommitted changes, and their direct dependants.
       NAME       Only a crate (`kad`), `python`, or a Python test file or notebook.

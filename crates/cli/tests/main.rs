@@ -21,6 +21,7 @@ mod full_disk;
 mod history;
 mod inspect;
 mod lan;
+mod last_release;
 mod laws;
 mod library;
 mod links;

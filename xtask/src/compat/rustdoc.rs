@@ -7,7 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{RELEASED, cargo_in, folder, read, write_root_manifest};
+use super::release::check_out;
+use super::{RELEASED, cargo_in, folder};
 use crate::tools::{self, Failure};
 
 /// What cargo-semver-checks needs to see.
@@ -98,41 +99,6 @@ fn crates_in(folder: &Path) -> Result<Vec<String>, Failure> {
     }
     names.sort();
     Ok(names)
-}
-
-/// Writes the released sources below the target folder.
-fn check_out() -> Result<PathBuf, Failure> {
-    let commit = format!("{RELEASED}^{{commit}}");
-    if tools::quiet(&mut git(&["cat-file", "-e", &commit])).is_err() {
-        return Err(format!(
-            "this clone lacks the released commit {RELEASED}: run `git fetch --unshallow`"
-        ));
-    }
-    let sources = folder().join(RELEASED);
-    fs::create_dir_all(&sources).map_err(|why| format!("{}: {why}", sources.display()))?;
-    let prefix = format!("--prefix={}/", sources.display());
-    for arguments in [
-        &["read-tree", RELEASED][..],
-        &["checkout-index", "--all", "--force", &prefix],
-    ] {
-        // A separate index leaves the developer's staged changes alone.
-        tools::quiet(git(arguments).env("GIT_INDEX_FILE", folder().join("index")))?;
-    }
-    let manifest = read(&sources.join("Cargo.toml"))?;
-    // Only their versions keep the crates of two checkouts apart in one target folder.
-    if manifest.contains(concat!("\nversion = \"", env!("CARGO_PKG_VERSION"), "\"")) {
-        return Err(format!(
-            "this checkout has the version of the release {RELEASED}: raise it in Cargo.toml"
-        ));
-    }
-    write_root_manifest(&sources, &manifest)?;
-    Ok(sources)
-}
-
-fn git(arguments: &[&str]) -> Command {
-    let mut git = Command::new("git");
-    git.args(arguments).current_dir(tools::root());
-    git
 }
 
 #[cfg(test)]

@@ -5,8 +5,11 @@ use std::{env, fs, iter, thread};
 
 use super::selection::{Scope, Tier};
 use super::tally::Tally;
-use crate::subcommands;
 use crate::tools::{self, Failure};
+use crate::{compat, subcommands};
+
+/// The variable with the path of the last release's program.
+const RELEASED: &str = "PEERGLASS_RELEASED";
 
 /// Builds the selected test programs, and the extension if there are Python tests. Clippy checks
 /// the examples, so they are not linked.
@@ -51,17 +54,20 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
         Tier::Beds => command.args([
             "--profile=default",
             "--ignore-default-filter",
-            "--filterset=not default() | package(peerglass-mobile)",
+            "--filterset=(not default() - test(/^last_release::/)) | package(peerglass-mobile)",
         ]),
         // The pairs of networks are the only bed with two sizes.
         Tier::Long => command
             .args([
                 "--profile=long",
                 "--ignore-default-filter",
-                "--filterset=default() | test(/^nat::pairs/)",
+                "--filterset=default() | test(/^(nat::pairs|last_release::)/)",
             ])
             .env("PEERGLASS_LONG", "1"),
     };
+    if tier == Tier::Long && has_the_program(crates) && env::var_os(RELEASED).is_none() {
+        command.env(RELEASED, compat::release::build_program()?);
+    }
     if *crates != Scope::All {
         command.arg("--no-tests=warn");
     }
@@ -72,6 +78,13 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
     let mut tally = Tally::of(&mut command, Tally::hear_nextest)?;
     tally.set_aside(&fs::read_to_string(&skips).map_err(blame)?);
     Ok(tally)
+}
+
+fn has_the_program(crates: &Scope) -> bool {
+    match crates {
+        Scope::All => true,
+        Scope::Only(names) => names.iter().any(|name| name == "peerglass"),
+    }
 }
 
 /// Runs the examples in the documentation, which nextest cannot.

@@ -22,6 +22,8 @@ import dialect
 from terminal import Terminal
 
 PROGRAM = sys.argv[1]
+OTHER_PROGRAMS: dict[str, str] = {}
+"""The programs of those who run another version, by name."""
 LIMIT = 30.0
 Event = dict[str, Any]
 # The released kinds of line. Another one would break scripts, and needs a flag of its own.
@@ -30,6 +32,10 @@ KINDS = set(
     "picture question read refused said warning".split()
 )
 everybody: list["Person"] = []
+
+
+def program_of(name: str) -> str:
+    return OTHER_PROGRAMS.get(name, PROGRAM)
 
 
 class Person:
@@ -43,7 +49,15 @@ class Person:
 
     def start(self) -> None:
         there = ["nsenter", f"--net=/proc/{self.machine}/ns/net"] if self.machine else []
-        command = [*there, PROGRAM, "chat", "--json", "--name", self.name, *self.flags]
+        command = [
+            *there,
+            program_of(self.name),
+            "chat",
+            "--json",
+            "--name",
+            self.name,
+            *self.flags,
+        ]
         self.process = subprocess.Popen(
             [*command, "--data-dir", str(self.home / self.name)],
             stdin=subprocess.PIPE,
@@ -455,13 +469,18 @@ CASES: dict[str, Callable[[Path], None]] = {
     )
 }
 
-if __name__ == "__main__":
+
+def main(case: Callable[[Path], None]) -> None:
     if subprocess.run("ip link set lo up".split()).returncode:
         print("needs ip")
         sys.exit(77)
     with tempfile.TemporaryDirectory() as folder:
         try:
-            CASES[sys.argv[2]](Path(folder))
+            case(Path(folder))
         finally:
             for person in everybody:
                 person.kill()
+
+
+if __name__ == "__main__":
+    main(CASES[sys.argv[2]])

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from samples import HOME, WORDS, agrees, are_of_released_kinds, main, rest, run, said, same, set_chat_clock, start
+from samples import HOME, WORDS, agrees, are_of_released_kinds, has_the_doctors_fields, main, rest, run, said, same, set_chat_clock, start
 
 # isort: split
 import people
@@ -21,9 +21,7 @@ def offline() -> None:
     agrees(run(ANNA, "config"), said("config"), "config")
     run(BEN, "get", CODES["files/note.txt"], "--yes", "-o", "fetched/note.txt")
     same("files/note.txt", "fetched/note.txt")
-    [doctor] = said("doctor")
-    fields = {key: dict.fromkeys(it) if type(it) is dict else None for key, it in doctor.items()}
-    agrees(run(ANNA, "doctor"), [fields], "doctor")
+    has_the_doctors_fields(ANNA)
 
 
 def served() -> None:

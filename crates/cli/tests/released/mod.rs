@@ -1,6 +1,7 @@
 //! What users stored with a released version opens, whole, in this one. `released/COMMIT` at the
 //! root holds samples, and its README says what must come out of them.
 
+mod fifth;
 mod first;
 mod fourth;
 mod second;
@@ -148,6 +149,8 @@ fn says_all(new: &Value, old: &Value, at: &str) {
                 says_all(new, old, &format!("{at}[{number}]"));
             }
         }
+        // JSON has one type of number: 7 is 7.0.
+        _ if new.is_f64() => assert_eq!(new.as_f64(), old.as_f64(), "{at}"),
         _ => assert_eq!(new, old, "{at}"),
     }
 }

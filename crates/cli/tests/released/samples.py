@@ -87,6 +87,12 @@ def are_of_released_kinds(lines: list[Any], *samples: str) -> None:
         assert any(kind <= set(line) for line in lines), f"no line has {set(kind)}"
 
 
+def has_the_doctors_fields(user: str) -> None:
+    [doctor] = said("doctor")
+    fields = {key: dict.fromkeys(it) if type(it) is dict else None for key, it in doctor.items()}
+    agrees(run(user, "doctor"), [fields], "doctor")
+
+
 def same(one: str, other: str) -> None:
     subprocess.run(["diff", "-r", "--no-dereference", one, other], check=True)
 
