@@ -6,7 +6,21 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from samples import HOME, PROGRAM, WORDS, are_of_released_kinds, has_the_doctors_fields, home_of, main, rest, run, said, same, start, started
+from samples import (
+    HOME,
+    PROGRAM,
+    WORDS,
+    are_of_released_kinds,
+    has_the_doctors_fields,
+    home_of,
+    main,
+    rest,
+    run,
+    said,
+    same,
+    start,
+    started,
+)
 
 TICKET, ENTRY_PEER = (word for kind, *_, word in WORDS if kind in ("ticket", "address"))
 # It belongs to a closed network, and replaces the entry peers of the public one.

@@ -3,7 +3,20 @@
 import os
 import subprocess
 
-from samples import HOME, WORDS, agrees, are_of_released_kinds, has_the_doctors_fields, main, rest, run, said, same, set_chat_clock, start
+from samples import (
+    HOME,
+    WORDS,
+    agrees,
+    are_of_released_kinds,
+    has_the_doctors_fields,
+    main,
+    rest,
+    run,
+    said,
+    same,
+    set_chat_clock,
+    start,
+)
 
 # isort: split
 import people
