@@ -16,6 +16,7 @@ mod class;
 mod command;
 mod contacts;
 mod context;
+mod csv;
 mod data;
 mod discovery;
 mod error;
@@ -84,6 +85,8 @@ mod _native {
     #[pymodule_export]
     use super::context::Context;
     #[pymodule_export]
+    use super::csv::to_csv;
+    #[pymodule_export]
     use super::error::{PeerglassError, redact};
     #[pymodule_export]
     use super::experiment::{Comparison, Experiment, Rows};
@@ -114,8 +117,8 @@ mod _native {
     use super::settings::Settings;
     #[pymodule_export]
     use super::simulate::{
-        builtin_laws, check_expected, check_scenario, decode, protocol_names, scenario_to_toml,
-        simulate,
+        builtin_laws, check_expected, check_scenario, decode, expand_fault, protocol_names,
+        scenario_to_toml, simulate,
     };
     #[pymodule_export]
     use super::stepping::{LiveRows, Packet, Stepper};
