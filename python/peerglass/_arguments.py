@@ -6,7 +6,7 @@ import inspect
 import json
 import operator
 import warnings
-from collections.abc import Iterable, Mapping, Sized
+from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
 from peerglass._file_form import in_file_form
@@ -45,17 +45,26 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
     refuse_lazy_laws(laws)
 
 
-def refuse_for_file_sharing(protocol: type, keys: Mapping[str, Any], asks: Sized) -> None:
-    """Raises if a scenario about a `Kademlia` class has a key that would never be used."""
-    if len(asks):
+def refuse_for_file_sharing(protocol: type, keys: Mapping[str, Any], *, unheard: bool) -> None:
+    """Raises if a scenario about a `Kademlia` class has a key that would never be used.
+
+    `unheard` is whether it has asks, and no handler of its own for them.
+    """
+    if unheard:
         raise PeerglassError(
-            f"{protocol.__name__} takes no `asks`: pass `lookup`, `content` or `workload`, or call "
-            "start() and sim.peers[0].put(key, value)"
+            f"{protocol.__name__} takes no `asks` unless it overrides `on_command`: pass `lookup`, "
+            "`content` or `workload`, or call start() and sim.peers[0].put(key, value)"
         )
     if (keys.get("kademlia") or {}).get("disjoint_paths") not in (None, 1):
         raise PeerglassError(
             f"{protocol.__name__} has no `disjoint_paths`: remove the key, or the class"
         )
+
+
+def refuse_ask_workloads(workloads: Iterable[Any]) -> None:
+    """Raises if a workload has the kind that stands for `asks`: it would have no command."""
+    if any(isinstance(it, Mapping) and it.get("kind") == "ask" for it in workloads):
+        raise PeerglassError("`workload` has no kind `ask`: pass asks=[pg.ask(peer, command), …]")
 
 
 def refuse_other_asks(asks: Iterable[Any]) -> None:
@@ -111,7 +120,10 @@ def peer_number(peer: Any) -> int:
     except (TypeError, ValueError):
         is_whole = False
     if not is_whole:
-        raise PeerglassError(f"{peer!r} is not a peer: pass an integer or a Peer")
+        raise PeerglassError(
+            f"{peer!r} is not a peer: pass an integer or a Peer, or for a node of `graph`, "
+            "scenario.peer(node)"
+        )
     return int(peer)
 
 

@@ -1,47 +1,208 @@
-"""The graph on which the peers of a Python protocol run."""
+"""The graph on which the peers of a Python protocol run: its forms, labels and latencies."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import operator
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import timedelta
 from typing import Any
 
+from peerglass._iterables import in_order, listed
 from peerglass._native import PeerglassError
+from peerglass._warn import warn
+from peerglass.units import nanoseconds
+
+Edge = tuple[Any, Any, Any]
+"""Two nodes, and a latency, a dict of attributes or `None`."""
 
 _FORMS = "pass a networkx graph, a list of edges such as [(0, 1)], or a dict such as {0: [1]}"
+_MOST_PEERS = 10_000_000
+_MOST_UNUSED = 100_000
+"""The most numbers below the highest node that become peers without edges."""
+_LONGEST = 2**63
+_LIKE_A_SETTING = re.compile(r"latenc|delay|rtt|jitter|loss|bandwidth", re.IGNORECASE)
 
 
-def neighbours(graph: Any, peers: int | None = None) -> list[list[int]]:
-    """Returns the sorted neighbours of each peer. Edges of a list go both ways."""
-    adjacent = _adjacency(graph)
-    numbers = {node: _number(node) for node in {*adjacent}.union(*adjacent.values())}
-    count = max(numbers.values(), default=-1) + 1
-    if peers is not None and count > peers:
-        raise PeerglassError(f"`graph` has the node {count - 1}: raise `peers`, or leave it out")
-    lists: list[list[int]] = [[] for _ in range(count)]
-    for node, others in adjacent.items():
-        lists[numbers[node]] = sorted(numbers[other] for other in others)
-    return lists
+def captured(graph: Any) -> Any:
+    """Returns `graph` in a form that can be read more than once."""
+    if isinstance(graph, dict):
+        return {node: listed(others) for node, others in graph.items()}
+    is_kept = hasattr(graph, "adj") or _view(graph) or isinstance(graph, Mapping | str)
+    if is_kept or not isinstance(graph, Iterable):
+        return graph
+    return [*map(listed, in_order(graph))]
 
 
-def _adjacency(graph: Any) -> dict[Any, set[Any]]:
-    graph = getattr(graph, "adj", graph)
-    try:
-        if isinstance(graph, Mapping):
-            return {node: set(others) for node, others in graph.items()}
-        edges: Iterable[tuple[Any, Any]] = graph
-        adjacent: dict[Any, set[Any]] = {}
-        for one, other in edges:
-            adjacent.setdefault(one, set()).add(other)
-            adjacent.setdefault(other, set()).add(one)
-    except (TypeError, ValueError):
-        raise PeerglassError(f"`graph` is {graph!r}: {_FORMS}") from None
-    return adjacent
+class Graph:
+    """The nodes and the one-way edges of a `captured` argument `graph`."""
 
+    def __init__(self, graph: Any) -> None:
+        self._ignored: set[str] = set()
+        self._edges: dict[tuple[Any, Any], int | None] = {}
+        """The latency of each edge in nanoseconds, if it has one."""
+        self._numbered: dict[int | None, Numbered] = {}
+        try:
+            nodes = [*map(_label, self._read(getattr(graph, "adj", graph)))]
+        except (TypeError, ValueError):
+            raise PeerglassError(f"`graph` is {graph!r:.200}: {_FORMS}") from None
+        ends = [node for edge in self._edges for node in edge]
+        self._nodes = _sorted([*dict.fromkeys(nodes + ends)])
+        if self._ignored:
+            warn(
+                f"`graph` ignores {', '.join(sorted(self._ignored))} of its edges: an edge has "
+                'only a latency, as in {"latency": "5 ms"}; `network` and faults set the rest'
+            )
 
-def _number(node: Any) -> int:
-    if not hasattr(node, "__index__") or node.__index__() < 0:
+    def numbered(self, peers: int | None) -> Numbered:
+        """Returns it with a peer for each node. Numbers from 0 stay, unless they are far apart."""
+        if peers not in self._numbered:
+            nodes = self._nodes
+            room = max(len(nodes) + _MOST_UNUSED, min(peers or 0, _MOST_PEERS))
+            if nodes and all(type(node) is int and 0 <= node < room for node in nodes):
+                nodes = range(nodes[-1] + 1)
+            self._numbered[peers] = Numbered(nodes, self._edges)
+        return self._numbered[peers]
+
+    def _read(self, graph: Any) -> Iterable[Any]:
+        """Adds the edges of any form, and returns the nodes that may have none."""
+        if "Edge" in (view := _view(graph)):
+            self._add(_of_view(graph), is_two_way=not view.startswith(("Out", "In")))
+        elif "Node" in view or "Degree" in view:
+            raise TypeError
+        elif not isinstance(graph, Mapping):
+            self._add(map(_edge, _items(graph)), is_two_way=True)
+        elif graph and all(_is_entry_of_edge(*entry) for entry in graph.items()):
+            self._add((_edge((*ends, data)) for ends, data in graph.items()), is_two_way=True)
+        else:
+            self._add(self._of_adjacency(graph), is_two_way=False)
+            return graph
+        return ()
+
+    def _of_adjacency(self, graph: Mapping[Any, Any]) -> Iterator[Edge]:
+        for node, others in graph.items():
+            for other in _items(others):
+                data = others[other] if isinstance(others, Mapping) else None
+                # A bare number here is usually a weight.
+                if not (data is None or isinstance(data, Mapping) or _has_unit(data)):
+                    self._ignored.add("the values")
+                    data = None
+                yield node, other, data
+
+    def _add(self, edges: Iterable[Edge], *, is_two_way: bool) -> None:
+        """Adds edges. Of parallel ones the fastest counts, and the way back may have its own."""
+        for one, other, data in edges:
+            ends = _label(one), _label(other)
+            self._edges[ends] = _least([self._edges.get(ends), self._latency(ends, data)])
+        for (one, other), latency in [*self._edges.items()] if is_two_way else ():
+            if self._edges.get((other, one)) is None:
+                self._edges[other, one] = latency
+
+    def _latency(self, ends: tuple[Any, Any], data: Any) -> int | None:
+        if isinstance(data, Mapping):
+            if data and all(isinstance(it, Mapping) for it in data.values()):  # of a multigraph
+                return _least(self._latency(ends, it) for it in data.values())
+            others = (str(name) for name in data if name != "latency")
+            self._ignored.update(f"`{name}`" for name in others if _LIKE_A_SETTING.search(name))
+            data = data.get("latency")
+        if data is None:
+            return None
+        with suppress(PeerglassError):
+            if not isinstance(data, bool) and 0 <= (time := nanoseconds(data)) < _LONGEST:
+                return time
         raise PeerglassError(
-            f"`graph` has the node {node!r}: number the nodes from 0, for example with "
-            "networkx.convert_node_labels_to_integers"
+            f'the edge {ends!r} of `graph` has the latency {data!r}: write "5 ms", or a number of '
+            "seconds from 0"
         )
-    return node.__index__()
+
+
+class Numbered:
+    """A graph whose nodes are peers. An unused number stands for itself."""
+
+    def __init__(self, nodes: Iterable[Any], edges: Mapping[tuple[Any, Any], int | None]) -> None:
+        self.labels = tuple(nodes)
+        self.numbers = {node: number for number, node in enumerate(self.labels)}
+        self._edges = [(self.numbers[a], self.numbers[b], time) for (a, b), time in edges.items()]
+
+    def neighbours(self, peers: int | None) -> list[list[int]]:
+        """Returns the sorted neighbours of each peer, if `peers` are enough."""
+        if peers is not None and (count := len(self.labels)) > peers:
+            raise PeerglassError(f"`graph` needs {count} peers: raise `peers`, or leave it out")
+        lists: list[list[int]] = [[] for _ in self.labels]
+        for one, other, _ in self._edges:
+            lists[one].append(other)
+        return [*map(sorted, lists)]
+
+    def latencies(self) -> list[tuple[int, int, int]]:
+        """Returns the sender, the receiver and the nanoseconds of each edge with a latency."""
+        return [(one, other, time) for one, other, time in self._edges if time is not None]
+
+
+def _view(graph: Any) -> str:
+    """Returns the name of the class if `graph` is from NetworkX, which is not imported for that."""
+    kind = type(graph)
+    return kind.__name__ if kind.__module__.startswith("networkx.") else ""
+
+
+def _of_view(view: Any) -> Iterator[Edge]:
+    if isinstance(view, Mapping):
+        return ((*ends[:2], data) for ends, data in view.items())
+    data = 3 if getattr(view, "keys", False) else 2
+    return ((edge[0], edge[1], edge[data] if len(edge) > data else None) for edge in view)
+
+
+def _edge(edge: Any) -> Edge:
+    match [*_items(edge)]:
+        case [one, other]:
+            return one, other, None
+        case [one, other, number] if hasattr(number, "__index__"):
+            raise PeerglassError(
+                f"`graph` has the edge {edge!r}, whose {number} may be a weight or a key: write a "
+                'latency with its unit, as in (0, 1, "5 ms"), or leave it out'
+            )
+        case [one, other, data] | [one, other, _, Mapping() as data]:
+            return one, other, data
+        case _:
+            raise ValueError
+
+
+def _is_entry_of_edge(key: Any, value: Any) -> bool:
+    """Tells `{(0, 1): "5 ms"}` from the neighbours of a node whose label is a pair."""
+    if not isinstance(key, tuple) or len(key) != 2:
+        return False
+    if isinstance(value, Mapping):
+        return isinstance(value, dict) and all(isinstance(name, str) for name in value)
+    return isinstance(value, str) or not isinstance(value, Iterable)
+
+
+def _items(several: Any) -> Iterable[Any]:
+    if isinstance(several, str | bytes):
+        raise TypeError
+    return several
+
+
+def _has_unit(value: Any) -> bool:
+    with suppress(PeerglassError):
+        return isinstance(value, str | timedelta) and nanoseconds(value) >= 0
+    return False
+
+
+def _least(latencies: Iterable[int | None]) -> int | None:
+    return min((it for it in latencies if it is not None), default=None)
+
+
+def _label(node: Any) -> Any:
+    """Returns a whole number of any type as an `int`: an array of floats has no others."""
+    if isinstance(node, float):
+        return int(node) if node.is_integer() else node
+    return operator.index(node) if hasattr(node, "__index__") else node
+
+
+def _sorted(nodes: list[Any]) -> list[Any]:
+    """Sorts nodes, with "p2" before "p10". Those that have no order stay as they were given."""
+    if all(isinstance(node, str) for node in nodes):
+        return sorted(nodes, key=lambda it: (re.sub(r"\d+", lambda n: n[0].zfill(40), it), it))
+    with suppress(TypeError):
+        return sorted(nodes)
+    return nodes

@@ -27,10 +27,10 @@ _PHRASES = {
 }
 
 
-def reworded(error: str, text: str, file: Path, *, has_asks: bool) -> str:
+def reworded(error: str, text: str, file: Path, *, first_ask: int) -> str:
     """Returns `error` with an argument in the place of a line of `text`, which was read as `file`.
 
-    With `has_asks`, the workloads of `text` stand for the argument `asks`.
+    From the index `first_ask` on, the workloads of `text` stand for the argument `asks`.
     """
     error = re.sub(r"\nline \d+ of `to_toml\(\)` is: .*", "", error)
     names = "|".join(re.escape(str(name)) for name in (file.absolute(), file))
@@ -42,7 +42,7 @@ def reworded(error: str, text: str, file: Path, *, has_asks: bool) -> str:
     # The first line also stands for a key that is not written.
     is_absent = line == 1 and (not found[2] or message.startswith("missing field"))
     path = () if is_absent else _path(text.split("\n"), line)
-    place = f"{_argument(path, tomllib.loads(text), has_asks)}: " if path else ""
+    place = f"{_argument(path, tomllib.loads(text), first_ask)}: " if path else ""
     return f"{error[: found.start()]}{place}{_with_remedy(path, message)}"
 
 
@@ -72,10 +72,10 @@ def _added(before: Any, after: Any) -> KeyPath:
     return ()
 
 
-def _argument(path: KeyPath, keys: dict[str, Any], has_asks: bool) -> str:
+def _argument(path: KeyPath, keys: dict[str, Any], first_ask: int) -> str:
     match path:
-        case ("workload", int(index), *_) if has_asks:
-            return f"`asks[{index}]`"
+        case ("workload", int(index), *_) if index >= first_ask:
+            return f"`asks[{index - first_ask}]`"
         case ("fault", int(index), *inner):
             # Its index counts the faults of the scenario and those of the call together.
             table = keys["fault"][index]

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from peerglass._native import Peer, PeerglassError
+from peerglass._warn import warn
 from peerglass.protocol import Law, Protocol
 
 
@@ -35,6 +36,8 @@ class Outcome:
         self.objects: dict[int, Protocol] = {}
         self.rested: bool | None = None
         self.unrest: str | None = None
+        self.spared: tuple[str, str] | None = None
+        """The first type of message that its size has spared from a fault, and that fault."""
         self.order: list[tuple[int, int | None]] = []
         """The start of each ask with its peer, and each `cx.done` with `None`."""
         self.verdicts: dict[Law, str] = {}
@@ -59,6 +62,24 @@ class Outcome:
         """Warns the caller's caller if `at_rest` laws have no verdict."""
         if self.unrest is not None:
             warnings.warn(f"the `at_rest` laws {self.unrest}", UnrestWarning, stacklevel=3)
+
+    def warn_of_spared(self) -> None:
+        """Warns, once, if the size of a message has spared it from a fault."""
+        if self.spared is not None:
+            (name, fault), self.spared = self.spared, None
+            warn(
+                f"{fault} spares large messages of the type `{name}`, which travel on a reliable, "
+                'ordered stream from 64 KiB on (16 KiB with bandwidth="max-min"): declare their '
+                'class with @pg.message(delivery="packet"), or "stream" if that is intended'
+            )
+
+    def warn_of_missed_asks(self) -> None:
+        """Warns if a command has reached no handler, for runs whose summary does not count them."""
+        if missed := self.commands.keys() - {ask for ask, _ in self.order}:
+            warn(
+                f"the command {self.commands[min(missed)]!r} has reached no handler: ask at a time "
+                "at which its peer has joined and is up"
+            )
 
     def states(self) -> dict[int, Any]:
         """Returns the object of each peer that has started."""
@@ -118,4 +139,10 @@ class Setup(NamedTuple):
     shows_attributes: bool
     shares_files: bool
     graph: list[list[int]] | None
+    latencies: list[tuple[int, int, int]]
     outcome: Outcome
+
+    @property
+    def classes(self) -> list[type[Protocol]]:
+        """The classes that peers run, each once."""
+        return [*dict.fromkeys(made for made, _ in (self.main, *self.others.values()))]

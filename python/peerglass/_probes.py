@@ -9,20 +9,18 @@ from __future__ import annotations
 import contextlib
 import dis
 import functools
-import importlib
 import random
 import sys
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
 from peerglass import _system_inputs
 from peerglass._native import Context, PeerglassError
 from peerglass.protocol import Protocol
 
-_NUMPY_RNG = "numpy.random.get_state()"
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
 _IMMUTABLE_TYPE = 1 << 8
 
@@ -119,21 +117,19 @@ def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
     These are class attributes, globals, closures and default arguments, also of the functions and
-    classes that the handlers use in the protocol's own modules, and the global RNGs of `random` and
-    NumPy.
+    classes that the handlers use in the protocol's own modules.
     """
     own = _own_classes(protocols)
     modules = {of.__module__ for of in own}
-    snapshot = {"random.getstate()": repr(random.getstate())}
-    owners = _used_by(own)
-    for owner in owners:
+    snapshot: dict[str, str] = {}
+    for owner in _used_by(own):
         for name, value in _variables(owner).items():
             if not isinstance(value, type | FunctionType | ModuleType):
                 # The attributes of a library's objects, such as loggers, are its caches.
                 is_own = type(value).__module__ in modules
                 attributes = getattr(value, "__dict__", None) if is_own else None
                 snapshot[name] = repr((value, attributes, _rng_state(value)))
-    return snapshot | _numpy_state(owners)
+    return snapshot
 
 
 def _own_classes(protocols: Sequence[type[Protocol]]) -> list[type]:
@@ -162,28 +158,38 @@ def _rng_state(value: Any) -> Any:
     return None
 
 
-def _numpy_state(owners: list[Any]) -> dict[str, str]:
-    """Returns the state of NumPy's global RNG, if NumPy is loaded or one of `owners` imports it."""
-    functions = [owner for owner in owners if isinstance(owner, FunctionType)]
-    names = {name.partition(".")[0] for owner in functions for name in _names(owner.__code__)}
-    if "numpy" in sys.modules or "numpy" in names:
-        with contextlib.suppress(ImportError):
-            # NumPy loads this module on first use, which could be during the search.
-            state = importlib.import_module("numpy.random").get_state(legacy=False)
-            return {_NUMPY_RNG: repr(state)}
-    return {}
+def may_reach_numpy(protocols: Sequence[type[Protocol]]) -> bool:
+    """Returns whether handlers import NumPy, or it is loaded and they name code that may use it.
+
+    That is any code outside the standard library and this package that `_used_by` does not read.
+    """
+    owners, packages = _used_by(_own_classes(protocols)), set[str]()
+    read = set(map(id, owners))
+    for owner in owners:
+        if isinstance(owner, FunctionType):
+            packages.update(_names(owner.__code__, ("IMPORT_NAME",)))
+        packages.update(_module_of(it) for it in _variables(owner).values() if id(it) not in read)
+    foreign = {it.partition(".")[0] for it in packages} - {"peerglass", *sys.stdlib_module_names}
+    return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
+
+
+def _module_of(value: Any) -> str:
+    """Returns the name of the module whose code runs when `value` is used."""
+    if isinstance(value, functools.partial):
+        return _module_of(value.func)
+    if isinstance(value, MethodType | BuiltinMethodType):
+        value = value.__self__
+    if isinstance(value, ModuleType):
+        return value.__name__
+    return str((value if isinstance(value, type | FunctionType) else type(value)).__module__)
 
 
 def outside_inputs(snapshot: Mapping[str, str], protocols: Sequence[type[Protocol]]) -> list[str]:
     """Returns a gap for each variable that differs from an earlier `shared_state`."""
-    current = shared_state(protocols)
-    if _NUMPY_RNG not in snapshot:
-        # A law may have loaded NumPy.
-        current.pop(_NUMPY_RNG, None)
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
-        for name, value in current.items()
+        for name, value in shared_state(protocols).items()
         if snapshot.get(name) != value
     ]
 
@@ -194,14 +200,18 @@ def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
     gaps: set[str] = set()
     own = _own_classes(protocols)
     with contextlib.ExitStack() as stack:
-        # The grader has only stand-ins: the code is in the solution's process.
-        if remote := [of for of in own if "__peerglass_channel__" in vars(of)]:
+        if remote := stand_ins(protocols):
             request = vars(remote[0])["__peerglass_channel__"].request
             request("watch", remote)
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
         owners = {owner: _variables(owner) for owner in _used_by(own)}
         stack.enter_context(_system_inputs.watching(owners, gaps))
         yield gaps
+
+
+def stand_ins(protocols: Sequence[type[Protocol]]) -> list[type]:
+    """Returns the grader's stand-ins among the classes. Their code is in the solution's process."""
+    return [of for of in _own_classes(protocols) if "__peerglass_channel__" in vars(of)]
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:
@@ -232,11 +242,11 @@ def _function_of(member: Any) -> Any:
 
 # Every search asks several times for each function, and disassembling is slow.
 @functools.lru_cache(maxsize=1024)
-def _names(code: CodeType) -> tuple[str, ...]:
-    """Returns the globals and the modules that `code` names, but not the attributes."""
+def _names(code: CodeType, operations: tuple[str, ...] = ("_GLOBAL", "_NAME")) -> tuple[str, ...]:
+    """Returns what `operations` in `code` name: by default globals and modules, not attributes."""
     instructions = dis.get_instructions(code)
-    names = [it.argval for it in instructions if it.opname.endswith(("_GLOBAL", "_NAME"))]
+    names = [it.argval for it in instructions if it.opname.endswith(operations)]
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            names += _names(constant)
+            names += _names(constant, operations)
     return tuple(names)

@@ -7,12 +7,13 @@ import math
 import operator
 import tomllib
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from peerglass import _arguments, _native, _platform, _probes, units
+from peerglass._global_rngs import SearchRngs
 from peerglass._native import PeerglassError
 from peerglass.found import in_lines, in_words
 from peerglass.progress import Progress, shown
@@ -39,6 +40,8 @@ class Request:
     script: str | None = None
     fifo: bool = False
     permanent_crashes: bool = False
+    is_max_min: bool = False
+    rngs: SearchRngs | None = None
     _start: float = 0
     _tell: Progress | None = None
     _told: float = 0
@@ -47,9 +50,9 @@ class Request:
         """Reports the progress after `count` states or runs, and returns whether any is left."""
         elapsed, most = monotonic() - self._start, self.runs or self.states or math.inf
         share = max(elapsed / self.seconds, count / most)
-        if self._tell and elapsed >= self._told + 0.1:
+        if self.rngs and elapsed >= self._told + 0.1:
             self._told = elapsed
-            self._tell(min(share, 1))
+            self.rngs.outside(self._tell, min(share, 1))
         # The engine enforces the limit on states, because it does not count all of them.
         return elapsed < self.seconds and count < (self.runs or math.inf)
 
@@ -115,17 +118,28 @@ def run(
         protocol = protocol._replace(at_rest=list(scenario._at_rest))
         _native.check_scenario(text, file, protocol)
     why = f"`{name}` chooses its own faults and measures nothing; `simulate` uses this key"
-    _arguments.warn_of_unused(scenario._keys, _arguments.NOT_CHECKED, why, stacklevel=4)
     keys = tomllib.loads(text)
+    network = keys.get("network", {})
+    # It decides which messages travel on streams.
+    request.is_max_min = network.pop("bandwidth", None) == "max-min"
+    unused = scenario._keys | {"network": network}
+    _arguments.warn_of_unused(unused, _arguments.NOT_CHECKED, why, stacklevel=4)
     assumed = {"fifo": False, "permanent_crashes": False} | keys.get("model", {}) | {**model}
     request.fifo, request.permanent_crashes = assumed["fifo"], assumed["permanent_crashes"]
     order = sorted(enumerate(scenario._asks), key=lambda ask: units.nanoseconds(ask[1].at))
     asks = [(ask.peer, index) for index, ask in order]
     holder = _platform.temporary_folder()
-    classes = [made for made, _ in (protocol.main, *protocol.others.values())]
     request._start = monotonic()
-    with shown("searching", progress) as request._tell, _probes.system_inputs(classes) as inputs:
-        answer = _native.search(protocol, scenario["peers"], asks, request, Path(holder.name))
+    with (
+        shown("searching", progress) as request._tell,
+        _probes.system_inputs(protocol.classes) as inputs,
+        SearchRngs(protocol.classes) as rngs,
+    ):
+        searching = replace(request, rngs=rngs)
+        answer = _native.search(protocol, scenario["peers"], asks, searching, Path(holder.name))
+    protocol.outcome.warn_of_spared()
+    # The other searches never claim to have tried every value.
+    inputs |= rngs.gaps if name == "check" else set()
     if "says" in answer:
         answer["run"] = Run(Path(holder.name), _holder=holder)
     else:

@@ -143,7 +143,17 @@ def shape_of(cls: Any) -> _native.Message | None:
         codec = _Container(cls)
     else:
         return None
-    return _native.Message(cls, codec.fields, codec)
+    return _native.Message(cls, codec.fields, codec, is_streamed(cls))
+
+
+def delivery_of(cls: type) -> str | None:
+    """Returns the `delivery` that `cls` or a base class has declared."""
+    return getattr(cls, "__peerglass_delivery__", None)
+
+
+def is_streamed(cls: type) -> bool | None:
+    """Returns whether instances travel on streams, or `None` if their size decides."""
+    return None if delivery_of(cls) is None else delivery_of(cls) == "stream"
 
 
 def warn_of_base(value: object, what: str, base: str) -> None:

@@ -13,12 +13,14 @@ from pathlib import Path
 from typing import Any, Self
 
 from peerglass import _native, workers
+from peerglass._global_rngs import GlobalRngs
 from peerglass._guesses import explains_keywords
+from peerglass._iterables import in_order
 from peerglass._native import PeerglassError
 from peerglass.pictures import Chart, escape
 from peerglass.progress import Progress, shown
 from peerglass.run import Run
-from peerglass.scenario import Scenario
+from peerglass.scenario import Scenario, _captured
 from peerglass.table import Table
 from peerglass.units import as_text
 
@@ -140,7 +142,9 @@ class Experiment:
         `folder` stores each run as it ends. An interrupted experiment resumes from there, unless it
         uses Python code, which may have changed since. `progress` is as in `Scenario.simulate`.
         """
-        self._native.check()
+        # It may simulate a few peers.
+        with GlobalRngs([it.protocol for it in self._scenarios if it.protocol], 0):
+            self._native.check()
         kept = None if folder is None else _native.Rows(Path(folder))
         done = [] if kept is None or self._needs_python else kept.read()
         with shown("comparing", progress) as tell_share:
@@ -286,7 +290,7 @@ def _swept(key: str, values: Iterable[Any]) -> list[Any]:
         raise PeerglassError("cannot sweep over `seed`: each run has its own; set `runs` instead")
     if isinstance(values, str | bytes | Mapping) or not isinstance(values, Iterable):
         raise PeerglassError(f"the sweep over `{key}` needs a list of values: [{values!r}, …]")
-    if not (listed := list(values)):
+    if not (listed := [_captured(key, value) for value in in_order(values)]):
         raise PeerglassError(f"the sweep over `{key}` has no values: give at least one")
     return listed
 

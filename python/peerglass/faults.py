@@ -24,6 +24,7 @@ from typing import Any, TypedDict, Unpack, cast
 from peerglass._arguments import peer_number
 from peerglass._file_form import in_file_form
 from peerglass._guesses import explains_keywords
+from peerglass._iterables import in_order, listed_within
 from peerglass._native import PeerglassError
 from peerglass._protocol_keys import Integer, Number
 from peerglass.keys import Behaviour, DiskState, Fault, FaultDict, Lie, Scope
@@ -206,7 +207,7 @@ def partition(
 
     `one_way` cuts only from the first side to the second. The peers of `bridge` reach all sides.
     """
-    given: list[Any] = [list(side) if _is_list(side) else side for side in cast("Any", sides)]
+    given: list[Any] = [in_order(side) if _is_list(side) else side for side in cast("Any", sides)]
     if len(given) == 1 and _is_list(given[0]) and all(isinstance(it, Iterable) for it in given[0]):
         given = given[0]  # a list of sides
     more = {"one_way": one_way or None, "bridge": None if bridge is None else _scope(bridge)}
@@ -247,7 +248,9 @@ def eclipse(
 
 def as_table(fault: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
-    table = {"at": "0 s"} | in_file_form({**fault}, Fault, (fault.get("kind", "fault"),))
+    table = {"at": "0 s"} | in_file_form(
+        listed_within({**fault}), Fault, (fault.get("kind", "fault"),)
+    )
     if (until := table.pop("until", None)) is not None:
         if "for" in table:
             raise PeerglassError(f"{table['kind']} fault has both `until` and `for`: remove one")
@@ -290,7 +293,7 @@ def _state(keep_state: bool) -> dict[str, Any]:
 def _scope(*given: Any) -> Scope:
     """Returns the scope of one group or selector, or of any peers and lists of peers."""
     if len(given) == 1 and _is_scope(given[0]):
-        return given[0]
+        return listed_within(given[0])
     peers = [peer for it in given for peer in (it if _is_list(it) else [it])]
     for scope in filter(_is_scope, peers):
         raise PeerglassError(

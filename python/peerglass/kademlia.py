@@ -125,12 +125,15 @@ class Kademlia(Protocol):
             case ("lookup" | "get" as job, key):
                 self.look_up(job, key, cx.ask, cx, self.values.get(key))
             case ("put", _, (_, value)) if len(value) > LARGEST_VALUE:
-                cx.done(cx.ask, f"the value has over {LARGEST_VALUE} bytes: share it as a file")
+                remedy = f"put at most {LARGEST_VALUE}, or share it as a file"
+                cx.done(cx.ask, f"the value has {len(value)} bytes: {remedy}")
             case ("put", key, value):
                 self.values[key] = value
                 self.look_up("put", key, cx.ask, cx, value)
-            case _:
+            case ("share" | "fetch", _, _):
                 cx.done(cx.ask, "a Kademlia has no files: use pg.Swarm, or a subclass of it")
+            case _:
+                cx.done(cx.ask, f"unknown command {command!r}: handle it in `on_command`")
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         self.heard_from(sender, cx)

@@ -4,15 +4,26 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from functools import total_ordering
+from functools import partial, total_ordering
 from operator import index
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, SupportsIndex, TypeVar, cast, dataclass_transform
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Literal,
+    NamedTuple,
+    SupportsIndex,
+    TypeVar,
+    cast,
+    dataclass_transform,
+    overload,
+)
 
 from peerglass import _native, _platform, _values
 from peerglass._arguments import peer_number
+from peerglass._iterables import in_order
 from peerglass._native import Context, Peer, PeerglassError
 from peerglass.show import _Marked
 from peerglass.units import Duration
@@ -30,9 +41,20 @@ MESSAGES: dict[str, type] = {}
 """The latest message class of each name, including classes that are not module globals."""
 
 
+Delivery = Literal["stream", "packet"]
+
+
+@overload
+def message(cls: type[T], *, delivery: Delivery | None = None) -> type[T]: ...
+@overload
+def message(*, delivery: Delivery | None = None) -> Callable[[type[T]], type[T]]: ...
 @dataclass_transform(frozen_default=True)
-def message(cls: type[T]) -> type[T]:
+def message(cls: type | None = None, *, delivery: Delivery | None = None) -> Any:
     """Turns a class with annotated fields into a message: a serializable frozen dataclass.
+
+    `@message(delivery="stream")` makes its instances arrive once and in order, unless their
+    connection breaks. With `"packet"`, the network can lose, duplicate and reorder them. A subclass
+    inherits this. Without `delivery`, a message of 64 KiB or more travels on a stream.
 
     >>> @message
     ... class Ping:
@@ -40,13 +62,22 @@ def message(cls: type[T]) -> type[T]:
     >>> Ping(3)
     Ping(n=3)
     """
+    if delivery not in (None, "stream", "packet") or isinstance(cls, str):
+        raise PeerglassError(
+            f"invalid delivery {cls if delivery is None else delivery!r}: write "
+            '@message(delivery="stream") or @message(delivery="packet")'
+        )
+    if cls is None:
+        return partial(message, delivery=delivery)
     made = cast("Any", dataclasses.dataclass(frozen=True)(cls))
+    if delivery is not None:
+        made.__peerglass_delivery__ = delivery
     fields = tuple(field.name for field in dataclasses.fields(made))
     parameters = inspect.signature(made).parameters.values()
     positional = tuple(p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD)
     is_plain = positional == fields and not hasattr(made, "__post_init__")
     codec = None if is_plain else _values.MessageCodec(made, fields)
-    made.__peerglass_message__ = _native.Message(made, fields, codec)
+    made.__peerglass_message__ = _native.Message(made, fields, codec, _values.is_streamed(made))
     MESSAGES[made.__name__] = made
     return made
 
@@ -116,7 +147,7 @@ class Ask(NamedTuple):
     at: Duration
 
 
-def ask(peer: int, command: Any, at: Duration = "1 s") -> Ask:
+def ask(peer: SupportsIndex, command: Any, at: Duration = "1 s") -> Ask:
     """Schedules a command: `on_command(command)` is called on `peer` at the time `at`."""
     return Ask(peer_number(peer), command, at)
 
@@ -275,9 +306,10 @@ class LawBroken(AssertionError, PeerglassError):
 def survivors(protocol: type[Protocol]) -> list[str]:
     """Validates and returns the names of the attributes that survive a crash."""
     names = protocol.survives
-    if isinstance(names, str) or not all(isinstance(name, str) for name in names):
+    # An iterator would be empty from its second use on.
+    if isinstance(names, str | Iterator) or not all(isinstance(name, str) for name in names):
         raise PeerglassError(
             f"`survives` of {protocol.__name__} is {names!r}: write a tuple of names, "
             'as in survives = ("vote", "log")'
         )
-    return list(names)
+    return in_order(names)

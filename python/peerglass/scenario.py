@@ -8,6 +8,7 @@ import sys
 import tomllib
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
@@ -25,7 +26,9 @@ from peerglass import (
     show,
     slips,
 )
-from peerglass._native import PeerglassError
+from peerglass._global_rngs import GlobalRngs
+from peerglass._iterables import in_order, listed_within
+from peerglass._native import Peer, PeerglassError
 from peerglass._on_demand import OnDemandRun
 from peerglass._outcome import Outcome, Setup
 from peerglass.faults import _warn_of_void_partitions, as_table
@@ -37,6 +40,7 @@ from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Law, LawBroken, Protocol, World, survivors
 from peerglass.run import Run
 from peerglass.simulation import Simulation
+from peerglass.swarm import Swarm
 from peerglass.units import Duration, as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
@@ -54,6 +58,7 @@ PYTHON_KEYS = (
 
 _HUNTED = (*KINDS, "partition")
 _UNTITLED = "a scenario"
+_DEFAULT_SEED = 1
 _NEEDS_A_CLASS = (
     "`asks` and `at_rest` need a user-defined Protocol: pass its class. A built-in protocol takes "
     "`workload`, or sim.ask(…) after start()"
@@ -73,7 +78,8 @@ class Scenario:
 
     - `parameters` overrides its class attributes: `{"rounds": 2}`.
     - `classes` makes a peer, several peers or a group run another class: `{3: Traitor}`.
-    - `graph` limits who can send to whom: a networkx graph, a list of edges, or a dict of lists.
+    - `graph` limits who can send to whom: a networkx graph or view, any iterable of edges, or a
+      dict of lists. An edge may have a `latency`. `peer` and `labels` translate nodes.
     - `every_event=True` makes simulations check `invariants` after every event, not 21 times.
     - `simulate_at_rest=True` makes simulations evaluate `at_rest` too, at their end.
     - `progress_within="10 s"` does so also if the protocol never stops. It is how long `at_rest`
@@ -106,9 +112,10 @@ class Scenario:
             text = f"{about!r} is only the title: pass protocol={about!r} to run that protocol"
             warnings.warn(text, stacklevel=2)
         title = about if isinstance(about, str) else about.__name__
-        self._keys: dict[str, Any] = {"title": title, **copy.deepcopy(keys)}
-        if keys.get("graph") is not None and "peers" not in keys:
-            self._keys["peers"] = len(_graph.neighbours(self._keys["graph"]))
+        captured = {key: _captured(key, value) for key, value in keys.items()}
+        self._keys: dict[str, Any] = {"title": title, **copy.deepcopy(captured)}
+        self._has_own_peers = "peers" in keys
+        self._use_graph(captured.get("graph"))
         if faults := _several(faults, dict):
             self._keys["fault"] = self._faults_with(faults)
         self._asks = _several(asks, Ask)
@@ -123,9 +130,22 @@ class Scenario:
         elif self._asks or self._at_rest:
             raise PeerglassError(_NEEDS_A_CLASS)
 
+    def _use_graph(self, graph: Any) -> None:
+        self._graph = None if graph is None else _graph.Graph(graph)
+        if self._graph is not None and not self._has_own_peers:
+            self._keys["peers"] = len(self._graph.numbered(None).labels)
+
     @property
     def _shares_files(self) -> bool:
         return self._protocol is not None and issubclass(self._protocol, Kademlia)
+
+    @property
+    def _handles_own_commands(self) -> bool:
+        """Whether a class has another `on_command` than that of `Kademlia` or `Swarm`."""
+        classes = self._keys.get("classes")
+        others = classes.values() if isinstance(classes, Mapping) else ()
+        handlers = {getattr(it, "on_command", None) for it in (self._protocol, *others)}
+        return bool(handlers - {None, Kademlia.on_command, Swarm.on_command})
 
     @property
     def _runs_kademlia(self) -> bool:
@@ -158,6 +178,7 @@ class Scenario:
             new._keys = tomllib.loads(text)
         except tomllib.TOMLDecodeError as why:
             raise PeerglassError(f"cannot use the scenario {file}: {why}") from why
+        new._has_own_peers = "peers" in new._keys
         return new
 
     @property
@@ -174,6 +195,28 @@ class Scenario:
     def asks(self) -> tuple[Ask, ...]:
         """The commands that are scheduled for a `Protocol` class."""
         return self._asks
+
+    @property
+    def labels(self) -> tuple[Any, ...]:
+        """The node of `graph` that each peer stands for, by the peer's number."""
+        return self._numbered_graph("labels").labels
+
+    def peer(self, label: Any) -> Peer:
+        """Returns the peer that stands for a node of `graph`.
+
+        >>> lab = Scenario(Protocol, graph=[("oslo", "bern"), ("bern", "rome")])
+        >>> lab.peer("oslo"), lab.labels
+        (p1, ('bern', 'oslo', 'rome'))
+        """
+        numbers = self._numbered_graph("peer").numbers
+        if label not in numbers:
+            raise PeerglassError(f"`graph` has no node {label!r}: pass one of scenario.labels")
+        return Peer(numbers[label])
+
+    def _numbered_graph(self, name: str) -> _graph.Numbered:
+        if self._graph is None:
+            raise PeerglassError(f"`{name}` needs a graph: pass graph=… to the Scenario")
+        return self._graph.numbered(self._keys.get("peers"))
 
     def __getitem__(self, key: str) -> Any:
         """Returns the value of a key. A dotted key reaches into a table: `network.loss`."""
@@ -192,7 +235,9 @@ class Scenario:
         new = copy.copy(self)
         new._keys = copy.deepcopy(self._keys)
         new._text = None
-        for key, value in {**(changes or {}), **keys}.items():
+        changes = {**(changes or {}), **keys}
+        new._has_own_peers |= "peers" in changes
+        for key, value in changes.items():
             if key in ("invariants", "laws"):
                 new._laws = _several(value, Callable)
             elif key in ("asks", "at_rest") and new._protocol is not None:
@@ -202,13 +247,16 @@ class Scenario:
                 new._protocol = value
                 new._keys.pop(key, None)
             elif key == "protocol" and value != "python" and new._has_workloads:
-                new._protocol = None
+                new._protocol = new._graph = None
                 new._keys = {name: it for name, it in new._keys.items() if name not in PYTHON_KEYS}
                 new._keys[key] = value
             elif key == "faults":
                 new._keys["fault"] = [*map(as_table, _several(value, dict))]
             else:
+                value = _captured(key, value)
                 new._set(key.split("."), copy.deepcopy(value))
+                if key.partition(".")[0] == "graph":
+                    new._use_graph(value if key == "graph" else new._keys["graph"])
         return new
 
     def _set(self, path: list[str], value: Any) -> None:
@@ -246,17 +294,25 @@ class Scenario:
             keys = {key: value for key, value in keys.items() if key not in PYTHON_KEYS}
             keys |= {"protocol": "python", "workload": asked}
             if self._shares_files:
-                _arguments.refuse_for_file_sharing(self._protocol, self._keys, self._asks)
-                keys["workload"] = self._keys.get("workload")
+                unheard = bool(asked) and not self._handles_own_commands
+                _arguments.refuse_for_file_sharing(self._protocol, self._keys, unheard=unheard)
+                _arguments.refuse_ask_workloads(self._workloads)
+                # Asks come last, because the place of a workload seeds its RNG.
+                keys["workload"] = [*self._workloads, *asked] or None
             elif discovery.is_discovery(self._protocol):
                 keys["workload"] = discovery.workload(self._protocol, self._keys, self._asks)
             else:
                 keys.setdefault("duration", f"{last // 10**9 + 30} s")
         elif key := next((key for key in PYTHON_KEYS if key in keys), None):
             raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
-        elif any(keys.get(key) is not None for key in ("asks", "at_rest")):
+        elif self._asks or any(keys.get(key) is not None for key in ("asks", "at_rest")):
             raise PeerglassError(_NEEDS_A_CLASS)
         return _native.scenario_to_toml(_arguments.to_json(keys, Keys))
+
+    @property
+    def _workloads(self) -> list[Any]:
+        workloads = self._keys.get("workload") or []
+        return [*workloads] if isinstance(workloads, list | tuple) else [workloads]
 
     def simulate(
         self,
@@ -317,18 +373,19 @@ class Scenario:
             text, file, protocol = scenario._for_engine(seed)
             outcome = protocol.outcome if protocol else Outcome()
             try:
-                broken = _native.simulate(
-                    text,
-                    file,
-                    where,
-                    protocol=protocol,
-                    seed=seed,
-                    capture=capture,
-                    force=force,
-                    progress=tell,
-                    builtin_laws=self._has_builtin_laws,
-                    on_demand=None if folder or _eager else unrecorded.append,
-                )
+                with self._global_rngs(protocol, seed) as rngs:
+                    broken = _native.simulate(
+                        text,
+                        file,
+                        where,
+                        protocol=protocol,
+                        seed=seed,
+                        capture=capture,
+                        force=force,
+                        progress=partial(rngs.outside, tell),
+                        builtin_laws=self._has_builtin_laws,
+                        on_demand=None if folder or _eager else unrecorded.append,
+                    )
             except KeyboardInterrupt as stopped:
                 vars(stopped)["run"] = result(outcome)
                 stopped.add_note("sys.last_value.run holds the partial run")
@@ -337,10 +394,13 @@ class Scenario:
                 tell(1.0)
         run = result(outcome)
         outcome.warn_of_unrest()
+        outcome.warn_of_spared()
         if broken is not None:
             error = LawBroken(broken)
             error.run = run
             raise error
+        if self._shares_files:
+            outcome.warn_of_missed_asks()
         return run
 
     def start(
@@ -382,8 +442,14 @@ class Scenario:
             _warn_of_void_partitions(scenario._keys.get("fault") or (), self._keys.get("peers"))
         if self._keys.get("expect"):
             with scenario._naming_arguments():
-                _native.check_expected(*scenario._for_engine())
+                text, file, setup = scenario._for_engine()
+                with self._global_rngs(setup, None):
+                    _native.check_expected(text, file, setup)
         return scenario
+
+    def _global_rngs(self, setup: Setup | None, seed: int | None) -> GlobalRngs:
+        seed = self._keys.get("seed") if seed is None else seed
+        return GlobalRngs(setup.classes if setup else (), _DEFAULT_SEED if seed is None else seed)
 
     def _faults_with(self, more: Iterable[Any]) -> list[Any]:
         return [*(self._keys.get("fault") or ()), *map(as_table, more)]
@@ -395,11 +461,8 @@ class Scenario:
             yield
         except PeerglassError as error:
             if self._text is None and self._file.name in str(error):
-                has_asks = self._protocol is not None and not self._has_workloads
-                text = self.to_toml()
-                error.args = (
-                    _key_errors.reworded(str(error), text, self._file, has_asks=has_asks),
-                )
+                text, first = self.to_toml(), len(self._workloads)
+                error.args = (_key_errors.reworded(str(error), text, self._file, first_ask=first),)
             raise
 
     @property
@@ -540,7 +603,8 @@ class Scenario:
         if self._shares_files:
             table = self._keys.get("kademlia") or {}
             parameters = {it: table[it] for it in ("k", "alpha") if table.get(it)} | {**parameters}
-        graph = self._keys.get("graph")
+        count = self._keys.get("peers")
+        graph = self._graph and self._graph.numbered(count)
         runs = _classes.configured([protocol, *chosen.values()], parameters)
         kinds = {given: (made, survivors(given)) for given, made in runs.items()}
         originals = [ask.command for ask in self._asks]
@@ -557,7 +621,8 @@ class Scenario:
             every_event=bool(self._keys.get("every_event")),
             shows_attributes=show._shows_attributes,
             shares_files=self._shares_files,
-            graph=None if graph is None else _graph.neighbours(graph, self._keys.get("peers")),
+            graph=None if graph is None else graph.neighbours(count),
+            latencies=[] if graph is None else graph.latencies(),
             outcome=Outcome(originals),
         )
         peers = _classes.by_peer(
@@ -575,6 +640,14 @@ class Scenario:
             raise _guesses.no_attribute("Scenario", name, f"{type(self).__name__!r} object")
 
 
+def _captured(key: str, value: Any) -> Any:
+    """Returns the value of a key, which may be dotted, in a form that every run reads alike."""
+    if key == "graph":
+        return _graph.captured(value)
+    # Parameters reach the protocol as they are.
+    return value if key.partition(".")[0] == "parameters" else listed_within(value)
+
+
 def _several(given: Any, one: Any) -> tuple[Any, ...]:
     """Returns `given` as a tuple, wrapping a single instance of `one`."""
-    return (given,) if isinstance(given, one) else tuple(given)
+    return (given,) if isinstance(given, one) else tuple(in_order(given))

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, cast
+from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar
 
 from peerglass import _arguments, _gaps, _native, _platform
 from peerglass._interrupt import DeferredInterrupt
@@ -29,7 +29,6 @@ from peerglass.topology import Topology
 from peerglass.units import Duration, as_text, nanoseconds, seconds
 
 if TYPE_CHECKING:
-    from peerglass._outcome import Outcome
     from peerglass.scenario import Scenario
 
 T = TypeVar("T")
@@ -38,6 +37,7 @@ Hook = Callable[[int, "_native.Packet", int], tuple[str, Any] | None]
 
 _NOT_IN_FLIGHT = "it is no longer in flight, or its arrival has changed: take it from sim.in_flight"
 _CALLS = "for a key of your own, call sim.peers[0].put(key, value), get(key) or lookup(key)"
+_KINDS_OF_FILE_SHARING = ("lookup", "publish", "fetch", "put", "get", "join", "leave")
 _INTERVENTIONS = {
     "heal": "cannot heal: there is no partition now",
     "fire": "cannot fire the timer: it is no longer pending: take it from sim.timers",
@@ -91,6 +91,7 @@ class Simulation:
         self.intercept = intercept
         self._scenario, self._force, self._laws = scenario, force, list(laws)
         self._outcome = setup.outcome if setup else None
+        self._rngs = scenario._global_rngs(setup, self.seed)
         self._view = View(self._native, self._outcome)
         self._peers: tuple[LivePeer, ...] = ()
         self._done: list[Action] = []
@@ -249,6 +250,8 @@ class Simulation:
         run = self._close(is_complete=True)
         if self._outcome is not None:
             self._outcome.warn_of_unrest()
+            if self._scenario._shares_files:
+                self._outcome.warn_of_missed_asks()
         return run
 
     def fork(self, at: Duration | None = None) -> Simulation:
@@ -282,7 +285,7 @@ class Simulation:
         if expected not in (None, twin._native.fingerprint) or twin._timed:
             raise PeerglassError(
                 "cannot fork: repeating the run gave other records. Handlers must use only `self` "
-                "and `cx` (no globals, `random` or clocks), and `state` must not be changed"
+                "and `cx` (no globals or clocks), and `state` must not be changed"
             )
         twin.intercept, twin._laws = self.intercept, self._laws
         if not is_earlier:
@@ -308,11 +311,13 @@ class Simulation:
         """Issues a command to `peer`, at once or at the time `at`. A peer that is down misses it.
 
         For a built-in protocol, `command` is the `kind` of a `[[workload]]`, and `keys` are the
-        other keys that this kind needs: `sim.ask(3, "fetch", content="film")`.
+        other keys that this kind needs: `sim.ask(3, "fetch", content="film")`. So it is for
+        a subclass of `Kademlia`, whose own `on_command` gets every other command.
         """
         if is_discovery(self._scenario.protocol):
             raise PeerglassError("cannot ask a Discovery: its commands come from its `workload`")
-        is_python = self._takes_commands
+        is_kind = isinstance(command, str) and command in _KINDS_OF_FILE_SHARING
+        is_python = self._takes_commands or (self._scenario._handles_own_commands and not is_kind)
         if extra := sorted(keys.keys() - (() if is_python else ("content", "popularity"))):
             remedy = f"; {_CALLS}" if extra[0] in ("key", "value") else ""
             raise PeerglassError(f"cannot ask: `{extra[0]}` is no key of a single command{remedy}")
@@ -506,12 +511,12 @@ class Simulation:
                     self._replies[peer, self._tag] = None
                 return refusal and f"cannot {request[0]}: {refusal}"
             workload, command = action.value
-            if not self._takes_commands:
+            if self._outcome is None or json.loads(workload)["kind"] != "ask":
                 refusal = self._native.ask(workload, None, hook)
                 return refusal and f"cannot ask: {refusal}"
             # A law may read the history before the call returns.
-            commands = cast("Outcome", self._outcome).commands
-            commands[len(commands) + 1] = command
+            commands = self._outcome.commands
+            commands[self._native.last_ask + 1] = command
             refusal = self._native.ask(workload, copy.deepcopy(command), hook)
             if refusal is not None:
                 commands.popitem()
@@ -527,11 +532,14 @@ class Simulation:
             raise self._stopped()
         self._native.check_running()
         try:
-            result = work(self._decide if self.intercept or self._verdicts else None)
+            with self._rngs:
+                result = work(self._decide if self.intercept or self._verdicts else None)
             broken = self._native.violation() or self._broken_law()
         except BaseException as error:
             self._stopped_by = type(error).__name__
             raise
+        if self._outcome is not None:
+            self._outcome.warn_of_spared()
         if broken is not None:
             self._stopped_by = LawBroken.__name__
             error = LawBroken(broken)
@@ -544,7 +552,7 @@ class Simulation:
         if action is not None and action.time_ns != time:
             raise self._mismatch(action)
         if action is None and self.intercept is not None:
-            action = Intercepted(packet, number, time)._ask(self.intercept)
+            action = self._rngs.outside(Intercepted(packet, number, time)._ask, self.intercept)
         if action is None:
             return None
         self._done.append(action)

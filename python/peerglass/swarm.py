@@ -44,7 +44,7 @@ class Request:
     block: int | None
 
 
-@message
+@message(delivery="stream")
 class Block:
     file: int
     block: int

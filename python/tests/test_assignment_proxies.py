@@ -140,6 +140,14 @@ class Drawn(pg.Protocol):
     @pg.shows
     def show(self, show): show.cells("log", self.table, solid=0)
 
+@pg.message(delivery="stream")
+class Reliable:
+    n: int
+
+class Streamer(pg.Protocol):
+    def on_command(self, command, cx):
+        for n in range(9): cx.send(1, Reliable(random.randrange(1000)))
+
 class Forger(pg.Protocol):
     def __peerglass_show__(self): return FORGED
 
@@ -183,6 +191,13 @@ def both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Compare]:
 def scenario(protocol: type[pg.Protocol], **more: Any) -> pg.Scenario:
     order = sys.modules["shared_helper"].Order("go")
     return pg.Scenario(protocol, peers=3, asks=[pg.ask(0, order)], **more)
+
+
+def test_a_stream_stays_one_and_random_follows_the_seed(both: Compare) -> None:
+    def received(solution: Any) -> list[Any]:
+        return [*scenario(solution.Streamer).simulate(faults=pg.copies(1)).rows("kind == received")]
+
+    assert len(both(received)) == 9
 
 
 def test_simulations_give_the_same_records(both: Compare) -> None:

@@ -261,7 +261,7 @@ def test_a_scenario_does_not_undo_the_attributes_of_a_variant() -> None:
     assert generals.check(protocol=few, copies=3).verdict == "held"
 
 
-def test_a_search_of_seeds_reports_the_system_clock_and_the_global_rng() -> None:
+def test_a_search_of_seeds_reports_the_system_clock_but_not_the_seeded_rng() -> None:
     class Random(BenOr):
         def coin(self, cx: pg.Context) -> int:
             return random.choice([0, 1])
@@ -271,10 +271,10 @@ def test_a_search_of_seeds_reports_the_system_clock_and_the_global_rng() -> None
             super().start(cx)
             self._started = time.time()
 
-    for protocol, name in ((Random, "random"), (Timed, "time")):
-        for runs in ({"seeds": 1}, {"seed": 1}):
-            report = course.load("ben-or").check(protocol=protocol, **runs)
-            assert report.verdict == "undecided" and any(f"`{name}." in gap for gap in report.gaps)
+    for runs in ({"seeds": 1}, {"seed": 1}):
+        report = course.load("ben-or").check(protocol=Timed, **runs)
+        assert report.verdict == "undecided" and any("`time." in gap for gap in report.gaps)
+        assert course.load("ben-or").check(protocol=Random, **runs).verdict == "held"
 
 
 def test_a_counterexample_mentions_the_system_clock() -> None:

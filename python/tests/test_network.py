@@ -157,7 +157,9 @@ def test_a_python_peer_without_bootstrap_peers_recovers_from_a_partition() -> No
 @both
 def test_a_value_that_is_too_large_and_a_join_without_an_answer_fail(lab: pg.Scenario) -> None:
     sim = started(lab)
-    with pytest.raises(pg.PeerglassError, match="65536"):
+    assert sim.peers[0].put("largest", bytes(65536)).wait() == 11
+    assert sim.peers[5].get("largest").wait() == bytes(65536)
+    with pytest.raises(pg.PeerglassError, match="has 65537 bytes: put at most 65536"):
         sim.peers[0].put("large", bytes(65537)).wait()
     sim.inject(pg.loss(1))
     with pytest.raises(pg.PeerglassError, match="no peer has answered"):
@@ -361,7 +363,6 @@ def test_a_dict_has_one_way_edges_and_no_message_leaves_the_graph() -> None:
 @pytest.mark.parametrize(
     ("keys", "remedy"),
     [
-        ({"graph": [("a", "b")]}, "number the nodes"),
         ({"graph": 5}, "a list of edges"),
         ({"graph": [(0, 3)], "peers": 2}, "raise `peers`"),
         ({"peers": 2}, "pass graph="),

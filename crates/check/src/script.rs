@@ -122,7 +122,7 @@ impl Act {
 }
 
 /// Returns the script of a run without partitions.
-pub(crate) fn of_path<S: System>(path: &[Moment<S>], details: &[Detail]) -> Vec<Cue> {
+pub(crate) fn of_path<S: System>(system: &S, path: &[Moment<S>], details: &[Detail]) -> Vec<Cue> {
     // The sender, the receiver, the message, and whether it is returned.
     let mut flights = Vec::<((usize, usize, &S::Message, bool), Origin)>::new();
     let (mut cues, mut down) = (Vec::new(), BTreeSet::new());
@@ -159,6 +159,13 @@ pub(crate) fn of_path<S: System>(path: &[Moment<S>], details: &[Detail]) -> Vec<
                 };
                 if down.contains(&peer) && detail.outcome > 0 {
                     flights.push(((peer, *from, message, true), Origin { cue, nth: 0 }));
+                }
+                // As in `World::close_stream`.
+                let is_closed = detail.is_cut_off && system.is_streamed(message);
+                let mut notices = flights.iter().map(|it| it.0).filter(|it| it.3);
+                let is_notified = notices.any(|it| (it.0, it.1) == (*from, peer));
+                if is_closed && !is_notified && !down.contains(&peer) {
+                    flights.push(((*from, peer, message, true), Origin { cue, nth: 0 }));
                 }
                 act
             }

@@ -270,7 +270,7 @@ impl<S: System> Search<'_, '_, S> {
         };
         let path = report.broken.as_ref().map_or(&[][..], |it| &it.path);
         Ok(Exploration {
-            script: script::of_path(path, &details),
+            script: script::of_path(self.world.system, path, &details),
             report,
             gaps,
             details,

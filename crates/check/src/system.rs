@@ -72,6 +72,13 @@ pub trait System {
         self.handle_with_gaps(peer, state, now, event, gaps)
     }
 
+    /// Returns whether `message` travels on the stream from its sender to its receiver, as in the
+    /// simulator. A stream delivers its messages once and in order. It loses some only if one of
+    /// its peers crashes or a partition separates them, and its peers then learn of that.
+    fn is_streamed(&self, _message: &Self::Message) -> bool {
+        false
+    }
+
     /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that
     /// the sender of a message to a crashed peer is notified, and that it is not.
     fn handles_unreachable(&self) -> bool {

@@ -2,6 +2,7 @@
 
 mod fifo;
 mod moments;
+mod streams;
 
 use core::hash::Hash;
 use core::time::Duration;
@@ -50,7 +51,9 @@ pub(crate) struct Packet<M> {
     pub(crate) message: M,
     /// Whether it returns to its sender `to`, as the notice that `from` is unreachable.
     pub(crate) is_returned: bool,
-    /// How many packets are ahead of it on a FIFO link; otherwise 0.
+    /// Whether it travels on a stream ([`System::is_streamed`]).
+    pub(crate) is_streamed: bool,
+    /// How many packets are ahead of it on a FIFO link or a stream; otherwise 0.
     place: u32,
 }
 
@@ -58,7 +61,7 @@ impl<M> Packet<M> {
     /// Returns whether it can be lost or duplicated. A message to oneself crosses no link. A notice
     /// is optional anyway, and the driver gives at most one for a message.
     pub(crate) fn can_fail(&self) -> bool {
-        !self.is_returned && self.from != self.to
+        !self.is_returned && !self.is_streamed && self.from != self.to
     }
 }
 
@@ -78,7 +81,7 @@ pub(crate) enum Happening {
     Lose {
         packet: u32,
     },
-    /// A message is lost together with its sender, which has crashed for good.
+    /// A message is lost together with its sender, which has crashed for good or was streaming it.
     CutOff {
         packet: u32,
     },
@@ -113,6 +116,18 @@ struct Effect {
     delays: Rc<[Duration]>,
     /// Whether it drew random numbers of which only some were tried.
     is_sampled: bool,
+}
+
+impl Effect {
+    /// Returns what happens without a handler: the peer becomes `local`, and `sent` is in flight.
+    fn sending(local: u32, sent: &[u32]) -> Self {
+        Self {
+            local,
+            sent: sent.into(),
+            delays: Rc::default(),
+            is_sampled: false,
+        }
+    }
 }
 
 fn is_sampled(effects: &[Effect]) -> bool {
@@ -179,6 +194,8 @@ pub(crate) struct World<'s, S: System> {
     /// For FIFO links: the number of a packet at another place, and the way back to place 0.
     places: HashMap<(u32, u32), u32, Quick>,
     heads: HashMap<u32, u32, Quick>,
+    /// Whether any packet so far travels on a stream.
+    has_streams: bool,
     /// What came of a handler's call with a salt: it is made once.
     calls: HashMap<(u32, Call, u32), Rc<[Effect]>, Quick>,
     /// Why runs were skipped.
@@ -205,6 +222,7 @@ impl<'s, S: System> World<'s, S> {
             packets: Numbers::new(),
             places: HashMap::default(),
             heads: HashMap::default(),
+            has_streams: false,
             calls: HashMap::default(),
             gaps: clock.into_iter().collect(),
         }
@@ -277,7 +295,7 @@ impl<'s, S: System> World<'s, S> {
 
     /// Returns the size limit that a state exceeds, if any.
     pub(crate) fn excess(&self, row: &Row) -> Option<Gap> {
-        let plain = (self.model.fifo && row.packets.len() > MAX_EQUAL_MESSAGES)
+        let plain = (self.has_queues() && row.packets.len() > MAX_EQUAL_MESSAGES)
             .then(|| self.without_places(row));
         if plain
             .as_ref()
@@ -321,7 +339,7 @@ impl<'s, S: System> World<'s, S> {
                 all.push(Happening::CutOff { packet });
             }
             // To lose a packet further back is the same as to lose it once it is first.
-            if self.model.fifo && self.packet(packet).place > 0 {
+            if self.packet(packet).place > 0 {
                 continue;
             }
             all.push(Happening::Deliver {
@@ -365,12 +383,13 @@ impl<'s, S: System> World<'s, S> {
         all
     }
 
-    /// Returns whether a packet may be lost with its sender, which has crashed for good.
+    /// Returns whether a packet may be lost with its sender, which is down.
     fn can_be_cut_off(&self, row: &Row, number: u32) -> bool {
-        self.model.permanent_crashes && {
+        (self.model.permanent_crashes || self.has_streams) && {
             let packet = self.packet(number);
-            let is_orphan = !packet.is_returned && !self.local(row.peers[packet.from]).up;
-            is_orphan && (!self.model.fifo || self.is_last(row, number))
+            (self.model.permanent_crashes || packet.is_streamed)
+                && !(packet.is_returned || self.local(row.peers[packet.from]).up)
+                && self.is_last(row, number)
         }
     }
 
@@ -390,7 +409,7 @@ impl<'s, S: System> World<'s, S> {
     /// What something does to the system.
     pub(crate) fn step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
         let step = self.unordered_step(row, what, 0)?;
-        Ok(if self.model.fifo {
+        Ok(if self.has_queues() {
             self.in_order(row, step)
         } else {
             step
@@ -412,7 +431,11 @@ impl<'s, S: System> World<'s, S> {
         };
         let (peer, call, gone) = match what {
             Happening::Lose { packet } | Happening::CutOff { packet } => {
-                return Ok(only(Some(packet)));
+                return Ok(Step {
+                    peer: self.packet(packet).to as u32,
+                    effects: self.close_stream(row, packet),
+                    ..only(Some(packet))
+                });
             }
             Happening::Deliver { packet, copy } => {
                 let Packet {
@@ -534,30 +557,27 @@ impl<'s, S: System> World<'s, S> {
     }
 
     fn silent(&mut self, local: Local<S>) -> Effect {
-        Effect {
-            local: self.locals.number(local),
-            sent: Rc::default(),
-            delays: Rc::default(),
-            is_sampled: false,
-        }
+        Effect::sending(self.locals.number(local), &[])
     }
 
     /// A message reaches a peer that is down: it vanishes, or returns to its sender.
     fn refuse(&mut self, local: u32, packet: &Packet<S::Message>) -> Vec<Effect> {
-        let notice = self.packets.number(Packet {
-            from: packet.to,
-            to: packet.from,
-            message: packet.message.clone(),
+        let notice = self.notice(packet.from, packet.to, &packet.message);
+        [&[][..], &[notice]]
+            .map(|sent| Effect::sending(local, sent))
+            .into()
+    }
+
+    /// Returns the notice for `peer` that `other` is unreachable, which `message` has caused.
+    fn notice(&mut self, peer: usize, other: usize, message: &S::Message) -> u32 {
+        self.packets.number(Packet {
+            from: other,
+            to: peer,
+            message: message.clone(),
             is_returned: true,
+            is_streamed: false,
             place: 0,
-        });
-        let effect = |sent: &[u32]| Effect {
-            local,
-            sent: sent.into(),
-            delays: Rc::default(),
-            is_sampled: false,
-        };
-        vec![effect(&[]), effect(&[notice])]
+        })
     }
 
     fn effect(&mut self, from: usize, before: &Local<S>, outcome: Outcome<S>) -> Effect {
@@ -567,11 +587,14 @@ impl<'s, S: System> World<'s, S> {
         local.timers.set(outcome.timers, self.system.reads_clock());
         local.told.extend(outcome.told);
         let sent = outcome.sent.into_iter().map(|(to, message)| {
+            let is_streamed = from != to && self.system.is_streamed(&message);
+            self.has_streams |= is_streamed;
             self.packets.number(Packet {
                 from,
                 to,
                 message,
                 is_returned: false,
+                is_streamed,
                 place: 0,
             })
         });

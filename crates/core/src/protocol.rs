@@ -144,6 +144,17 @@ pub trait Protocol: Sized {
         None
     }
 
+    /// Returns whether `message` is a packet whatever its size. Otherwise a simulator puts a large
+    /// one on a [stream](self#streams). [`Protocol::streamed`] takes precedence.
+    fn is_packet(_message: &Self::Message) -> bool {
+        false
+    }
+
+    /// Takes the simulator's report that only its size puts `message` on a stream, where
+    /// `fault` does not reach it: `loss`, `duplication` or `reordering`.
+    #[doc(hidden)]
+    fn note_spared(_config: &Self::Config, _message: &Self::Message, _fault: &'static str) {}
+
     /// Handles the report that the stream to `to` has taken or given up `bytes` of bulk data. Every
     /// byte is reported once, unless `to` is reported [unreachable](Protocol::on_unreachable) or
     /// this peer restarts.

@@ -42,6 +42,8 @@ mod forgery;
 pub mod formula;
 mod heard;
 pub mod hunt;
+#[doc(hidden)]
+pub mod internal;
 pub mod laws;
 pub mod live;
 pub mod memory;

@@ -1,18 +1,20 @@
 //! From `[network]` and `[[nat]]` to the simulator's network.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use peerglass_core::Peer;
 use peerglass_sim::network::{Geographic, LastMile, Matrix, MatrixError, Places, Plane, Rows};
 use peerglass_sim::{
     Access, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, SetupError, Spread,
 };
 use thiserror::Error;
 
-use crate::Scenario;
 use crate::scenario::{self, BandwidthSpec, LatencySpec, LossSpec, SpreadSpec};
 use crate::table::Table;
 use crate::units::{Rate, Share};
+use crate::{RunError, Scenario};
 
 /// With `bandwidth = "max-min"`, messages of this size or more travel on streams.
 const BULK: u64 = 16 << 10;
@@ -82,16 +84,36 @@ pub(crate) fn of(scenario: &Scenario, sends_bulk: bool) -> Result<Network, Netwo
             duplicate: spec.duplicate.0,
             corrupt: spec.corrupt.0,
         },
-        bulk: match spec.bandwidth {
-            BandwidthSpec::MaxMin => Some(BULK),
-            BandwidthSpec::Queue => sends_bulk.then_some(BEYOND_DATAGRAMS),
-        },
+        bulk: (sends_bulk || spec.bandwidth == BandwidthSpec::MaxMin)
+            .then(|| stream_threshold(spec.bandwidth)),
         access: Access {
             up: link(spec.up, spec.buffer.0),
             down: link(spec.down, spec.buffer.0),
         },
         ..Network::default()
     })
+}
+
+/// Returns the size in bytes from which messages travel on streams, if the network has any.
+#[must_use]
+pub const fn stream_threshold(bandwidth: BandwidthSpec) -> u64 {
+    match bandwidth {
+        BandwidthSpec::MaxMin => BULK,
+        BandwidthSpec::Queue => BEYOND_DATAGRAMS,
+    }
+}
+
+/// Gives some `links`, by sender and receiver, latencies that replace the network's.
+///
+/// # Errors
+/// Fails if one of them or the network's latency is invalid.
+pub fn set_link_latencies(
+    scenario: &mut Scenario,
+    links: BTreeMap<(Peer, Peer), Duration>,
+) -> Result<(), RunError> {
+    let table = Matrix::sparse(links, latency(scenario)?)?;
+    scenario.origin.latency = Some(Latency::Matrix(table));
+    Ok(())
 }
 
 pub(crate) fn latency(scenario: &Scenario) -> Result<Latency, NetworkError> {

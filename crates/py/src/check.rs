@@ -1,9 +1,11 @@
 //! Model checking of protocols written in Python.
 
+mod global_rngs;
 mod handlers;
 mod order;
 mod probes;
 pub(crate) mod request;
+mod sent;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +25,9 @@ use crate::data::Data;
 use crate::error::PeerglassError;
 use crate::laws::{judge, seen, world};
 use crate::protocol::Told;
+use global_rngs::GlobalRngs;
 use request::{Method, Request};
+pub(crate) use sent::Sent;
 
 /// How the text about a run that reaches the goal begins.
 const GOAL: &str = "the goal";
@@ -36,6 +40,11 @@ pub(crate) struct Students {
     pub(crate) class: Arc<Class>,
     pub(crate) asks: Vec<Vec<usize>>,
     model: Model,
+    /// The size in bytes from which messages travel on streams, unless their class decides.
+    stream_threshold: u64,
+    /// A fault that the search injects into packets, and not into streams.
+    fault_of_packets: Option<&'static str>,
+    global_rngs: GlobalRngs,
     /// The cache of peers as laws see them; `None` once a law is known to change them.
     shown: RefCell<Option<Shown>>,
     /// Whether the clock is a part of the state: that makes many more of them.
@@ -100,6 +109,9 @@ pub(crate) fn search(
     let method = request.method(class.progress_within)?;
     let mut system = Students {
         model: request.model(),
+        stream_threshold: request.stream_threshold(),
+        fault_of_packets: request.fault_of_packets(),
+        global_rngs: GlobalRngs::new(request.rngs.clone_ref(py)),
         class: Arc::clone(&class),
         asks: of,
         shown: RefCell::new(Some(Shown::new())),
@@ -369,7 +381,7 @@ impl Students {
                 } else {
                     "message"
                 };
-                (what, Some(*from), message.to_python(py)?.unbind())
+                (what, Some(*from), message.data.to_python(py)?.unbind())
             }
             What::Timer(timer) => ("timer", None, timer.to_python(py)?.unbind()),
             What::Ask(number) => {
@@ -386,7 +398,7 @@ impl Students {
         let sent = moment
             .sent
             .iter()
-            .map(|(to, message)| Ok((*to, message.to_python(py)?)));
+            .map(|(to, message)| Ok((*to, message.data.to_python(py)?)));
         dict.set_item("sent", sent.collect::<PyResult<Vec<_>>>()?)?;
         let told = moment
             .told

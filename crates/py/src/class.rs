@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
-use peerglass_core::Operation;
 use peerglass_core::show::STATE;
+use peerglass_core::{Operation, Peer};
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
 
@@ -28,6 +28,8 @@ pub(crate) struct Setup {
     shows_attributes: bool,
     shares_files: bool,
     graph: Option<Vec<Vec<u32>>>,
+    /// Sender, receiver and nanoseconds.
+    latencies: Vec<(u32, u32, u64)>,
     outcome: Option<Py<PyAny>>,
 }
 
@@ -42,8 +44,9 @@ pub(crate) struct Class {
     others: BTreeMap<u32, Kind>,
     /// What applications ask for, by the number of the command.
     pub(crate) asks: Vec<Py<PyAny>>,
-    /// The commands that were added while a simulation ran. Their numbers follow those of `asks`.
-    added: Mutex<Vec<Py<PyAny>>>,
+    /// The commands that were added while a simulation ran, by index. The calls of file sharing
+    /// take indices in between.
+    added: Mutex<BTreeMap<usize, Py<PyAny>>>,
     /// Functions that hold for ever.
     pub(crate) laws: Vec<Py<PyAny>>,
     /// Functions that hold once the run is at rest.
@@ -58,6 +61,8 @@ pub(crate) struct Class {
     pub(crate) shares_files: bool,
     /// The sorted neighbours of each peer, if they may send to no others.
     pub(crate) graph: Option<Vec<Vec<u32>>>,
+    /// The edges of the graph that have latencies of their own.
+    pub(crate) latencies: BTreeMap<(Peer, Peer), Duration>,
     pub(crate) ledger: Ledger,
     /// What names of messages mean in it.
     pub(crate) messages: Known,
@@ -105,6 +110,7 @@ impl Class {
     pub(crate) fn new(setup: Setup) -> PyResult<Arc<Self>> {
         let kinds = setup.others.values().chain([&setup.main]);
         let messages = Python::attach(|py| Known::to(&distinct(py, kinds)))?;
+        let edge = |(from, to, nanos)| ((Peer(from), Peer(to)), Duration::from_nanos(nanos));
         Ok(Arc::new(Self {
             ledger: Ledger::new(setup.commands.len(), setup.outcome),
             others: setup.others,
@@ -117,6 +123,7 @@ impl Class {
             shows_attributes: setup.shows_attributes,
             shares_files: setup.shares_files,
             graph: setup.graph,
+            latencies: setup.latencies.into_iter().map(edge).collect(),
             ..Self::bare(setup.main, messages)
         }))
     }
@@ -155,6 +162,7 @@ impl Class {
             shows_attributes: false,
             shares_files: false,
             graph: None,
+            latencies: BTreeMap::new(),
             ledger: Ledger::default(),
             messages,
             raised: Mutex::new(None),
@@ -209,8 +217,7 @@ impl Class {
     /// Returns the command of the simulation's ask with this index.
     pub(crate) fn command(&self, py: Python<'_>, index: usize) -> Option<Py<PyAny>> {
         let added = self.added();
-        let later = || added.get(index - self.asks.len());
-        let command = self.asks.get(index).or_else(later);
+        let command = self.asks.get(index).or_else(|| added.get(&index));
         command.map(|command| command.clone_ref(py))
     }
 
@@ -220,15 +227,15 @@ impl Class {
         command: Py<PyAny>,
         schedule: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
-        self.added().push(command);
-        self.ledger.next_ask();
+        let index = self.ledger.next_ask() as usize - 1;
+        self.added().insert(index, command);
         schedule().inspect_err(|_| {
-            self.added().pop();
+            self.added().remove(&index);
             self.ledger.withdraw_ask();
         })
     }
 
-    fn added(&self) -> MutexGuard<'_, Vec<Py<PyAny>>> {
+    fn added(&self) -> MutexGuard<'_, BTreeMap<usize, Py<PyAny>>> {
         self.added.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

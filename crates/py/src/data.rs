@@ -268,6 +268,14 @@ impl Data {
         }
     }
 
+    /// Returns whether it travels on a stream or as a packet, if its class declares that.
+    pub(crate) fn is_streamed(&self) -> Option<bool> {
+        match self {
+            Data::Message(shape, _) => shape.is_streamed,
+            _ => None,
+        }
+    }
+
     /// As it stands in a record. An integer that no number there holds exactly becomes text.
     pub(crate) fn to_value(&self) -> Value {
         let list = |values: &[Data]| Value::List(values.iter().map(Data::to_value).collect());

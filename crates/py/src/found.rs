@@ -13,7 +13,7 @@ use peerglass_trace::replay::COUNTEREXAMPLE;
 use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
 use pyo3::prelude::*;
 
-use crate::check::Students;
+use crate::check::{Sent, Students};
 use crate::class::Class;
 use crate::data::Data;
 use crate::error::raise;
@@ -109,7 +109,7 @@ impl Run {
                     .note(now, me, none, |words| What::Timer(words.describe(&timer)))
             }
             path::What::Message { from, message } => self.arrive(
-                (*from, moment.peer, message.clone()),
+                (*from, moment.peer, message.data.clone()),
                 moment.surprise,
                 detail,
             ),
@@ -196,7 +196,7 @@ impl Run {
 
     fn effects(&mut self, moment: &Moment<Students>, cause: Cause) {
         let (now, me) = (self.now, Peer(moment.peer as u32));
-        for (to, message) in &moment.sent {
+        for (to, Sent { data: message, .. }) in &moment.sent {
             let said = Said::of(message.clone());
             let sent = self.journal.note(now, me, cause, |words| What::Sent {
                 to: Peer(*to as u32),

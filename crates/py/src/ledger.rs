@@ -29,6 +29,8 @@ pub(crate) struct Ledger {
     /// Whether a simulation's model has permanent crashes.
     has_permanent_crashes: AtomicBool,
     events: AtomicU64,
+    /// Whether the size of a message has spared it from a fault.
+    has_spared: AtomicBool,
 }
 
 impl Ledger {
@@ -97,8 +99,13 @@ impl Ledger {
         self.asks.fetch_max(number, Relaxed);
     }
 
+    /// Returns the highest number that an ask has.
+    pub(crate) fn last_ask(&self) -> u32 {
+        self.asks.load(Relaxed)
+    }
+
     pub(crate) fn is_ask(&self, number: u32) -> bool {
-        (1..=self.asks.load(Relaxed)).contains(&number)
+        (1..=self.last_ask()).contains(&number)
     }
 
     /// Returns the asks of a simulation that have reached a handler.
@@ -147,6 +154,15 @@ impl Ledger {
             let arguments = (ask, result.to_python(py)?);
             results.call_method1("setdefault", arguments).map(drop)
         })
+    }
+
+    /// Notes the first message that only its size has put on a stream, and the fault that this has
+    /// spared it from.
+    pub(crate) fn note_spared(&self, name: &str, fault: &str) {
+        if let (Some(outcome), false) = (&self.outcome, self.has_spared.swap(true, Relaxed)) {
+            // An `Outcome` takes any attribute.
+            let _ = Python::attach(|py| outcome.setattr(py, "spared", (name, fault)));
+        }
     }
 
     /// Notes how a warning goes on after "the `at_rest` laws", or `None` if they are decided.

@@ -27,6 +27,8 @@ pub(crate) struct Shape {
     pub(crate) style: Style,
     /// Whether an instance always keeps the same parts.
     pub(crate) is_frozen: bool,
+    /// Whether instances travel on streams or as packets. `None` leaves that to their size.
+    pub(crate) is_streamed: Option<bool>,
 }
 
 /// How records show an instance.
@@ -80,16 +82,17 @@ impl Shape {
 pub(crate) struct Message(Arc<Shape>);
 
 /// The arguments of [`Message::new`].
-type Arguments = (Py<PyType>, Py<PyTuple>, Option<Py<PyAny>>);
+type Arguments = (Py<PyType>, Py<PyTuple>, Option<Py<PyAny>>, Option<bool>);
 
 #[pymethods]
 impl Message {
     #[new]
-    #[pyo3(signature = (class, fields, codec = None))]
+    #[pyo3(signature = (class, fields, codec = None, is_streamed = None))]
     fn new(
         class: &Bound<'_, PyType>,
         fields: &Bound<'_, PyTuple>,
         codec: Option<Bound<'_, PyAny>>,
+        is_streamed: Option<bool>,
     ) -> PyResult<Self> {
         let lasting_name = |name: Bound<'_, PyAny>| -> PyResult<&'static str> {
             Ok(lasting(name.cast::<PyString>()?.to_str()?))
@@ -102,6 +105,7 @@ impl Message {
             codec: None,
             style: Style::Fields,
             is_frozen: true,
+            is_streamed,
         };
         if let Some(codec) = codec {
             shape.name = lasting_name(codec.getattr("name")?)?;
@@ -130,7 +134,8 @@ impl Message {
     fn __reduce__(&self, py: Python<'_>) -> (Py<PyType>, Arguments) {
         let shape = &self.0;
         let codec = shape.codec.as_ref().map(|codec| codec.clone_ref(py));
-        let arguments = (shape.class.clone_ref(py), shape.names.clone_ref(py), codec);
+        let (class, names) = (shape.class.clone_ref(py), shape.names.clone_ref(py));
+        let arguments = (class, names, codec, shape.is_streamed);
         (py.get_type::<Self>().unbind(), arguments)
     }
 }

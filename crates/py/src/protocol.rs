@@ -347,6 +347,19 @@ impl Protocol for Student {
         self.call(Input::Unreachable(peer), cx);
     }
 
+    fn streamed(message: &Said) -> Option<u32> {
+        // No bytes count as bulk data, because a Python protocol takes no reports of progress.
+        (message.data.is_streamed() == Some(true)).then_some(0)
+    }
+
+    fn is_packet(message: &Said) -> bool {
+        message.data.is_streamed() == Some(false)
+    }
+
+    fn note_spared(class: &Arc<Class>, message: &Said, fault: &'static str) {
+        class.ledger.note_spared(message.name, fault);
+    }
+
     fn show(&self, class: &Arc<Class>, show: &mut Show<'_>) {
         let Some(object) = self.object.as_ref().filter(|_| !class.has_raised()) else {
             return;
@@ -415,16 +428,20 @@ impl Said {
     }
 
     pub(crate) fn of(data: Data) -> Self {
-        let name = match data.shown() {
-            Data::Message(shape, _) => shape.name,
-            Data::Text(text) if text.len() <= 32 => lasting(text),
-            _ => "value",
-        };
         Self {
-            name,
+            name: Self::name_of(&data),
             data: Arc::new(data),
             whole: None,
             size: 0,
+        }
+    }
+
+    /// Returns the type that records give to a message.
+    pub(crate) fn name_of(data: &Data) -> &'static str {
+        match data.shown() {
+            Data::Message(shape, _) => shape.name,
+            Data::Text(text) if text.len() <= 32 => lasting(text),
+            _ => "value",
         }
     }
 }

@@ -20,6 +20,9 @@ impl Sharing for Students {
     fn call(&self, number: u64, call: Call) -> Option<Asked> {
         let (class, number) = (Class::numbered(self.class)?, number as u32);
         class.ledger.note_ask(number);
+        if matches!(call, Call::Own) {
+            return Some(Asked::planned(&class, number as usize - 1));
+        }
         let made = Python::attach(|py| command(py, call));
         let made = made.map_err(|error| class.raise(error, || "in the workload".to_owned()));
         let (name, command) = made.ok()?;

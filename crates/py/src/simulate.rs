@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use peerglass_archive::Recording;
 use peerglass_core::{Key, Time};
 use peerglass_lab::expect::{Expectation, Unmet};
+use peerglass_lab::internal::set_link_latencies;
 use peerglass_lab::laws::Laws;
 use peerglass_lab::scenario::ScenarioError;
 use peerglass_lab::stepping::sharing_row;
@@ -64,8 +65,12 @@ pub(crate) fn read(
         true => sharing_row::<Students>(),
         false => row::<Students>(),
     });
-    let scenario =
+    let mut scenario =
         Scenario::parse_about(&text, file, &protocols).map_err(|why| invalid(&why, &text))?;
+    if let Some(class) = class.filter(|class| !class.latencies.is_empty()) {
+        set_link_latencies(&mut scenario, class.latencies.clone())
+            .map_err(|why| raise("use the latencies of `graph`", &why))?;
+    }
     Ok((scenario, registered))
 }
 

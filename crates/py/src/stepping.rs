@@ -34,6 +34,7 @@ use crate::protocol::Student;
 use crate::replay::{Replay, selection};
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{self, Begun, PATIENCE};
+use crate::subject::ASK;
 use intercept::Hook;
 use observer::{Observed, Observer};
 pub(crate) use packet::Packet;
@@ -132,6 +133,12 @@ impl Stepper {
         self.observed.borrow().peers.len()
     }
 
+    /// The highest number that an ask of a Python protocol has.
+    #[getter]
+    fn last_ask(&self) -> u32 {
+        (self.class.as_ref()).map_or(0, |class| class.ledger.last_ask())
+    }
+
     /// The number of records.
     #[getter]
     fn records(&self) -> u64 {
@@ -214,18 +221,20 @@ impl Stepper {
     }
 
     /// Adds a `[[workload]]` table of one operation, like [`Stepper::inject`]. A Python protocol
-    /// gets `command`.
+    /// gets `command` if its kind is `ask`.
     fn ask(
         &self,
         workload: &str,
         command: Py<PyAny>,
         hook: Option<Py<PyAny>>,
     ) -> PyResult<Option<String>> {
-        let asked = self.control(hook, |controls| match &self.class {
-            Some(class) if !class.shares_files => {
-                class.add_ask(command, || controls.ask(table(workload)?))
+        let asked = self.control(hook, |controls| {
+            let workload = table(workload)?;
+            let is_own = workload.get("kind").and_then(toml::Value::as_str) == Some(ASK);
+            match self.class.as_ref().filter(|_| is_own) {
+                Some(class) => class.add_ask(command, || controls.ask(workload)),
+                None => controls.ask(workload),
             }
-            _ => controls.ask(table(workload)?),
         })?;
         Ok(asked.err().map(|why| why.to_string()))
     }

@@ -55,9 +55,14 @@ impl Codec for Wire {
     }
 
     fn wire_len(&self, message: &Said) -> u64 {
-        let bytes = (message.data.size() as u64).max(message.size.into());
-        varint_len(bytes) as u64 + bytes
+        wire_len(&message.data, message.size)
     }
+}
+
+/// Returns the bytes that a message takes on a link, if it was sent with this `size`.
+pub(crate) fn wire_len(message: &Data, size: u32) -> u64 {
+    let bytes = (message.size() as u64).max(size.into());
+    varint_len(bytes) as u64 + bytes
 }
 
 /// `[python]` in the text of a scenario that Python made.
@@ -68,7 +73,7 @@ pub(crate) struct Students {
 }
 
 /// The workload that stands for one of a scenario's `asks`.
-const ASK: &str = "ask";
+pub(crate) const ASK: &str = "ask";
 
 /// `Subject::command` makes the real command, for which it needs the class.
 const fn operation(kind: &'static str) -> Operation<Asked> {

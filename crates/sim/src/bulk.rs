@@ -91,8 +91,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         message: &P::Message,
         bytes: u64,
     ) -> bool {
-        let is_bulk = |least| bytes >= least || P::streamed(message).is_some();
-        from != to && self.world.network.bulk.is_some_and(is_bulk)
+        let Some(least) = self.world.network.bulk.filter(|_| from != to) else {
+            return false;
+        };
+        if P::streamed(message).is_some() {
+            return true;
+        }
+        let is_large = bytes >= least && !P::is_packet(message);
+        if is_large && let Some(fault) = self.world.fault_of_packets_only(from, to) {
+            P::note_spared(&self.world.config, message, fault);
+        }
+        is_large
     }
 
     /// Appends a message to its stream.

@@ -154,6 +154,20 @@ impl<P: Protocol> World<P> {
         faults.loss
     }
 
+    /// Returns a fault that packets from one peer to another are subject to, and streams are not.
+    pub(crate) fn fault_of_packets_only(&self, from: Peer, to: Peer) -> Option<&'static str> {
+        let rules = self.link_rules.faults_for(from, to, LinkFaults::default());
+        let (loss, impairment) = (self.loss(from, to), &self.network.impairment);
+        // QUIC retransmits packets too, and total loss closes a stream.
+        if self.transport == Transport::Ideal && loss > 0.0 && loss < 1.0 {
+            Some("loss")
+        } else if rules.duplicate > 0.0 || impairment.duplicate > 0.0 {
+            Some("duplication")
+        } else {
+            (impairment.reorder > 0.0 && !self.fifo).then_some("reordering")
+        }
+    }
+
     /// Whether nothing but loss and latency befalls a message, unless a rule is about it or
     /// something is the matter with its sender or its receiver: no taps, no narrow links, no
     /// streams, no handshakes.

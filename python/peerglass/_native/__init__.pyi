@@ -60,6 +60,7 @@ class Stepper:
     now: int
     steps: int
     peers: int
+    last_ask: int
     records: int
     changes: int
     fingerprint: int
@@ -321,7 +322,13 @@ class Context:
         """Draws from [0, 1) with the run's RNG. The model checker tries a low and a high value."""
 
 class Message:
-    def __new__(cls, of: type, fields: tuple[str, ...], codec: object = None) -> Message: ...
+    def __new__(
+        cls,
+        of: type,
+        fields: tuple[str, ...],
+        codec: object = None,
+        is_streamed: bool | None = None,
+    ) -> Message: ...
     def split(self, value: Any) -> list[Any]: ...
     def join(self, parts: tuple[Any, ...]) -> Any: ...
 

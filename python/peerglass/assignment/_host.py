@@ -11,6 +11,7 @@ import importlib.util
 import inspect
 import json
 import os
+import random
 import sys
 from collections.abc import Callable, Collection, Iterable
 from contextlib import ExitStack
@@ -105,6 +106,9 @@ class Host(Channel):
         return getattr(owner, name)(target, *values, **keywords)
 
     _do_next = _do_method
+
+    def _do_seed(self, seed: int) -> None:
+        random.seed(seed)
 
     def _do_watch(self, protocols: list[type[Protocol]]) -> None:
         watch = ExitStack()

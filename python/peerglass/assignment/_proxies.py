@@ -23,6 +23,7 @@ from collections import namedtuple
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from peerglass._values import delivery_of
 from peerglass.assignment._values import is_special
 from peerglass.protocol import Protocol, message, survivors
 from peerglass.slips import HANDLERS
@@ -131,6 +132,7 @@ def describe(kind: type) -> dict[str, Any]:
         about["fields"] = [field.name for field in dataclasses.fields(kind)]
         about["frozen"] = is_frozen(kind)
         about["message"] = "__peerglass_message__" in vars(kind)
+        about["delivery"] = delivery_of(kind)
     about["bases"] = [base for base in kind.__bases__ if base.__module__ == kind.__module__]
     return about
 
@@ -207,7 +209,7 @@ def _dataclass(name: str, about: dict[str, Any]) -> type:
     bases = tuple(base for base in about["bases"] if is_frozen(base) or not about.get("frozen"))
     kind: Any = type(name, bases, {"__annotations__": dict.fromkeys(fields, Any)})
     as_dataclass = dataclasses.dataclass(frozen=bool(about["frozen"]))
-    kind = message(kind) if about["message"] else as_dataclass(kind)
+    kind = message(kind, delivery=about["delivery"]) if about["message"] else as_dataclass(kind)
 
     def initialize(self: Any, /, *values: Any, **keywords: Any) -> None:
         if keywords or len(values) != len(fields):

@@ -43,8 +43,9 @@ pub(super) struct Flight {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) origin: Origin,
-    /// Whether it is on a link, and not a message to oneself or an unreachable notice.
+    /// Whether it is a packet on a link: not streamed, to oneself, or an unreachable notice.
     pub(super) can_fail: bool,
+    is_streamed: bool,
     is_returned: bool,
 }
 
@@ -155,21 +156,23 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
 
     /// Returns whether no earlier message has to arrive before the one at `index`.
     pub(super) fn can_arrive(&self, index: usize) -> bool {
-        self.is_clear(index, &self.run.flights[..index])
+        let flights = &self.run.flights;
+        self.is_clear(&flights[index], flights[..index].iter())
     }
 
     /// Returns whether the message at `index` can be lost with its sender, which is no fault.
     pub(super) fn can_be_cut_off(&self, index: usize) -> bool {
         let flight = &self.run.flights[index];
-        self.options.model.permanent_crashes
+        let later = self.run.flights[index + 1..].iter();
+        let later = later.filter(|it| self.world.takes_along(flight.packet, it.packet));
+        (self.options.model.permanent_crashes || flight.is_streamed)
             && !(flight.is_returned || self.local(flight.from).up)
-            && self.is_clear(index, &self.run.flights[index + 1..])
+            && self.is_clear(flight, later)
     }
 
-    fn is_clear(&self, index: usize, others: &[Flight]) -> bool {
-        let link = |it: &Flight| (!it.is_returned).then_some((it.from, it.to));
-        let own = link(&self.run.flights[index]);
-        !self.options.model.fifo || own.is_none() || others.iter().all(|it| link(it) != own)
+    fn is_clear<'f>(&self, flight: &Flight, mut others: impl Iterator<Item = &'f Flight>) -> bool {
+        let own = self.world.queue_of(flight.packet);
+        own.is_none() || others.all(|it| self.world.queue_of(it.packet) != own)
     }
 
     /// Begins a new run with `cues`, and adds to `skipped` the indices of those that cannot happen.
@@ -330,17 +333,21 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         core::mem::swap(&mut self.before, &mut run.row);
         step.take(&self.before, outcome, &mut run.row);
         run.timers[peer].extend(step.delays(outcome));
-        let (old, cue) = (run.flights.len(), run.cues.len() as u32 - 1);
+        let cue = run.cues.len() as u32 - 1;
         for number in step.sent(outcome) {
             let packet = self.world.packet(*number);
             let (from, to) = (packet.from as u32, packet.to as u32);
-            let nth = run.flights[old..].iter().filter(|it| it.to == to).count() as u32;
+            // A cue has several steps if a partition drops what it sends.
+            let of_cue = (run.flights.iter().rev()).take_while(|it| it.origin.cue == cue);
+            let before = of_cue.filter(|it| it.to == to).map(|it| it.origin.nth);
+            let nth = before.max().map_or(0, |nth| nth + 1);
             run.flights.push(Flight {
                 packet: *number,
                 from,
                 to,
                 origin: Origin { cue, nth },
                 can_fail: packet.can_fail(),
+                is_streamed: packet.is_streamed,
                 is_returned: packet.is_returned,
             });
         }
@@ -360,7 +367,11 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         let Some(partition) = self.run.partition.clone() else {
             return Ok(());
         };
-        let crosses = |it: &Flight| it.can_fail && partition.cuts(it.from, it.to);
+        let crosses = |it: &Flight| match it.is_streamed {
+            // A stream also needs the way back, for its acknowledgements.
+            true => partition.cuts(it.from, it.to) || partition.cuts(it.to, it.from),
+            false => it.can_fail && partition.cuts(it.from, it.to),
+        };
         while let Some(offset) = self.run.flights[first..].iter().position(crosses) {
             first += offset;
             let Flight { packet, to, .. } = self.run.flights.remove(first);

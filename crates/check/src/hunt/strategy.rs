@@ -307,7 +307,7 @@ impl Strategy {
     }
 }
 
-/// Delivers the message at the index `at`, or loses it with a sender that has crashed for good.
+/// Delivers the message at the index `at`, or loses it with a sender that is down.
 fn deliver<S: System>(runner: &Runner<'_, '_, S>, at: usize, rng: &mut Rng) -> (u32, Act) {
     let flight = &runner.run.flights[at];
     match runner.can_be_cut_off(at) && rng.chance(0.5) {

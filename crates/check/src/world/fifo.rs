@@ -1,4 +1,5 @@
-//! FIFO links: each packet knows how many are ahead of it on its link.
+//! FIFO links: each packet knows how many are ahead of it on its link. Where links reorder
+//! messages, the same holds among those on a stream.
 //!
 //! A [`Row`] is a set of packet numbers, so the same message at another place is another packet,
 //! and when the first packet of a link leaves, the others move up. Equal queues thus give equal
@@ -11,6 +12,23 @@ use crate::row::Row;
 use crate::system::System;
 
 impl<S: System> World<'_, S> {
+    /// Returns whether any packet may have to wait for another.
+    pub(super) fn has_queues(&self) -> bool {
+        self.model.fifo || self.has_streams
+    }
+
+    /// Returns the link on which `packet` keeps its order, if it has to.
+    pub(crate) fn queue_of(&self, packet: u32) -> Option<(usize, usize)> {
+        let packet = self.packet(packet);
+        let is_ordered = packet.is_streamed || (self.model.fifo && !packet.is_returned);
+        is_ordered.then_some((packet.from, packet.to))
+    }
+
+    /// Returns whether a crash that cuts off `packet` also cuts off a `later` one of its queue.
+    pub(crate) fn takes_along(&self, packet: u32, later: u32) -> bool {
+        self.packet(later).is_streamed || !self.packet(packet).is_streamed
+    }
+
     /// Adapts a step: the packets behind the one that is gone move up, and new ones queue last.
     pub(super) fn in_order(&mut self, row: &Row, mut step: Step) -> Step {
         let mut left = row.packets.clone();
@@ -42,11 +60,11 @@ impl<S: System> World<'_, S> {
         step
     }
 
-    /// Returns whether no packet is behind `packet` on its link.
+    /// Returns whether no packet behind `packet` has to be cut off before it.
     pub(super) fn is_last(&self, row: &Row, packet: u32) -> bool {
         let place = self.packet(packet).place;
         self.on_link(&row.packets, packet)
-            .all(|other| self.packet(other).place <= place)
+            .all(|other| self.packet(other).place <= place || !self.takes_along(packet, other))
     }
 
     /// Returns the packets of `row` as a row in which equal messages have equal numbers.
@@ -58,17 +76,13 @@ impl<S: System> World<'_, S> {
         plain
     }
 
-    /// Returns those of `packets` that share a link with `packet`.
+    /// Returns those of `packets` that share a queue with `packet`.
     fn on_link(&self, packets: &[u32], packet: u32) -> impl Iterator<Item = u32> {
-        let link = |packet: u32| {
-            let packet = self.packet(packet);
-            (!packet.is_returned).then_some((packet.from, packet.to))
-        };
-        let own = link(packet);
+        let own = self.queue_of(packet);
         packets
             .iter()
             .copied()
-            .filter(move |other| own.is_some() && link(*other) == own)
+            .filter(move |other| own.is_some() && self.queue_of(*other) == own)
     }
 
     /// Returns the packet with the same message at place 0.

@@ -14,8 +14,8 @@ use crate::scenario::{
 const MOST_ITEMS: u32 = 100_000;
 /// The most bytes of generated contents, by the blocks they are made of.
 const MOST_BYTES: u128 = 1 << 43;
-/// How many bytes a value may have: from what version and seal take to what Kademlia stores.
-const VALUES: RangeInclusive<u64> = value::HEAD as u64..=65_536;
+/// How many bytes a workload's value may have, including its version and seal.
+const VALUES: RangeInclusive<u64> = value::HEAD as u64..=value::LARGEST as u64;
 
 /// Checks what all scenarios have before: groups, times and peers are right.
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {

@@ -19,10 +19,10 @@ use super::summary::Summary;
 use super::{ContentError, Files, value};
 use crate::laws::Laws;
 use crate::plain::Plain;
-use crate::plan::{Commands, Join, PlanError, Planner};
+use crate::plan::{Commands, Join, PlanError, Planner, Stream};
 use crate::run::Run;
 use crate::runner::{AnyProtocol, Row};
-use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
+use crate::scenario::{ASK, Behaviour, Located, Operation, Scenario, ScenarioError};
 use crate::stepping::InjectError;
 use crate::study::Study;
 use crate::subject::{Command, Config, Event, Feature, Heard, Message, Subject};
@@ -41,11 +41,13 @@ pub enum Call {
     Share(Key, u64),
     /// Downloads the content with this key and size.
     Fetch(Key, u64),
+    /// A command of the subject's own, from a workload of the kind `ask`.
+    Own,
 }
 
 /// A subject whose peers take the calls of file sharing.
 pub trait Sharing: Subject {
-    /// Returns the command for a call. Calls are numbered from 1.
+    /// Returns the command for a call. Calls are numbered from 1, first the scenario's own asks.
     fn call(&self, number: u64, call: Call) -> Option<Command<Self>>;
 
     /// Returns the result of the call with this number, if `event` ends it.
@@ -71,6 +73,8 @@ struct Hosted<S> {
 struct Calls {
     orders: Orders,
     numbers: BTreeMap<Tag, u64>,
+    /// The number of calls, including the subject's own.
+    count: u64,
 }
 
 impl<S: Sharing> Hosted<S> {
@@ -83,11 +87,42 @@ impl<S: Sharing> Hosted<S> {
     ) {
         for (at, peer, command) in planned {
             if let Some((tag, call)) = self.call(command) {
-                let number = calls.numbers.len() as u64 + 1;
-                calls.numbers.insert(tag, number);
-                commands.extend(self.subject.0.call(number, call).map(|it| (at, peer, it)));
+                commands.extend(self.command(call, calls).map(|it| (at, peer, it)));
+                calls.numbers.insert(tag, calls.count);
             }
         }
+    }
+
+    /// Plans the subject's own commands, from the workload with the number `first` on.
+    fn plan_asks(
+        &self,
+        first: usize,
+        planner: &Planner<'_>,
+        calls: &mut Calls,
+        commands: &mut Commands<Command<S>>,
+    ) -> Result<(), PlanError> {
+        for (index, workload) in planner.scenario.workload.iter().enumerate().skip(first) {
+            if !matches!(&workload.what, Operation::Other(kind) if kind == ASK) {
+                continue;
+            }
+            let Stream {
+                times,
+                who,
+                mut rng,
+            } = planner.stream(index, workload)?;
+            for at in times {
+                if let Some(peer) = who.get(rng.index(who.len())) {
+                    commands.extend(self.command(Call::Own, calls).map(|it| (at, peer, it)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a call the next number, and returns its command.
+    fn command(&self, call: Call, calls: &mut Calls) -> Option<Command<S>> {
+        calls.count += 1;
+        self.subject.0.call(calls.count, call)
     }
 
     /// The order of blocks is the subject's own decision, so that command has no call.
@@ -167,6 +202,7 @@ impl<S: Sharing> Study for Hosted<S> {
     ) -> Result<Calls, PlanError> {
         let (mut planned, mut calls) = (Vec::new(), Calls::default());
         calls.orders = self.files.plan(planner, &mut planned)?;
+        self.plan_asks(0, planner, &mut calls, commands)?;
         self.translate(planned, &mut calls, commands);
         Ok(calls)
     }
@@ -180,7 +216,8 @@ impl<S: Sharing> Study for Hosted<S> {
         let mut planned = Vec::new();
         (self.files).plan_last_workload(planner, &mut planned, &mut calls.orders)?;
         self.translate(planned, calls, commands);
-        Ok(())
+        let last = planner.scenario.workload.len().saturating_sub(1);
+        self.plan_asks(last, planner, calls, commands)
     }
 
     fn request(

@@ -105,6 +105,7 @@ impl Study for Files {
         config.kad.k = spec.k.unwrap_or(config.kad.k);
         config.kad.alpha = spec.alpha.unwrap_or(config.kad.alpha);
         config.kad.paths = spec.disjoint_paths.unwrap_or(config.kad.paths);
+        config.kad.value_bytes = value::LARGEST + value::HEAD;
         let validators = config.kad.validators;
         config.kad.validators = validators.with(value::NAMESPACE, value::Sealed);
         config
@@ -165,8 +166,10 @@ impl Study for Files {
         Ok(tag)
     }
 
-    fn answer(_: &Orders, host: &LabHost, tag: Tag) -> Option<Answered> {
-        host.answers().iter().find(|it| it.tag == tag).cloned()
+    fn answer(orders: &Orders, host: &LabHost, tag: Tag) -> Option<Answered> {
+        let answered = host.answers().iter().find(|it| it.tag == tag)?.clone();
+        let answer = orders.oversize(tag).unwrap_or(answered.answer);
+        Some(Answered { answer, ..answered })
     }
 
     fn place(&self, scenario: &Scenario, name: &str) -> Option<Key> {

@@ -26,6 +26,8 @@ use crate::units::Size;
 pub(crate) const NAMESPACE: &str = "lab";
 /// What version and seal take: no value is shorter.
 pub(crate) const HEAD: usize = 16;
+/// The most bytes that a caller can put. Version and seal come on top.
+pub(crate) const LARGEST: usize = 64 << 10;
 
 /// Under which name the `number`-th of so many items of `size` is put.
 pub(crate) fn name(items: u32, size: Size, number: usize) -> Option<Name> {

@@ -81,7 +81,7 @@ pub use peerglass_sim::Transport;
 pub use protocol::{Located, ProtocolSpec};
 pub(crate) use protocol::{Wrong, take};
 pub(crate) use transport::take_transport;
-pub(crate) use workload::OtherWorkload;
+pub(crate) use workload::{ASK, OtherWorkload, is_file_workload};
 pub use workload::{Pace, WorkloadSpec};
 
 pub use crate::released::scenario::*;

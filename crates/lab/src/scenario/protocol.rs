@@ -20,7 +20,7 @@ use serde::de::IntoDeserializer;
 use toml::de::{DeTable, DeValue};
 
 use super::WorkloadSpec;
-use super::workload::OtherWorkload;
+use super::workload::{OtherWorkload, is_file_workload};
 use crate::runner::AnyProtocol;
 use crate::search::Turn;
 
@@ -145,15 +145,8 @@ pub(crate) fn take(
         }
         None => toml::Table::new(),
     };
-    let workloads = match file
-        .remove("workload")
-        .map(IntoDeserializer::into_deserializer)
-    {
-        Some(tables) if protocol.has_file_workloads() => Vec::deserialize(tables)?,
-        Some(tables) => {
-            let workloads = Vec::<OtherWorkload>::deserialize(tables)?.into_iter();
-            workloads.map(|OtherWorkload(spec)| spec).collect()
-        }
+    let workloads = match file.remove("workload") {
+        Some(tables) => workloads(*protocol, tables)?,
         None => Vec::new(),
     };
     let order = match file.remove("order") {
@@ -167,6 +160,26 @@ pub(crate) fn take(
         },
         workloads,
     )))
+}
+
+fn workloads(
+    protocol: &dyn AnyProtocol,
+    tables: Located<'_>,
+) -> Result<Vec<WorkloadSpec>, toml::de::Error> {
+    let DeValue::Array(list) = tables.get_ref() else {
+        // For the error that says what is expected.
+        return Vec::deserialize(tables.into_deserializer());
+    };
+    let read = |table: &Located<'_>| {
+        let kind = table.get_ref().get("kind");
+        let kind = kind.and_then(|kind| kind.get_ref().as_str());
+        let table = table.clone().into_deserializer();
+        match is_file_workload(protocol, kind) {
+            true => WorkloadSpec::deserialize(table),
+            false => OtherWorkload::deserialize(table).map(|other| other.0),
+        }
+    };
+    list.iter().map(read).collect()
 }
 
 /// A TOML value with its position in the file.

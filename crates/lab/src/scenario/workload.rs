@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DiurnalSpec, Item, Operation, PopularitySpec, Scope};
 use crate::files::scenario::OperationKind;
+use crate::runner::AnyProtocol;
 use crate::units::{Frequency, Span};
 
 /// A stream of operations.
@@ -78,6 +79,15 @@ struct WorkloadKeys<K> {
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "WorkloadKeys<String>")]
 pub(crate) struct OtherWorkload(pub(crate) WorkloadSpec);
+
+/// The kind of workload that gives a peer a command of the user's own.
+pub(crate) const ASK: &str = "ask";
+
+/// Returns whether the workloads of `protocol` with this `kind` are those of file sharing. Another
+/// implementation than the built-in one also takes commands of its own.
+pub(crate) fn is_file_workload(protocol: &dyn AnyProtocol, kind: Option<&str>) -> bool {
+    protocol.shares_files() || (protocol.has_file_workloads() && kind != Some(ASK))
+}
 
 impl TryFrom<WorkloadKeys<OperationKind>> for WorkloadSpec {
     type Error = &'static str;

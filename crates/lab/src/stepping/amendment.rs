@@ -10,7 +10,9 @@ use serde::Deserialize;
 
 use super::InjectError;
 use crate::plan::{Join, Members, Part, Strike, dice};
-use crate::scenario::{Fault, FaultSpec, Operation, OtherWorkload, Scenario, WorkloadSpec};
+use crate::scenario::{
+    Fault, FaultSpec, Operation, OtherWorkload, Scenario, WorkloadSpec, is_file_workload,
+};
 use crate::units::Span;
 
 /// Returns `scenario` with one more fault, which must not begin before `now`.
@@ -31,7 +33,8 @@ pub(super) fn with_workload(
     workload: toml::Table,
     now: Time,
 ) -> Result<Scenario, InjectError> {
-    let workload = match scenario.about().has_file_workloads() {
+    let kind = workload.get("kind").and_then(toml::Value::as_str);
+    let workload = match is_file_workload(scenario.about(), kind) {
         true => WorkloadSpec::deserialize(workload),
         false => OtherWorkload::deserialize(workload).map(|other| other.0),
     };

@@ -11,7 +11,7 @@ use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use super::{Shown, Students, order, probes};
+use super::{Sent, Shown, Students, order, probes};
 use crate::context::{Context, Deed, Dice, not_issued};
 use crate::data::Data;
 use crate::error::PeerglassError;
@@ -88,10 +88,20 @@ impl Students {
         reverses_sets: bool,
     ) -> PyResult<Vec<Outcome<Self>>> {
         let (mut outcomes, mut plan) = (Vec::new(), Vec::new());
+        let seed = throw(call) ^ u64::from(call.salt);
         loop {
-            let tried = Python::attach(|py| self.try_once(py, call, plan.clone(), reverses_sets));
-            let (outcome, among) = tried?;
+            let (tried, has_drawn) = Python::attach(|py| {
+                let attempt = || self.try_once(py, call, (plan.clone(), seed), reverses_sets);
+                self.global_rngs.during(py, seed, attempt)
+            })?;
+            let (outcome, steps, among) = tried;
             outcomes.push(outcome);
+            call.gaps
+                .borrow_mut()
+                .extend(has_drawn.then_some(Gap::Random));
+            if let Some(all) = &call.steps {
+                all.borrow_mut().push(steps);
+            }
             // The next choices, as an odometer counts: the last that has another goes on.
             plan.resize(among.len(), 0);
             let Some(last) = (0..among.len()).rev().find(|at| plan[*at] + 1 < among[*at]) else {
@@ -102,15 +112,16 @@ impl Students {
         }
     }
 
-    /// Runs a handler with the choices of `plan`, and then the first option each time. Returns the
-    /// outcome, and the number of options of each choice.
+    /// Runs a handler with the choices of `plan`, and then the first option each time. `seed`
+    /// decides what is not tried. Returns the outcome, its steps, and the number of options of each
+    /// choice.
     fn try_once(
         &self,
         py: Python<'_>,
         call: &Call<'_>,
-        plan: Vec<usize>,
+        (plan, seed): (Vec<usize>, u64),
         reverses_sets: bool,
-    ) -> PyResult<(Outcome<Self>, Vec<usize>)> {
+    ) -> PyResult<(Outcome<Self>, Vec<Step>, Vec<usize>)> {
         // As in the simulator, a peer restarts as a new object.
         let starts = matches!(call.input, Input::Event(Event::Start));
         let (me, state) = (call.peer as u32, call.state.filter(|_| !starts));
@@ -118,7 +129,7 @@ impl Students {
         let dice = Dice::Tried {
             plan,
             among: Vec::new(),
-            rest: Rng::new(throw(call) ^ u64::from(call.salt)),
+            rest: Rng::new(seed),
             has_thrown: false,
         };
         let mut context = Context::new(&self.class, me, call.now, dice);
@@ -138,7 +149,7 @@ impl Students {
         context.borrow_mut().is_over = true;
         // No borrow may last while the state is read, because the state may hold the context.
         let deeds = std::mem::take(&mut context.borrow_mut().deeds);
-        let outcome = self.outcome(&object, call, deeds)?;
+        let (outcome, steps) = self.outcome(&object, call, deeds)?;
         let mut context = context.borrow_mut();
         let mut gaps = call.gaps.borrow_mut();
         gaps.extend(context.has_read_clock.then_some(Gap::Clock));
@@ -152,7 +163,7 @@ impl Students {
             }
             Dice::Thrown(_) => Vec::new(),
         };
-        Ok((outcome, among))
+        Ok((outcome, steps, among))
     }
 
     fn invoke(
@@ -176,7 +187,7 @@ impl Students {
             }
             Input::Event(Event::Message { from, message }) => {
                 let from = Peer(*from as u32);
-                object.call_method1("on_message", (from, message.to_python(py)?, cx))
+                object.call_method1("on_message", (from, message.data.to_python(py)?, cx))
             }
             Input::Event(Event::Timer(timer)) => {
                 object.call_method1("on_timer", (timer.to_python(py)?, cx))
@@ -198,13 +209,13 @@ impl Students {
         .map(drop)
     }
 
-    /// Returns the state of `object` after a call, with what the call wants done.
+    /// Returns the state of `object` after a call, with what the call wants done, and its steps.
     fn outcome(
         &self,
         object: &Bound<'_, PyAny>,
         call: &Call<'_>,
         deeds: Vec<Deed>,
-    ) -> PyResult<Outcome<Self>> {
+    ) -> PyResult<(Outcome<Self>, Vec<Step>)> {
         let py = object.py();
         let mut outcome = Outcome {
             state: state_of(object, call.peer)?,
@@ -215,8 +226,12 @@ impl Students {
         let mut steps = Vec::new();
         for deed in deeds {
             match deed {
-                Deed::Send(to, data, ..) if (to as usize) < self.asks.len() => {
-                    outcome.sent.push((to as usize, data));
+                Deed::Send(to, data, ..) if to as usize == call.peer => {
+                    let is_streamed = false;
+                    outcome.sent.push((call.peer, Sent { data, is_streamed }));
+                }
+                Deed::Send(to, data, _, size) if (to as usize) < self.asks.len() => {
+                    outcome.sent.push((to as usize, self.sent(data, size)));
                 }
                 Deed::Send(to, ..) => {
                     let last = self.asks.len() - 1;
@@ -239,10 +254,7 @@ impl Students {
                 Deed::Step(_, step) => steps.push(step),
             }
         }
-        if let Some(all) = &call.steps {
-            all.borrow_mut().push(steps);
-        }
-        Ok(outcome)
+        Ok((outcome, steps))
     }
 }
 
@@ -313,7 +325,9 @@ fn told(input: &Input<'_>) -> String {
     };
     match event {
         Event::Start => "start".to_owned(),
-        Event::Message { from, message } => format!("on_message(p{from}, {}, cx)", shown(message)),
+        Event::Message { from, message } => {
+            format!("on_message(p{from}, {}, cx)", shown(&message.data))
+        }
         Event::Timer(timer) => format!("on_timer({}, cx)", shown(timer)),
         Event::Ask(number) => format!("on_command, command {},", number + 1),
     }
@@ -321,7 +335,7 @@ fn told(input: &Input<'_>) -> String {
 
 impl System for Students {
     type State = Data;
-    type Message = Data;
+    type Message = Sent;
     type Timer = Data;
     type Told = Said;
     type Error = PyErr;
@@ -377,6 +391,10 @@ impl System for Students {
             gaps: RefCell::new(gaps),
             steps: None,
         })
+    }
+
+    fn is_streamed(&self, message: &Sent) -> bool {
+        message.is_streamed
     }
 
     fn handles_unreachable(&self) -> bool {

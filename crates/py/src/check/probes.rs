@@ -9,8 +9,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use peerglass_check::Outcome;
 use pyo3::prelude::*;
 
-use super::Students;
 use super::handlers::Call;
+use super::{Sent, Students};
 use crate::data::Data;
 use crate::error::PeerglassError;
 
@@ -114,12 +114,15 @@ pub(super) fn is_interrupt(error: &PyErr) -> bool {
     Python::attach(|py| !error.is_instance_of::<pyo3::exceptions::PyException>(py))
 }
 
-/// Returns whether each of `some` is among `all`. The network reorders messages, so the order in
-/// which they were sent does not count.
+/// Returns whether each of `some` is among `all`. The network reorders packets, so the order in
+/// which they were sent does not count. That on a stream does.
 fn covers(all: &[Outcome<Students>], some: &[Outcome<Students>]) -> bool {
+    fn place((to, message): &(usize, Sent)) -> (usize, Option<&Data>) {
+        (*to, (!message.is_streamed).then_some(&message.data))
+    }
     let sent = |outcome: &Outcome<Students>| {
         let mut sent = outcome.sent.clone();
-        sent.sort_unstable();
+        sent.sort_by(|one, other| place(one).cmp(&place(other)));
         sent
     };
     some.iter().all(|a| {

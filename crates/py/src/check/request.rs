@@ -6,6 +6,8 @@ use std::time::Duration;
 use peerglass_check::hunt::Hunt;
 use peerglass_check::script::{Act, Cue, Origin, Partition};
 use peerglass_check::{Limits, Model, Surprise};
+use peerglass_lab::internal::stream_threshold;
+use peerglass_lab::scenario::BandwidthSpec;
 use pyo3::prelude::*;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +20,9 @@ pub(crate) struct Request {
     kinds: Vec<String>,
     fifo: bool,
     permanent_crashes: bool,
+    /// Whether the scenario has `bandwidth = "max-min"`.
+    is_max_min: bool,
+    pub(super) rngs: Py<PyAny>,
     states: usize,
     events: Option<u32>,
     pub(super) goal: Option<Py<PyAny>>,
@@ -42,10 +47,32 @@ impl Request {
         model
     }
 
+    pub(super) fn stream_threshold(&self) -> u64 {
+        stream_threshold(match self.is_max_min {
+            true => BandwidthSpec::MaxMin,
+            false => BandwidthSpec::Queue,
+        })
+    }
+
+    /// Returns a fault that the search injects into packets, and not into streams.
+    pub(super) fn fault_of_packets(&self) -> Option<&'static str> {
+        let injects = |kind: Surprise| self.max_faults > 0 && self.has(kind.name());
+        if injects(Surprise::Lost) {
+            Some("loss")
+        } else if injects(Surprise::Copied) {
+            Some("duplication")
+        } else {
+            (!self.fifo).then_some("reordering")
+        }
+    }
+
+    fn has(&self, kind: &str) -> bool {
+        self.kinds.iter().any(|it| it == kind)
+    }
+
     pub(super) fn method(&self, progress_within: Option<Duration>) -> PyResult<Method> {
-        let has = |name: &str| self.kinds.iter().any(|it| it == name);
         let mut kinds: Vec<Surprise> = Limits::default().kinds;
-        kinds.retain(|kind| has(kind.name()));
+        kinds.retain(|kind| self.has(kind.name()));
         let mut hunt = Hunt::default();
         hunt.model = self.model();
         hunt.patience = progress_within.unwrap_or(hunt.patience);
@@ -53,7 +80,7 @@ impl Request {
             (Some(script), _) => Method::Follow(hunt, parse(script)?),
             (None, Some(seed)) => {
                 (hunt.seed, hunt.max_faults) = (seed, self.max_faults);
-                (hunt.kinds, hunt.has_partitions) = (kinds, has("partition"));
+                (hunt.kinds, hunt.has_partitions) = (kinds, self.has("partition"));
                 Method::Hunt(hunt)
             }
             (None, None) => Method::Check(Limits {

@@ -129,6 +129,19 @@ impl Orders {
         tag
     }
 
+    /// Returns the refusal of the put with `tag` if its value is too large. Kademlia's own refusal
+    /// counts the version and the seal, which the caller has not passed.
+    pub(in crate::files) fn oversize(&self, tag: Tag) -> Option<Answer> {
+        let Asked::Put(number) = Asked::of(tag)? else {
+            return None;
+        };
+        let sealed = self.puts.get(number as usize)?.size.0 as usize;
+        let (bytes, most) = (sealed.saturating_sub(value::HEAD), value::LARGEST);
+        let why =
+            || format!("the value has {bytes} bytes: put at most {most}, or share it as a file");
+        (bytes > most).then(|| Answer::Rejected(why()))
+    }
+
     /// Returns the content of the publication with `tag`.
     pub(in crate::files) fn published_as(&self, tag: Tag) -> Option<usize> {
         let last = self.publishes.last().filter(|it| it.tag == tag);

@@ -17,6 +17,7 @@
 //! row's nearest other row: a zero would claim that they sit in one machine, and would take from
 //! the engine the time in which peers cannot affect one another.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use core::time::Duration;
@@ -24,7 +25,9 @@ use core::time::Duration;
 use peerglass_core::{Peer, Rng};
 use thiserror::Error;
 
-use super::nanos;
+use super::{Latency, nanos};
+use crate::SetupError;
+use crate::network::check::delay;
 
 /// A table of latencies. Clones share it.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,6 +37,14 @@ pub struct Matrix {
     rows: usize,
     min: u64,
     rule: Rows,
+    sparse: Option<Arc<Sparse>>,
+}
+
+/// The latencies of some links, by sender and receiver, and the model of all others.
+#[derive(Debug, PartialEq)]
+struct Sparse {
+    links: BTreeMap<(Peer, Peer), Duration>,
+    others: Latency,
 }
 
 /// Which row of a [`Matrix`] a peer belongs to.
@@ -155,6 +166,30 @@ impl Matrix {
             rows,
             min,
             rule: Rows::InTurn,
+            sparse: None,
+        })
+    }
+
+    /// Returns a table of some `links`, whose size does not depend on the number of peers. All
+    /// other links follow the model `others`, whose median is the table's only cell.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a latency is too long, or `others` is invalid.
+    #[doc(hidden)]
+    pub fn sparse(
+        links: BTreeMap<(Peer, Peer), Duration>,
+        others: Latency,
+    ) -> Result<Self, SetupError> {
+        others.check()?;
+        (links.values()).try_for_each(|latency| delay("latency of an edge", *latency))?;
+        let min = links.values().copied().fold(others.min(), Duration::min);
+        Ok(Self {
+            cells: [others.typical().as_nanos() as u64].into(),
+            rows: 1,
+            min: min.as_nanos() as u64,
+            rule: Rows::InTurn,
+            sparse: Some(Arc::new(Sparse { links, others })),
         })
     }
 
@@ -183,6 +218,15 @@ impl Matrix {
     #[must_use]
     pub fn between(&self, seed: u64, from: Peer, to: Peer) -> Duration {
         Duration::from_nanos(self.cells[self.row(seed, from) * self.rows + self.row(seed, to)])
+    }
+
+    /// Returns the latency of one packet.
+    pub(super) fn draw(&self, seed: u64, from: Peer, to: Peer, rng: &mut Rng) -> Duration {
+        let Some(sparse) = &self.sparse else {
+            return self.between(seed, from, to);
+        };
+        let own = sparse.links.get(&(from, to)).copied();
+        own.unwrap_or_else(|| sparse.others.draw(seed, from, to, rng))
     }
 
     /// The smallest of all cells.

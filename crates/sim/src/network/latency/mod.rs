@@ -190,7 +190,7 @@ impl Latency {
             }
             Latency::Plane(plane) => plane.between(seed, from, to),
             Latency::Geographic(world) => world.between(seed, from, to),
-            Latency::Matrix(matrix) => matrix.between(seed, from, to),
+            Latency::Matrix(matrix) => matrix.draw(seed, from, to, dice),
         }
     }
 }

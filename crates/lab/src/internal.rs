@@ -1,0 +1,5 @@
+//! What the Python package needs besides the public API.
+//!
+//! **Unstable.** Anything here can change in any release.
+
+pub use crate::network::{set_link_latencies, stream_threshold};

@@ -1,0 +1,43 @@
+//! Makes the global RNGs of Python a function of the handler call, like the RNG behind `cx`.
+//!
+//! Seeding them takes longer than a small handler, so a search begins to do it only once a handler
+//! has drawn from one. `peerglass._global_rngs` is the Python half.
+
+use std::cell::Cell;
+
+use pyo3::intern;
+use pyo3::prelude::*;
+
+/// A `peerglass._global_rngs.SearchRngs`.
+pub(super) struct GlobalRngs {
+    rngs: Py<PyAny>,
+    is_seeding: Cell<bool>,
+}
+
+impl GlobalRngs {
+    pub(super) fn new(rngs: Py<PyAny>) -> Self {
+        let is_seeding = Cell::new(false);
+        Self { rngs, is_seeding }
+    }
+
+    /// Returns the result of `call`, and whether it has drawn numbers. These follow from `seed`,
+    /// for which `call` may run twice.
+    pub(super) fn during<T>(
+        &self,
+        py: Python<'_>,
+        seed: u64,
+        call: impl Fn() -> PyResult<T>,
+    ) -> PyResult<(T, bool)> {
+        let ask = |method| self.rngs.call_method0(py, method)?.is_truthy(py);
+        if !self.is_seeding.get() {
+            let result = call();
+            let is_interrupted = result.as_ref().is_err_and(super::probes::is_interrupt);
+            if is_interrupted || !ask(intern!(py, "drawn_from"))? {
+                return Ok((result?, false));
+            }
+            self.is_seeding.set(true);
+        }
+        self.rngs.call_method1(py, intern!(py, "seed"), (seed,))?;
+        Ok((call()?, ask(intern!(py, "note_draws"))?))
+    }
+}

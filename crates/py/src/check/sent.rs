@@ -1,0 +1,36 @@
+//! [`Sent`]: a message in a search, which travels on a stream if it would in a simulation.
+
+use std::hash::{Hash, Hasher};
+
+use super::Students;
+use crate::data::Data;
+use crate::protocol::Said;
+use crate::subject::wire_len;
+
+/// A message, and how it travels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Sent {
+    pub(crate) data: Data,
+    pub(super) is_streamed: bool,
+}
+
+/// The hash seeds a handler's RNG, and saved counterexamples rely on that of the value alone.
+impl Hash for Sent {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.data.hash(hasher);
+    }
+}
+
+impl Students {
+    /// Returns a message to another peer, which a handler has sent with this `size`.
+    pub(super) fn sent(&self, data: Data, size: u32) -> Sent {
+        let is_streamed = data.is_streamed().unwrap_or_else(|| {
+            let is_large = wire_len(&data, size) >= self.stream_threshold;
+            if let Some(fault) = self.fault_of_packets.filter(|_| is_large) {
+                (self.class.ledger).note_spared(Said::name_of(&data), fault);
+            }
+            is_large
+        });
+        Sent { data, is_streamed }
+    }
+}

@@ -1,0 +1,135 @@
+"""Makes the global RNGs of `random` and `numpy.random` follow the seed of a run.
+
+While the engine runs, they hold the run's state, and otherwise the user's. The states are swapped,
+because aliases such as `from random import random` escape any patch. That costs nothing per
+handler, but about 20 µs whenever the engine returns or calls an interceptor. NumPy's state takes
+ten times as long, so it is swapped only for protocols that may reach it.
+"""
+
+from __future__ import annotations
+
+import importlib
+import os
+import random
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple, Self, TypeVar
+
+from peerglass import _probes
+from peerglass.protocol import Protocol
+
+T = TypeVar("T")
+
+_TURNS: dict[int, threading.RLock] = {}
+"""The lock by which threads take turns at the RNGs, by process: a fork may inherit a held one."""
+
+
+class _Rng(NamedTuple):
+    name: str
+    module: Any
+    get_state: Callable[[], Any]
+    set_state: Callable[[Any], None]
+    new: Callable[[], Any]
+    """Returns a separate RNG with the same algorithm."""
+
+
+class GlobalRngs:
+    """A context in which the global RNGs have the state of one run. It can be entered again.
+
+    Without `protocols`, no handlers run, and it does nothing.
+    """
+
+    def __init__(self, protocols: Sequence[type[Protocol]], seed: int) -> None:
+        self._rngs = _reached_by(protocols) if protocols else []
+        # Not `seed` itself, from which the user may have drawn the scenario.
+        self._first_seed = random.Random(f"handlers {seed}").getrandbits(32)
+        self._states: list[Any] = []
+        """The user's states inside the context, and the run's outside."""
+        self._turn: threading.RLock | None = None
+        # A graded solution has a process of its own, in which there is no other state to keep.
+        if remote := _probes.stand_ins(protocols):
+            vars(remote[0])["__peerglass_channel__"].request("seed", self._first_seed)
+
+    def __enter__(self) -> Self:
+        if self._rngs:
+            turn = _TURNS.setdefault(os.getpid(), threading.RLock())
+            turn.acquire()
+            self._turn = turn
+            self._swap()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        turn, self._turn = self._turn, None
+        if turn is not None:
+            try:
+                self._swap()
+            finally:
+                turn.release()
+
+    def outside(self, callback: Callable[..., T] | None, *arguments: Any) -> T | None:
+        """Calls the user's `callback` with the user's states, and lets other threads run."""
+        self.__exit__()
+        try:
+            return callback(*arguments) if callback else None
+        finally:
+            self.__enter__()
+
+    def seed(self, seed: int) -> None:
+        for rng in self._rngs:
+            _seed(rng.module, seed)
+
+    def _swap(self) -> None:
+        others, self._states = self._states, [rng.get_state() for rng in self._rngs]
+        if not others:
+            self.seed(self._first_seed)
+        for rng, state in zip(self._rngs, others, strict=False):
+            rng.set_state(state)
+
+
+class SearchRngs(GlobalRngs):
+    """Also notices draws, for `crates/py/src/check/global_rngs.rs`.
+
+    Each RNG has a twin with the same seed. Their next numbers differ once only one was drawn from.
+    """
+
+    def __init__(self, protocols: Sequence[type[Protocol]]) -> None:
+        super().__init__(protocols, 0)
+        self._twins = [(rng, rng.new()) for rng in self._rngs]
+        self.gaps: set[str] = set()
+        """What an exhaustive search has left out because of them."""
+
+    def seed(self, seed: int) -> None:
+        super().seed(seed)
+        for _, twin in self._twins:
+            _seed(twin, seed)
+
+    def drawn_from(self) -> list[str]:
+        """Returns the names of the RNGs that were drawn from since they were seeded."""
+        return [rng.name for rng, twin in self._twins if rng.module.random() != twin.random()]
+
+    def note_draws(self) -> bool:
+        """Notes a gap for each RNG that was drawn from, and returns whether there is one."""
+        names = self.drawn_from()
+        self.gaps.update(
+            f"`{name}` changed in a handler, and only one sequence of that RNG was tried: draw "
+            "random numbers from `cx`"
+            for name in names
+        )
+        return bool(names)
+
+
+def _reached_by(protocols: Sequence[type[Protocol]]) -> list[_Rng]:
+    rngs = [_Rng("random.getstate()", random, random.getstate, random.setstate, random.Random)]
+    if _probes.may_reach_numpy(protocols):
+        with suppress(ImportError):
+            # NumPy loads this module on first use, which could be in a handler.
+            it = importlib.import_module("numpy.random")
+            name, get_state = "numpy.random.get_state()", lambda: it.get_state(legacy=False)
+            rngs.append(_Rng(name, it, get_state, it.set_state, it.RandomState))
+    return rngs
+
+
+def _seed(rng: Any, seed: int) -> None:
+    # NumPy takes 32 bits.
+    rng.seed((seed ^ seed >> 32) % 2**32)
