@@ -47,8 +47,11 @@ class Graph:
             nodes = [*map(_label, self._read(getattr(graph, "adj", graph)))]
         except (TypeError, ValueError):
             raise PeerglassError(f"`graph` is {graph!r:.200}: {_FORMS}") from None
+        self._lists_nodes = bool(nodes)
         ends = [node for edge in self._edges for node in edge]
         self._nodes = _sorted([*dict.fromkeys(nodes + ends)])
+        if not _view(graph):
+            _warn_of_nested(self._nodes)
         if self._ignored:
             warn(
                 f"`graph` ignores {', '.join(sorted(self._ignored))} of its edges: an edge has "
@@ -65,16 +68,23 @@ class Graph:
             self._numbered[peers] = Numbered(nodes, self._edges)
         return self._numbered[peers]
 
+    def peers(self, before: int) -> int:
+        """Returns the number of peers of a scenario that had `before` with another graph."""
+        labels = self.numbered(None).labels
+        # Bare edges cannot name a peer that has lost its last edge.
+        keeps_peers = not self._lists_nodes and labels == tuple(range(len(labels)))
+        return max(len(labels), before if keeps_peers else 0)
+
     def _read(self, graph: Any) -> Iterable[Any]:
         """Adds the edges of any form, and returns the nodes that may have none."""
         if "Edge" in (view := _view(graph)):
-            self._add(_of_view(graph), is_two_way=not view.startswith(("Out", "In")))
+            self._add(self._of_view(graph), is_two_way=not view.startswith(("Out", "In")))
         elif "Node" in view or "Degree" in view:
             raise TypeError
         elif not isinstance(graph, Mapping):
             self._add(map(_edge, _items(graph)), is_two_way=True)
         elif graph and all(_is_entry_of_edge(*entry) for entry in graph.items()):
-            self._add((_edge((*ends, data)) for ends, data in graph.items()), is_two_way=True)
+            self._add((_edge((*ends[:2], data)) for ends, data in graph.items()), is_two_way=True)
         else:
             self._add(self._of_adjacency(graph), is_two_way=False)
             return graph
@@ -84,11 +94,24 @@ class Graph:
         for node, others in graph.items():
             for other in _items(others):
                 data = others[other] if isinstance(others, Mapping) else None
-                # A bare number here is usually a weight.
-                if not (data is None or isinstance(data, Mapping) or _has_unit(data)):
-                    self._ignored.add("the values")
-                    data = None
-                yield node, other, data
+                yield node, other, self._unless_weight(data)
+
+    def _of_view(self, view: Any) -> Iterator[Edge]:
+        if isinstance(view, Mapping):
+            yield from ((*ends[:2], data) for ends, data in view.items())
+            return
+        at = 3 if getattr(view, "keys", False) else 2
+        is_latency = getattr(view, "_data", None) == "latency"
+        for edge in view:
+            data = edge[at] if len(edge) > at else None
+            yield edge[0], edge[1], data if is_latency else self._unless_weight(data)
+
+    def _unless_weight(self, data: Any) -> Any:
+        """Returns `None` for a value that has no unit, because that is usually a weight."""
+        if data is None or isinstance(data, Mapping) or _has_unit(data):
+            return data
+        self._ignored.add("the values")
+        return None
 
     def _add(self, edges: Iterable[Edge], *, is_two_way: bool) -> None:
         """Adds edges. Of parallel ones the fastest counts, and the way back may have its own."""
@@ -145,11 +168,14 @@ def _view(graph: Any) -> str:
     return kind.__name__ if kind.__module__.startswith("networkx.") else ""
 
 
-def _of_view(view: Any) -> Iterator[Edge]:
-    if isinstance(view, Mapping):
-        return ((*ends[:2], data) for ends, data in view.items())
-    data = 3 if getattr(view, "keys", False) else 2
-    return ((edge[0], edge[1], edge[data] if len(edge) > data else None) for edge in view)
+def _warn_of_nested(nodes: list[Any]) -> None:
+    """Warns if only some nodes are tuples, as in `{0: [(1, "5 ms")]}` or `[((0, 1), "5 ms")]`."""
+    tuples = [node for node in nodes if isinstance(node, tuple)]
+    if 0 < len(tuples) < len(nodes):
+        warn(
+            f"`graph` reads {tuples[0]!r} as the label of one node: write edges as in "
+            '[(0, 1, "5 ms")], or pass a networkx graph if that is intended'
+        )
 
 
 def _edge(edge: Any) -> Edge:
@@ -169,7 +195,7 @@ def _edge(edge: Any) -> Edge:
 
 def _is_entry_of_edge(key: Any, value: Any) -> bool:
     """Tells `{(0, 1): "5 ms"}` from the neighbours of a node whose label is a pair."""
-    if not isinstance(key, tuple) or len(key) != 2:
+    if not isinstance(key, tuple) or len(key) not in (2, 3):  # a multigraph adds a key
         return False
     if isinstance(value, Mapping):
         return isinstance(value, dict) and all(isinstance(name, str) for name in value)

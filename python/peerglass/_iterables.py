@@ -26,8 +26,8 @@ def in_order(items: Iterable[Any]) -> list[Any]:
 
 def listed(value: Any) -> Any:
     """Returns an iterator, set, deque, array or view of a dict as a list, or else `value`."""
-    is_listed = isinstance(value, _LISTED) or getattr(value, "ndim", 0)
-    return in_order(value) if is_listed else value
+    is_array = isinstance(value, Iterable) and getattr(value, "ndim", 0)
+    return in_order(value) if is_array or isinstance(value, _LISTED) else value
 
 
 def listed_within(value: Any) -> Any:

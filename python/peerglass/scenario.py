@@ -133,7 +133,7 @@ class Scenario:
     def _use_graph(self, graph: Any) -> None:
         self._graph = None if graph is None else _graph.Graph(graph)
         if self._graph is not None and not self._has_own_peers:
-            self._keys["peers"] = len(self._graph.numbered(None).labels)
+            self._keys["peers"] = self._graph.peers(self._keys.get("peers", 0))
 
     @property
     def _shares_files(self) -> bool:

@@ -48,6 +48,7 @@ FORMS: dict[str, Callable[[Any], Any]] = {
     "with keys": lambda it: nx.MultiGraph(it).edges(keys=True, data=True),
     "dicts": nx.to_dict_of_dicts,
     "by edge": lambda it: dict(it.edges),
+    "by keyed edge": lambda it: dict(nx.MultiGraph(it).edges),
     "set": lambda it: set(triples(it)),
     "generator": lambda it: (iter(edge) for edge in triples(it)),
     "dict view": lambda it: dict(enumerate(triples(it))).values(),
@@ -119,7 +120,30 @@ def test_another_graph_sets_the_peers_unless_they_were_given() -> None:
     assert (lab.but(graph=ring)["peers"], lab.but(peers=9).but(graph=ring)["peers"]) == (5, 9)
 
 
-@pytest.mark.parametrize("graph", [[(0, 1, {"delay": 3})], {0: {1: 3}}, {0: {1: "road"}}])
+def test_a_peer_outlasts_its_last_edge_but_not_its_node() -> None:
+    lab = pg.Scenario(Flood, graph=[(0, 1), (1, 2)])
+    graphs: list[Any] = [[(0, 1)], nx.path_graph(2), [("a", "b")]]
+    assert [lab.but(graph=graph)["peers"] for graph in graphs] == [3, 2, 2]
+
+
+@pytest.mark.parametrize(
+    "graph", [{0: [(1, 7)]}, {(0, 1): "5 ms"}.items(), {0: (1, 2), 1: (0,)}.items()]
+)
+def test_a_tuple_among_other_labels_warns(graph: Any) -> None:
+    with pytest.warns(UserWarning, match="as the label of one node"):
+        pg.Scenario(Flood, graph=graph)
+    assert len(pg.Scenario(Flood, graph=nx.Graph([(0, (1, 7))])).labels) == 2
+
+
+@pytest.mark.parametrize(
+    "graph",
+    [
+        [(0, 1, {"delay": 3})],
+        {0: {1: 3}},
+        {0: {1: "road"}},
+        nx.Graph([(0, 1, {"weight": 7})]).edges(data="weight"),
+    ],
+)
 def test_a_setting_that_an_edge_cannot_have_warns(graph: Any) -> None:
     with pytest.warns(UserWarning, match="`graph` ignores"):
         lab = pg.Scenario(Flood, graph=graph)

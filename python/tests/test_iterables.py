@@ -45,6 +45,11 @@ def test_any_iterable_means_its_list(form: Callable[[list[Any]], Any]) -> None:
     assert [*other.simulate().rows()] == [*other.simulate().rows()] == expected
 
 
+def test_a_class_with_dimensions_is_no_array() -> None:
+    spatial = type("Spatial", (Pong,), {"ndim": 2})
+    assert pg.Scenario(Ping, peers=2, classes={1: spatial})["classes"] == {1: spatial}
+
+
 def test_a_set_is_sorted() -> None:
     asks = [pg.ask(0, letter) for letter in "abcdefgh"]
     group: Any = [{"name": "few", "peers": {8, 1}}]
