@@ -26,6 +26,7 @@ from peerglass import _native
 from peerglass._arguments import peer_number
 from peerglass._file_form import in_file_form
 from peerglass._guesses import explains_keywords
+from peerglass._iterables import in_order, listed_within
 from peerglass._native import PeerglassError
 from peerglass._protocol_keys import Integer, Number
 from peerglass.keys import Behaviour, DiskState, Fault, FaultDict, Lie, Scope
@@ -208,7 +209,7 @@ def partition(
 
     `one_way` cuts only from the first side to the second. The peers of `bridge` reach all sides.
     """
-    given: list[Any] = [list(side) if _is_list(side) else side for side in cast("Any", sides)]
+    given: list[Any] = [in_order(side) if _is_list(side) else side for side in cast("Any", sides)]
     if len(given) == 1 and _is_list(given[0]) and all(isinstance(it, Iterable) for it in given[0]):
         given = given[0]  # a list of sides
     more = {"one_way": one_way or None, "bridge": None if bridge is None else _scope(bridge)}
@@ -249,7 +250,7 @@ def eclipse(
 
 def as_table(fault: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
-    table = in_file_form({**fault}, Fault, (fault.get("kind", "fault"),))
+    table = in_file_form(listed_within({**fault}), Fault, (fault.get("kind", "fault"),))
     expanded = json.loads(_native.expand_fault(json.dumps(table)))
     # A float may change in its last digit on the way through JSON.
     return {key: table.get(key, value) for key, value in expanded.items()}
@@ -285,7 +286,7 @@ def _state(keep_state: bool) -> dict[str, Any]:
 def _scope(*given: Any) -> Scope:
     """Returns the scope of one group or selector, or of any peers and lists of peers."""
     if len(given) == 1 and _is_scope(given[0]):
-        return given[0]
+        return listed_within(given[0])
     peers = [peer for it in given for peer in (it if _is_list(it) else [it])]
     for scope in filter(_is_scope, peers):
         raise PeerglassError(
