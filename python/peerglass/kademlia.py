@@ -13,7 +13,7 @@ of distance, and finds the peers closest to a key by asking ever closer ones. Ov
 """
 
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import Context, Peer, PeerglassError
 from peerglass.protocol import Protocol, contacts, message
@@ -25,6 +25,13 @@ BITS = 256
 LARGEST_VALUE = 64 << 10
 # What a lookup knows of a peer. Replays show these letters.
 HEARD, WAITING, ANSWERED, FAILED = "hwaf"
+
+
+class Forged(NamedTuple):
+    """A value that a Byzantine peer has altered. The type stands for an invalid signature."""
+
+    version: int
+    value: bytes
 
 
 @message
@@ -198,7 +205,7 @@ class Kademlia(Protocol):
         lookup.states[sender] = ANSWERED
         for peer in answer.closer:
             self.consider(lookup, peer, lookup.hops[sender] + 1, cx)
-        if lookup.job == "get" and answer.value:
+        if lookup.job == "get" and answer.value and not isinstance(answer.value, Forged):
             lookup.value = max(answer.value, lookup.value or answer.value)
             lookup.holders.append(sender)
         self.advance(lookup, "answer", cx, peer=sender)

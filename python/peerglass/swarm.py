@@ -46,8 +46,10 @@ class Request:
 
 @message
 class Block:
+    """`block` is `None` if the data, which is not simulated, would fail its hash check."""
+
     file: int
-    block: int
+    block: int | None
 
 
 @dataclass
@@ -155,7 +157,9 @@ class Swarm(Kademlia):
                 self.on_offer(file, sender, blocks, cx)
             case Request(_, block):
                 self.on_request(file, sender, block, cx)
-            case Block(_, block):
+            case Block(_, None):  # Discard it, and decline for now.
+                self.on_offer(file, sender, (), cx)
+            case Block(_, int(block)):
                 self.on_block(file, sender, block, cx)
         self.serve(file, cx)
 

@@ -43,12 +43,9 @@ pub(crate) struct Forger<M> {
 impl<P: Protocol<Message: 'static>> Adversary<P> for Forger<P::Message> {
     fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>) {
         let Self { me, forgery, .. } = *self;
-        alter(effect, out, |message, to| match self.behaviour {
-            Behaviour::Corrupt(share) if !rng.chance(share.0) => None,
-            Behaviour::Equivocate => {
-                forgery(message, me, to, &mut Rng::for_step(u64::from(me.0), to, 0))
-            }
-            _ => forgery(message, me, to, rng),
+        alter(effect, out, |message, to, _| {
+            let change = |rng: &mut Rng| forgery(message, me, to, rng);
+            with_rng(self.behaviour, me, to, rng, change)
         });
     }
 
@@ -61,16 +58,32 @@ impl<P: Protocol<Message: 'static>> Adversary<P> for Forger<P::Message> {
     }
 }
 
+/// Calls `change` for a message from `me` to `to`, unless `behaviour` spares it. An equivocator's
+/// RNG depends only on the receiver.
+pub(crate) fn with_rng(
+    behaviour: Behaviour,
+    me: Peer,
+    to: Peer,
+    rng: &mut Rng,
+    change: impl FnOnce(&mut Rng) -> Option<&'static str>,
+) -> Option<&'static str> {
+    match behaviour {
+        Behaviour::Corrupt(share) if !rng.chance(share.0) => None,
+        Behaviour::Equivocate => change(&mut Rng::for_step(u64::from(me.0), to, 0)),
+        _ => change(rng),
+    }
+}
+
 /// Passes `effect` on. If it is a message, `change` may alter it first, and then says how.
 pub(crate) fn alter<P: Protocol>(
     effect: Effect<P>,
     out: &mut Altered<P>,
-    change: impl FnOnce(&mut P::Message, Peer) -> Option<&'static str>,
+    change: impl FnOnce(&mut P::Message, Peer, &Altered<P>) -> Option<&'static str>,
 ) {
     let Effect::Send { to, mut message } = effect else {
         return out.push(effect);
     };
-    match change(&mut message, to) {
+    match change(&mut message, to, out) {
         Some(how) => out.send_altered(to, message, how),
         None => out.push(Effect::Send { to, message }),
     }

@@ -152,12 +152,7 @@ impl<S: Subject> Study for Plain<S> {
         self.0.join(contacts)
     }
 
-    fn lie(
-        &self,
-        behaviour: Behaviour,
-        me: Peer,
-        _: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Adversary<S::Protocol>>> {
+    fn lie(&self, behaviour: Behaviour, me: Peer) -> Option<Box<dyn Adversary<S::Protocol>>> {
         let forgery = self.0.forgery(behaviour)?;
         Some(Box::new(Forger {
             behaviour,

@@ -321,6 +321,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         for nat in &plan.nats {
             simulation.set_nat(nat.peer, network::nat_kind(nat.kind), nat.timeout)?;
         }
+        simulation.set_accomplices(&plan.accomplices);
         let mut striker = Striker::new(&**study, &plan.joins, orders, simulation.access());
         for (at, strike) in &strikes {
             striker.strike(simulation, *at, strike)?;

@@ -29,6 +29,7 @@ use peerglass_sim::{ControlError, Detailed, Intervention, LinkFault, Sieve, Viol
 use thiserror::Error;
 
 use crate::Scenario;
+pub use crate::files::attacker::{Messages, Response};
 pub use crate::files::hosted::{Call, Sharing, sharing_row};
 pub use crate::files::plan::{Reply, Request};
 use crate::plan::PlanError;

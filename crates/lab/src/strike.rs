@@ -3,7 +3,6 @@
 //! One function, [`Striker::strike`], and one table: what a [`Strike`] of the lab is in the engine.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_sim::byzantine::{Delay, Drop, Replay, Silent};
@@ -25,8 +24,6 @@ pub(crate) struct Striker<'a, S: Study> {
     orders: &'a S::Orders,
     /// What restrained links fall back to.
     access: Access,
-    /// Peers that chose their ids: those that liars name.
-    friends: Arc<[Peer]>,
     /// The engine's numbers of the plan's rules.
     rules: BTreeMap<u32, RuleId>,
 }
@@ -38,13 +35,11 @@ impl<'a, S: Study> Striker<'a, S> {
         orders: &'a S::Orders,
         access: Access,
     ) -> Self {
-        let chosen = joins.iter().zip(0..).filter(|(join, _)| join.key.is_some());
         Self {
             study,
             joins,
             orders,
             access,
-            friends: chosen.map(|(_, peer)| Peer(peer)).collect(),
             rules: BTreeMap::new(),
         }
     }
@@ -112,7 +107,7 @@ impl<'a, S: Study> Striker<'a, S> {
             ),
             PeerStrike::Disk(state) => PeerFault::Disk(disk(*state)),
             PeerStrike::Bend(behaviour) => PeerFault::Bend(behaviour.and_then(|behaviour| {
-                plain(behaviour).or_else(|| self.study.lie(behaviour, peer, &self.friends))
+                plain(behaviour).or_else(|| self.study.lie(behaviour, peer))
             })),
         };
         simulation.fault_at(at, peer, fault)

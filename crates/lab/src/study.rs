@@ -206,14 +206,8 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// How a peer that knows these others comes in.
     fn join(&self, contacts: Vec<Peer>) -> Option<CommandOf<Self>>;
 
-    /// A Byzantine behaviour that needs to know the protocol, if it has this one. `friends` are
-    /// those that liars name.
-    fn lie(
-        &self,
-        _behaviour: Behaviour,
-        _me: Peer,
-        _friends: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Adversary<Self::Protocol>>> {
+    /// A Byzantine behaviour that needs to know the protocol, if it has this one.
+    fn lie(&self, _behaviour: Behaviour, _me: Peer) -> Option<Box<dyn Adversary<Self::Protocol>>> {
         None
     }
 

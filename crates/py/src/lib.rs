@@ -22,6 +22,7 @@ mod error;
 mod experiment;
 #[cfg(feature = "files")]
 mod files;
+mod forgery;
 mod found;
 mod history;
 mod interrupt;

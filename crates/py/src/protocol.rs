@@ -256,10 +256,7 @@ fn invoke(
         Input::Start => object.call_method1(intern!(py, "start"), (context,)),
         Input::Restart => object.call_method1(intern!(py, "restart"), (context,)),
         Input::Message(from, said) => {
-            let message = match &said.whole {
-                Some(whole) => whole.bind(py).clone(),
-                None => said.data.to_python(py)?,
-            };
+            let message = said.value(py)?;
             object.call_method1(intern!(py, "on_message"), (Peer(from.0), message, context))
         }
         Input::Timer(timer) => object.call_method1(intern!(py, "on_timer"), (timer, context)),
@@ -405,6 +402,14 @@ fn slots<'py>(value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
 }
 
 impl Said {
+    /// Returns the message as a value through which no other peer's can be changed.
+    pub(crate) fn value<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        match &self.whole {
+            Some(whole) => Ok(whole.bind(py).clone()),
+            None => self.data.to_python(py),
+        }
+    }
+
     /// What somebody says whose value this is.
     pub(crate) fn by(data: Data, value: Py<PyAny>) -> Self {
         let whole = data.is_fixed().then(|| Arc::new(value));

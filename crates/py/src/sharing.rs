@@ -3,8 +3,11 @@
 //! A command is a tuple of a call's name and its arguments. `kademlia.py` lists them, with the
 //! results that `cx.done` takes.
 
+use std::sync::Arc;
+
 use peerglass_core::{Peer, Time};
-use peerglass_lab::stepping::{Call, Reply, Sharing};
+use peerglass_lab::scenario::Behaviour;
+use peerglass_lab::stepping::{Call, Messages, Reply, Sharing};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
@@ -13,7 +16,8 @@ use crate::class::Class;
 use crate::contacts;
 use crate::context::key_to_python;
 use crate::data::Data;
-use crate::protocol::{Asked, Student, Told};
+use crate::forgery::ClassMessages;
+use crate::protocol::{Asked, Said, Student, Told};
 use crate::subject::Students;
 
 impl Sharing for Students {
@@ -41,6 +45,14 @@ impl Sharing for Students {
     fn contacts(peer: &Student) -> usize {
         let declared = Python::attach(|py| contacts::declared(peer.object()?.bind(py)).ok()?);
         declared.map_or(0, |contacts| contacts.len())
+    }
+
+    fn defines(&self, behaviour: Behaviour) -> bool {
+        Class::numbered(self.class).is_some_and(|it| ClassMessages::defines(&it, behaviour))
+    }
+
+    fn messages(&self) -> Arc<dyn Messages<Said>> {
+        Arc::new(ClassMessages::new(self.class))
     }
 }
 

@@ -82,12 +82,13 @@ impl Stepper {
         let (capture, observe) = (simulate::level(capture)?, simulate::level(observe)?);
         let class = protocol.map(Class::new).transpose()?;
         let (scenario, registered) = simulate::read(text, &file, class.as_ref())?;
+        let scenario = stepped(scenario);
         simulate::admit(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let (header, end) = (simulate::header(&scenario, seed), scenario.duration);
         let observed = Rc::new(RefCell::new(Observed::new(observe == Capture::Full)));
         let mut run = Begun::new(
-            stepped(scenario),
+            scenario,
             seed,
             &folder,
             capture,

@@ -11,10 +11,12 @@
 
 use core::mem::take;
 use core::time::Duration;
+use std::sync::Arc;
 
-use peerglass_core::{Describe, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Acquaintances, Describe, Effect, Key, Peer, Protocol, Rng, Time};
 use peerglass_record::{Cause, Recorder, What};
 
+use crate::coalition::Coalition;
 use crate::fault::PeerFault;
 use crate::shard::Stage;
 use crate::{ControlError, Host, Simulation};
@@ -27,6 +29,10 @@ pub trait Adversary<P: Protocol>: Send {
     /// Puts into `out` what becomes of `effect`: itself, something else, several, or nothing. `rng`
     /// is of this call.
     fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>);
+
+    /// Sees a message that the peer receives, before its handler does. `keys` has every peer's key.
+    #[doc(hidden)]
+    fn observe(&mut self, _from: Peer, _message: &P::Message, _keys: Acquaintances<'_>) {}
 
     /// What the behaviour is called in the records.
     fn name(&self) -> &'static str {
@@ -41,18 +47,26 @@ pub trait Adversary<P: Protocol>: Send {
 pub struct Altered<P: Protocol> {
     /// When the handler ran.
     pub(crate) at: Time,
+    coalition: Arc<Coalition>,
     /// Each with a description of the change, if it is an altered message.
     now: Vec<(Effect<P>, Option<&'static str>)>,
     later: Vec<(Duration, Peer, P::Message)>,
 }
 
 impl<P: Protocol> Altered<P> {
-    pub(crate) fn new(at: Time) -> Self {
+    fn new(at: Time, coalition: Arc<Coalition>) -> Self {
         Self {
             at,
+            coalition,
             now: Vec::new(),
             later: Vec::new(),
         }
+    }
+
+    /// Iterates over the peers that collude at the moment, closest to `key` first.
+    #[doc(hidden)]
+    pub fn accomplices(&self, key: Key) -> impl Iterator<Item = Peer> {
+        self.coalition.closest(key, self.at)
     }
 
     /// This takes hold now.
@@ -94,6 +108,15 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
+    /// If `to` is Byzantine, shows its adversary a message that it is about to handle.
+    #[inline]
+    pub(crate) fn show_adversary(&mut self, from: Peer, to: Peer, message: &P::Message) {
+        let condition = self.shard.own(to).condition.as_deref_mut();
+        if let Some(adversary) = condition.and_then(|it| it.adversary.as_mut()) {
+            adversary.observe(from, message, self.world.acquaintances());
+        }
+    }
+
     /// If `peer` is Byzantine, changes the effects that its handler has just pushed, and executes
     /// them.
     pub(crate) fn alter_effects(&mut self, peer: Peer, cause: Cause) {
@@ -110,7 +133,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return;
         };
         let mut rng = Rng::for_step(seed ^ ADVERSARIES, peer, order);
-        let mut bent = Altered::new(now);
+        let mut bent = Altered::new(now, Arc::clone(&self.world.coalition));
         let mut withheld: Vec<(Peer, u32)> = effects.iter().filter_map(bulk_of).collect();
         effects
             .into_iter()

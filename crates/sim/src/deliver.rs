@@ -496,6 +496,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if self.world.transport != Transport::Ideal {
             self.accept(from, to, &message, bytes);
         }
+        self.show_adversary(from, to, &message);
         self.handle(to, cause, |protocol, cx| {
             protocol.on_message(from, message, cx)
         });

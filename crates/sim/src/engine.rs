@@ -90,6 +90,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             detailed: None,
             sieve: None,
             placed: Arc::new(Placed::new(start.seed)),
+            coalition: Arc::default(),
         };
         Ok(Self {
             world,

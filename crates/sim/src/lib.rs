@@ -78,7 +78,7 @@
 //! | `bulk`, `streams`, `connections` | bulk data and its faults; the streams that carry it; handshakes |
 //! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
 //! | `show` | records of the fields that a protocol shows |
-//! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; protocol-independent behaviours |
+//! | `adversary`, [`byzantine`], `coalition` | [`Adversary`], Byzantine peers; protocol-independent behaviours; accomplices |
 //! | `control`, `stepping` | the caller's API: run, join, command, inspect; changes between two events |
 //! | `parallel`, `fork` | deterministic multithreading; forking a simulation |
 //! | [`laws`] | invariants (*laws*), checked during the run |
@@ -88,6 +88,7 @@ mod adversary;
 mod bulk;
 pub mod byzantine;
 mod clock;
+mod coalition;
 mod condition;
 mod connections;
 mod control;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol};
 
+use crate::coalition::Coalition;
 use crate::link_rules::{LinkFaults, LinkRules};
 use crate::network::Curve;
 use crate::{Access, Detailed, LinkFault, Network, Sieve, Transport};
@@ -110,6 +111,7 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) fifo: bool,
     pub(crate) transport: Transport,
     pub(crate) placed: Arc<Placed>,
+    pub(crate) coalition: Arc<Coalition>,
     /// The peers whose steps are recorded, unless all are ([`crate::window`]).
     pub(crate) detailed: Option<Detailed>,
     /// The records that threads collect, if any.
@@ -246,6 +248,7 @@ impl<P: Protocol> Clone for World<P> {
             detailed: self.detailed.clone(),
             sieve: self.sieve,
             placed: Arc::clone(&self.placed),
+            coalition: Arc::clone(&self.coalition),
         }
     }
 }

@@ -4,8 +4,8 @@
 //! `[join] contacts` that a tracker ignores are needed by the DHT that it is compared with.
 
 use crate::scenario::{
-    BandwidthSpec, BlockOrder, Fault, Item, JoinSpec, LatencySpec, MODEL, NetworkSpec, Operation,
-    PeerTrouble, Scenario, SpreadSpec, Table, Transport,
+    BandwidthSpec, Behaviour, BlockOrder, Fault, Item, JoinSpec, LatencySpec, Lie, MODEL,
+    NetworkSpec, Operation, PeerTrouble, Scenario, SpreadSpec, Table, Transport,
 };
 use crate::subject::Feature;
 
@@ -18,6 +18,7 @@ impl Scenario {
         unused.by_protocol();
         unused.in_network();
         unused.in_contents();
+        unused.in_behaviours();
         unused.warnings
     }
 
@@ -134,6 +135,33 @@ impl<'a> Unused<'a> {
         }
     }
 
+    /// Reports Byzantine behaviours that alter only messages which the scenario never causes.
+    fn in_behaviours(&mut self) {
+        let scenario = self.scenario;
+        // The caller of a stepped run adds requests of its own.
+        if scenario.origin.is_stepped {
+            return;
+        }
+        let has = |is: fn(&Operation) -> bool| scenario.workload.iter().any(|it| is(&it.what));
+        // The operations of other protocols are opaque, so any of them may be a search.
+        let seeks_content = scenario.content.iter().any(|it| it.fetchers > 0)
+            || has(|what| matches!(what, Operation::Fetch(_) | Operation::Other(_)));
+        let lacks_gets =
+            scenario.about().has_file_workloads() && !has(|what| matches!(what, Operation::Get(_)));
+        for (table, fault) in scenario.faults() {
+            let why = match behaviour(&fault.what) {
+                Some(Behaviour::FreeRide | Behaviour::Lie(Lie::Providers)) if !seeks_content => {
+                    "no peer requests content; add `fetchers`, or a workload that does"
+                }
+                Some(Behaviour::Lie(Lie::Values)) if lacks_gets => {
+                    "no peer requests a value; add a `get` workload"
+                }
+                _ => continue,
+            };
+            self.report(table, &[("behaviour", true)], why);
+        }
+    }
+
     /// Adds a warning for each of `keys` that is set.
     fn report(&mut self, table: Table<'_>, keys: &[(&str, bool)], why: &str) {
         for (key, _) in keys.iter().filter(|(_, is_set)| *is_set) {
@@ -141,6 +169,14 @@ impl<'a> Unused<'a> {
             let located = self.scenario.origin.error(table, key, message);
             self.warnings.push(located.to_string());
         }
+    }
+}
+
+fn behaviour(fault: &Fault) -> Option<Behaviour> {
+    match (fault, trouble(fault)) {
+        (Fault::Swarm { behaviour, .. }, _) => *behaviour,
+        (_, Some(PeerTrouble::Byzantine { behaviour })) => Some(behaviour),
+        _ => None,
     }
 }
 

@@ -1,52 +1,102 @@
-//! Byzantine behaviour of peers of the stack.
-//!
-//! A Byzantine peer is an honest state machine whose effects are changed on their way out
-//! ([`Adversary`]). What needs no knowledge of the protocol is [`peerglass_sim::byzantine`]; here are
-//! the lies that do.
+//! The messages of the built-in stack, as Byzantine peers alter them ([`super::attacker`]).
 
-use std::sync::Arc;
-
-use peerglass_core::{Effect, Peer, Rng};
+use peerglass_core::{Acquaintances, Effect, Key, Rng};
 use peerglass_kad as kad;
 use peerglass_sim::{Adversary, Altered};
 use peerglass_stack::{Message, Stack};
 use peerglass_store::{HashKind, cid_of};
 use peerglass_transfer::Presence;
 
-use crate::forgery::{self, Forger, Forgery};
+use super::attacker::{Messages, Response};
+use crate::forgery;
 use crate::scenario::{Behaviour, Lie};
 use crate::units::Share;
 
-/// The behaviour that a scenario asks for, of `me`, if it has to know the protocol; `friends` are
-/// whom it names when it lies.
-pub(crate) fn behaviour(
-    behaviour: Behaviour,
-    me: Peer,
-    friends: &Arc<[Peer]>,
-) -> Option<Box<dyn Adversary<Stack>>> {
-    let forger = |forgery| {
-        Box::new(Forger {
-            behaviour,
-            me,
-            forgery,
-        })
-    };
-    Some(match behaviour {
-        Behaviour::Silent | Behaviour::Delay(_) | Behaviour::Replay | Behaviour::Drop(_) => {
+/// Kademlia's and Bitswap's messages.
+pub(super) struct StackMessages;
+
+impl Messages<Message> for StackMessages {
+    fn query(&self, message: &Message, keys: Acquaintances<'_>) -> Option<(u64, Key)> {
+        let Message::Kad(kad::Message::Request { id, request }) = message else {
             return None;
+        };
+        let key = match request {
+            kad::Request::FindNode { target } => target.key(keys),
+            kad::Request::GetValue { key } | kad::Request::GetProviders { key } => key.key(),
+            kad::Request::PutValue { .. } | kad::Request::AddProvider { .. } => return None,
+        };
+        Some((*id, key))
+    }
+
+    fn response(&self, message: &Message) -> Option<(u64, Response)> {
+        let Message::Kad(kad::Message::Response { id, response }) = message else {
+            return None;
+        };
+        let (value, providers) = match response {
+            kad::Response::Nodes { .. } => (None, None),
+            kad::Response::Value { record, .. } => {
+                (record.as_ref().map(|it| it.value.to_vec()), None)
+            }
+            kad::Response::Providers { providers, .. } => (None, Some(providers.to_vec())),
+            kad::Response::Stored { .. } | kad::Response::Rejected => return None,
+        };
+        let response = Response {
+            closer: response.closer().to_vec(),
+            value,
+            providers,
+        };
+        Some((*id, response))
+    }
+
+    fn set_response(&self, message: &mut Message, forged: Response) {
+        let Message::Kad(kad::Message::Response { response, .. }) = message else {
+            return;
+        };
+        match response {
+            kad::Response::Nodes { closer } => *closer = forged.closer,
+            kad::Response::Value { record, closer } => {
+                *closer = forged.closer;
+                if let (Some(record), Some(value)) = (record, forged.value) {
+                    record.value = value.into();
+                }
+            }
+            kad::Response::Providers { providers, closer } => {
+                (**providers, *closer) = (forged.providers.unwrap_or_default(), forged.closer);
+            }
+            kad::Response::Stored { .. } | kad::Response::Rejected => {}
         }
-        Behaviour::Corrupt(_) | Behaviour::Equivocate => forger(falsify as Forgery<Message>),
-        Behaviour::FreeRide => forger(withhold),
-        Behaviour::Lie(about) => Box::new(Liar {
-            about,
-            me,
-            friends: Arc::clone(friends),
-        }),
-    })
+    }
+
+    /// The receiver finds that the hash is that of a block which it did not request.
+    fn corrupt_blocks(&self, message: &mut Message, rng: &mut Rng) -> bool {
+        let Message::Transfer(message) = message else {
+            return false;
+        };
+        for block in &mut message.blocks {
+            let other_bytes = rng.bits().to_le_bytes();
+            block.cid = cid_of(block.cid.codec(), HashKind::Blake3, &other_bytes);
+        }
+        !message.blocks.is_empty()
+    }
+
+    fn withhold_blocks(&self, message: &mut Message) -> bool {
+        let Message::Transfer(message) = message else {
+            return false;
+        };
+        let has_any = !message.blocks.is_empty() || message.presences.iter().any(|it| it.have);
+        let kept = message.blocks.drain(..).map(|block| Presence {
+            cid: block.cid,
+            have: false,
+        });
+        message.presences.extend(kept);
+        let presences = message.presences.iter_mut();
+        presences.for_each(|presence| presence.have = false);
+        has_any
+    }
 }
 
-/// Whether a peer that is Byzantine in the way of this name still names those it knows: late, or
-/// some of them.
+/// Returns whether a peer with the Byzantine behaviour of this name still names honest contacts:
+/// late, or some of them.
 pub(crate) fn leads_on(name: &str) -> bool {
     let useless = [
         Behaviour::Silent,
@@ -56,19 +106,14 @@ pub(crate) fn leads_on(name: &str) -> bool {
     !useless.map(forgery::name).contains(&name)
 }
 
-/// Sends blocks with other bytes than they are called by: who receives one finds that its hash is
-/// that of a block nobody asked for.
+/// Corrupts every block, and no DHT response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CorruptBlocks;
 
 impl Adversary<Stack> for CorruptBlocks {
     fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
-        if let Effect::Send {
-            message: Message::Transfer(message),
-            ..
-        } = &mut effect
-        {
-            corrupt_blocks(message, rng);
+        if let Effect::Send { message, .. } = &mut effect {
+            StackMessages.corrupt_blocks(message, rng);
         }
         out.push(effect);
     }
@@ -79,144 +124,5 @@ impl Adversary<Stack> for CorruptBlocks {
 
     fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(*self)
-    }
-}
-
-/// Takes blocks and gives none: it says that it does not have them.
-fn withhold(message: &mut Message, _: Peer, _: Peer, _: &mut Rng) -> Option<&'static str> {
-    let Message::Transfer(message) = message else {
-        return None;
-    };
-    let has_any = !message.blocks.is_empty() || message.presences.iter().any(|known| known.have);
-    let kept = message.blocks.drain(..).map(|block| Presence {
-        cid: block.cid,
-        have: false,
-    });
-    message.presences.extend(kept);
-    let presences = message.presences.iter_mut();
-    presences.for_each(|presence| presence.have = false);
-    has_any.then_some("denies having blocks")
-}
-
-/// Lies in its answers.
-#[derive(Clone, Debug)]
-struct Liar {
-    about: Lie,
-    me: Peer,
-    friends: Arc<[Peer]>,
-}
-
-impl Adversary<Stack> for Liar {
-    fn bend(&mut self, effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
-        forgery::alter(effect, out, |message, _| {
-            change_response(message, |response| self.lie(response, rng))
-        });
-    }
-
-    fn name(&self) -> &'static str {
-        forgery::name(Behaviour::Lie(self.about))
-    }
-
-    fn fork(&self) -> Box<dyn Adversary<Stack>> {
-        Box::new(self.clone())
-    }
-}
-
-impl Liar {
-    fn lie(&self, response: &mut kad::Response, rng: &mut Rng) {
-        match (self.about, response) {
-            (
-                Lie::Contacts,
-                kad::Response::Nodes { closer }
-                | kad::Response::Value { closer, .. }
-                | kad::Response::Providers { closer, .. },
-            ) => {
-                // As many friends as it would have named honest peers; without friends, nobody.
-                let mut friends = self.friends.to_vec();
-                rng.shuffle(&mut friends);
-                friends.truncate(closer.len().max(1));
-                *closer = friends;
-            }
-            (
-                Lie::Values,
-                kad::Response::Value {
-                    record: Some(record),
-                    ..
-                },
-            ) => record.value = altered(&record.value, rng),
-            (Lie::Providers, kad::Response::Providers { providers, .. }) => {
-                providers.clear();
-                providers.push(self.me);
-                providers.extend(
-                    self.friends
-                        .iter()
-                        .filter(|friend| **friend != self.me)
-                        .take(8),
-                );
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Applies `change` to a Kademlia response, and says so if it makes a difference.
-fn change_response(
-    message: &mut Message,
-    change: impl FnOnce(&mut kad::Response),
-) -> Option<&'static str> {
-    let Message::Kad(kad::Message::Response { response, .. }) = message else {
-        return None;
-    };
-    let honest = response.clone();
-    change(response);
-    (*response != honest).then_some("differs from the honest response")
-}
-
-/// Turns what a message says into something else of the same form.
-fn falsify(message: &mut Message, _: Peer, _: Peer, rng: &mut Rng) -> Option<&'static str> {
-    if let Message::Transfer(message) = message {
-        corrupt_blocks(message, rng);
-        return (!message.blocks.is_empty()).then_some("carries corrupt blocks");
-    }
-    change_response(message, |response| match response {
-        kad::Response::Nodes { closer } => forget_some(closer, rng),
-        kad::Response::Value { record, closer } => {
-            forget_some(closer, rng);
-            if let Some(record) = record {
-                record.value = altered(&record.value, rng);
-            }
-        }
-        kad::Response::Providers { providers, closer } => {
-            forget_some(closer, rng);
-            forget_some(providers, rng);
-        }
-        kad::Response::Stored { .. } | kad::Response::Rejected => {}
-    })
-}
-
-/// Leaves out half of those it would have named.
-fn forget_some(peers: &mut Vec<Peer>, rng: &mut Rng) {
-    rng.shuffle(peers);
-    peers.truncate(peers.len() / 2);
-}
-
-/// The same bytes with one bit flipped.
-fn altered(value: &[u8], rng: &mut Rng) -> Arc<[u8]> {
-    let mut bytes = value.to_vec();
-    let at = rng.index(bytes.len());
-    if let Some(byte) = bytes.get_mut(at) {
-        *byte ^= 1 << rng.below(8);
-    }
-    bytes.into()
-}
-
-fn corrupt_blocks(message: &mut peerglass_transfer::Message, rng: &mut Rng) {
-    for block in &mut message.blocks {
-        // The CID of other bytes under the same codec.
-        block.cid = cid_of(
-            block.cid.codec(),
-            HashKind::Blake3,
-            &rng.bits().to_le_bytes(),
-        );
     }
 }

@@ -13,6 +13,7 @@ use peerglass_stack::{Command as StackCommand, Tag, provider_name};
 use peerglass_store::Cid;
 use peerglass_trace::Recorder;
 
+use super::attacker::{Attacker, Messages};
 use super::host::Answered;
 use super::plan::{Orders, Reply, Requested};
 use super::summary::Summary;
@@ -53,6 +54,12 @@ pub trait Sharing: Subject {
 
     /// Returns the size of a peer's routing table.
     fn contacts(peer: &Self::Protocol) -> usize;
+
+    /// Returns whether `behaviour`, which depends on the protocol, applies to this subject.
+    fn defines(&self, behaviour: Behaviour) -> bool;
+
+    /// Returns the means by which Byzantine peers alter its messages.
+    fn messages(&self) -> Arc<dyn Messages<Message<Self>>>;
 }
 
 /// Returns the registry entry that runs `S` in scenarios of file sharing.
@@ -61,8 +68,9 @@ pub const fn sharing_row<S: Sharing>() -> &'static dyn AnyProtocol {
     &Row::<Hosted<S>>(PhantomData)
 }
 
-struct Hosted<S> {
+struct Hosted<S: Sharing> {
     subject: Plain<S>,
+    messages: Arc<dyn Messages<Message<S>>>,
     files: Files,
 }
 
@@ -132,12 +140,17 @@ impl<S: Sharing> Study for Hosted<S> {
     }
 
     fn defines(scenario: &Scenario, behaviour: Behaviour) -> bool {
-        Plain::<S>::defines(scenario, behaviour)
+        Plain::<S>::of(scenario).0.defines(behaviour)
     }
 
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError> {
-        let (subject, files) = (Plain::of(scenario), Files::prepare(scenario)?);
-        Ok(Self { subject, files })
+        let (subject, files) = (Plain::<S>::of(scenario), Files::prepare(scenario)?);
+        let messages = subject.0.messages();
+        Ok(Self {
+            subject,
+            messages,
+            files,
+        })
     }
 
     fn is_prepared_alike(one: &Scenario, other: &Scenario) -> bool {
@@ -220,13 +233,9 @@ impl<S: Sharing> Study for Hosted<S> {
         self.subject.join(contacts)
     }
 
-    fn lie(
-        &self,
-        behaviour: Behaviour,
-        me: Peer,
-        friends: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Adversary<S::Protocol>>> {
-        self.subject.lie(behaviour, me, friends)
+    fn lie(&self, behaviour: Behaviour, me: Peer) -> Option<Box<dyn Adversary<S::Protocol>>> {
+        let messages = Arc::clone(&self.messages);
+        Some(Box::new(Attacker::new(behaviour, me, messages)))
     }
 
     fn law_names() -> &'static [&'static str] {

@@ -9,11 +9,12 @@
 //! | [`host`] | the local application of a simulated peer |
 //! | `hosted` | another implementation, such as a Python class, under the same plan and summary |
 //! | [`plan`] | the schedule of commands for each peer |
-//! | `adversaries` | protocol-specific Byzantine behaviours |
+//! | `attacker`, `adversaries` | Byzantine behaviours, and how they alter the stack's messages |
 //! | [`laws`], [`summary`] | invariants, and the results of a run |
 //! | [`suite`], [`suite_sim`] | the conformance suite, and its runner for the simulator |
 
 mod adversaries;
+pub(crate) mod attacker;
 mod check;
 pub mod content;
 pub mod host;
@@ -44,6 +45,8 @@ use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
 use crate::stepping::InjectError;
 use crate::study::Study;
 use crate::summary::Findings;
+use adversaries::StackMessages;
+use attacker::Attacker;
 use content::ContentError;
 use host::{Answered, Catalogue, LabHost};
 use plan::{Orders, Requested};
@@ -192,13 +195,9 @@ impl Study for Files {
         Some(Command::Join { contacts })
     }
 
-    fn lie(
-        &self,
-        behaviour: Behaviour,
-        me: Peer,
-        friends: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Adversary<Stack>>> {
-        adversaries::behaviour(behaviour, me, friends)
+    fn lie(&self, behaviour: Behaviour, me: Peer) -> Option<Box<dyn Adversary<Stack>>> {
+        let messages = Arc::new(StackMessages);
+        Some(Box::new(Attacker::new(behaviour, me, messages)))
     }
 
     fn law_names() -> &'static [&'static str] {

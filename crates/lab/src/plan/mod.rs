@@ -15,6 +15,7 @@
 //!   [[fault]] on links           ──▶ rules and their ends  ─┘
 //! ```
 
+mod accomplices;
 mod cast;
 mod churn;
 mod faults;
@@ -29,6 +30,7 @@ mod trace;
 mod workload;
 
 use std::marker::PhantomData;
+use std::ops::Range;
 use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Time};
@@ -67,6 +69,8 @@ pub(crate) struct Course<C> {
     pub(crate) strikes: Vec<(Time, Strike)>,
     /// Who is there when.
     pub(crate) presence: Presence,
+    /// The periods in which liars name a peer.
+    pub(crate) accomplices: Vec<(Peer, Range<Time>)>,
 }
 
 /// How a peer comes in.
@@ -128,6 +132,7 @@ impl<C> Course<C> {
         let asked = ask(&mut planner, &mut commands)?;
         let strikes = planner.plan_strikes(&place)?;
         let course = Self {
+            accomplices: accomplices::periods(&planner.joins, &strikes),
             joins: planner.joins,
             commands,
             nats: planner.nats,

@@ -83,6 +83,7 @@ mod tests {
             joins: joins.to_vec(),
             commands: Vec::new(),
             nats: Vec::new(),
+            accomplices: Vec::new(),
             presence: Presence::of(&strikes),
             strikes,
         };

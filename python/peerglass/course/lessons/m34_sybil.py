@@ -72,8 +72,8 @@ def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     # Peers that share the first six bits with a key are closer to it than all others.
     regions: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
     with warnings.catch_warnings():
-        # Only the identifiers matter, so the run ends before any link exists.
-        warnings.filterwarnings("ignore", "the topology has no links")
+        # Only the identifiers matter, so the run ends before any link or lie exists.
+        warnings.filterwarnings("ignore", "the topology has no links|`behaviour` has no effect")
         nodes = large.simulate(seed_of(run)).topology().nodes
     for peer, node in enumerate(nodes):
         regions[int(node["key"], 16) >> 250].append((int(node["key"], 16), peer))
