@@ -35,17 +35,18 @@ CONTACTS = BEHAVIOURS["contacts"]
 EVEN = range(0, 40, 2)
 _ODD: Any = {"from": 12, "until": 19, "who": {"peers": list(range(1, 40, 2))}}
 _VALUES: Any = {"popularity": {"exponent": 0.0, "items": 10, "size": "20 B"}}
+WORKLOAD: Any = [
+    {"kind": "put", "count": 10, **_ODD, **_VALUES, "from": 6, "until": 8},
+    {"kind": "get", "count": 40, **_ODD, **_VALUES},
+    {"kind": "lookup", "count": 60, **_ODD},
+]
 DHT = pg.Scenario(
     peers=40,
     duration=30,
     join={"within": 3},
     network={"latency": "20 ms"},
     kademlia={"k": 2, "alpha": 1},
-    workload=[
-        {"kind": "put", "count": 10, **_ODD, **_VALUES, "from": 6, "until": 8},
-        {"kind": "get", "count": 40, **_ODD, **_VALUES},
-        {"kind": "lookup", "count": 60, **_ODD},
-    ],
+    workload=WORKLOAD,
 )
 FILM: Any = {
     "name": "film",
@@ -138,7 +139,7 @@ def test_an_eclipse_hides_the_provider_only_if_it_lies(protocol: Any) -> None:
 
 def test_disjoint_paths_defeat_liars_about_contacts() -> None:
     """As in S/Kademlia's figure 4: each path asks one peer at a time, and 40 % of the peers lie."""
-    others = {"peers": [peer for peer in range(300) if peer % 5 >= 2]}
+    others: Any = {"peers": [peer for peer in range(300) if peer % 5 >= 2]}
     lab = pg.Scenario(
         peers=300,
         duration=45,

@@ -5,7 +5,7 @@
 //! | lie about contacts | name the accomplices closest to the key | |
 //! | lie about values | carry an altered value | |
 //! | lie about providers | name the liar and some accomplices as providers | |
-//! | corrupt, equivocate | omit half of the peers, and carry an altered value | fail their hash check |
+//! | corrupt, equivocate | omit half of the peers, alter the value | fail their hash check |
 //! | free ride | | are withheld |
 //!
 //! An implementation only gives access to these parts of its messages ([`Messages`]), so the

@@ -184,8 +184,8 @@ fn contacts_that_turn_into_liars_do_not_hide_half_of_the_network_for_ever() {
 
 #[test]
 fn nothing_is_promised_to_whom_liars_alone_have_let_in() {
-    // Each newcomer knows three peers, and 13 of 32 name nobody from the beginning: p30, of seed
-    // 3449, knows p15, p16 and p20.
+    // Each newcomer knows three peers, and 13 of 32 name only each other from the beginning: p30,
+    // of seed 3449, knows p15, p16 and p20.
     let text = "title = \"t\"\npeers = 32\nduration = \"12 s\"\n[network]\nloss = \
                 0.01\n[kademlia]\nk = 8\n[join]\nwithin = \"4 s\"\n\
                 [[workload]]\nkind = \"put\"\ncount = 14\nfrom = \"6 s\"\npopularity = { exponent \
