@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from peerglass._native import Peer
 from peerglass._warn import warn
-from peerglass.kademlia import BITS, Find, Forged, Found, Store
+from peerglass.kademlia import BITS, Find, Forged, Found, Store, is_malformed
 from peerglass.swarm import Block, Have, Offer, Request, Swarm
 
 Response = tuple[int, list[Peer], bytes | None, list[Peer]]
@@ -30,15 +30,15 @@ def warn_if_unknown(message: object) -> None:
 
 def query(message: object) -> tuple[int, bytes] | None:
     """Returns the number and the key of a lookup."""
-    if not isinstance(message, Find):
+    if not isinstance(message, Find) or is_malformed(message):
         return None
-    return message.lookup, (message.key % (1 << BITS)).to_bytes(BITS // 8)
+    return _id(message), (message.key % (1 << BITS)).to_bytes(BITS // 8)
 
 
 def response(message: object) -> Response | None:
     if not isinstance(message, Found):
         return None
-    return message.lookup, list(message.closer), _bytes(message), list(message.providers)
+    return _id(message), list(message.closer), _bytes(message), list(message.providers)
 
 
 def with_response(
@@ -61,6 +61,11 @@ def withheld(message: object) -> Offer | None:
     if isinstance(message, Offer):
         return replace(message, blocks=())
     return Offer(message.file, ()) if isinstance(message, Block) else None
+
+
+def _id(message: Find | Found) -> int:
+    """Returns the number of the lookup in 64 bits. Packet corruption can make it any integer."""
+    return message.lookup % (1 << 64)
 
 
 def _bytes(found: Found) -> bytes | None:

@@ -12,6 +12,7 @@ of distance, and finds the peers closest to a key by asking ever closer ones. Ov
 | any | the reason for its failure, as text |
 """
 
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
@@ -74,6 +75,31 @@ class Lookup:
     holders: list[Peer] = field(default_factory=list)
     queries: int = 0
     is_storing: bool = False
+
+
+def are_numbers(values: Any) -> bool:
+    """Returns whether `values` is a collection of integers or peers."""
+    is_collection = isinstance(values, tuple | list | frozenset | set)
+    return is_collection and {int, Peer}.issuperset(map(type, values))
+
+
+def is_malformed(message: object) -> bool:
+    """Returns whether packet corruption has changed the type of a field of a DHT message."""
+    match message:
+        case Find(int(), int()) | Store(int(), int(), None | (_, _)):
+            return False
+        case Found(int(), closer, None | (_, _), providers):
+            return not (are_numbers(closer) and are_numbers(providers))
+        case _:
+            return isinstance(message, Find | Found | Store)
+
+
+def newest(value: Versioned, known: Versioned | None) -> Versioned:
+    """Returns the later value, or the known one if corruption has made them incomparable."""
+    try:
+        return max(value, known or value)
+    except TypeError:
+        return known or value
 
 
 def decided(method: str, choice: object, options: list[T]) -> T:
@@ -142,6 +168,8 @@ class Kademlia(Protocol):
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         self.heard_from(sender, cx)
         match message:
+            case _ if is_malformed(message):
+                pass
             case Find(number, key):
                 closer = sorted(self.keys, key=lambda peer: self.keys[peer] ^ key)[: self.k]
                 providers = tuple(sorted(self.providers.get(key, ())))
@@ -150,7 +178,7 @@ class Kademlia(Protocol):
                 self.providers.setdefault(key, set()).add(sender)
                 cx.send(sender, Found(number))
             case Store(number, key, tuple(value)):
-                self.values[key] = max(value, self.values.get(key, value))
+                self.values[key] = newest(value, self.values.get(key))
                 cx.send(sender, Found(number))
             case Found(number) if lookup := self.lookups.get(number):
                 if lookup.states.get(sender) == WAITING:
@@ -198,15 +226,16 @@ class Kademlia(Protocol):
 
     def consider(self, lookup: Lookup, peer: Peer, hops: int, cx: Context) -> None:
         if peer not in lookup.states and peer != cx.me:
-            lookup.states[peer], lookup.hops[peer] = HEARD, hops
-            lookup.distances[peer] = cx.key(peer) ^ lookup.key
+            with suppress(PeerglassError, OverflowError):  # A corrupted id names no peer.
+                lookup.distances[peer] = cx.key(peer) ^ lookup.key
+                lookup.states[peer], lookup.hops[peer] = HEARD, hops
 
     def on_answer(self, lookup: Lookup, sender: Peer, answer: Found, cx: Context) -> None:
         lookup.states[sender] = ANSWERED
         for peer in answer.closer:
             self.consider(lookup, peer, lookup.hops[sender] + 1, cx)
         if lookup.job == "get" and answer.value and not isinstance(answer.value, Forged):
-            lookup.value = max(answer.value, lookup.value or answer.value)
+            lookup.value = newest(answer.value, lookup.value)
             lookup.holders.append(sender)
         self.advance(lookup, "answer", cx, peer=sender)
 

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from peerglass._native import Context, Peer
-from peerglass.kademlia import Found, Kademlia, Lookup, decided
+from peerglass.kademlia import Found, Kademlia, Lookup, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.show import Show
 
@@ -77,6 +77,19 @@ class File:
     def copies(self, block: int) -> int:
         """Returns how many neighbours have a block."""
         return sum(block in blocks for blocks in self.neighbours.values())
+
+
+def _is_well_formed(message: Have | Offer | Request | Block) -> bool:
+    """Returns whether the fields still have their types, which packet corruption can change."""
+    match message:
+        case Have(int(), frozenset() | set() as blocks, _, others):
+            return are_numbers(blocks) and are_numbers(others)
+        case Offer(int(), blocks):
+            return are_numbers(blocks)
+        case Request(int(), int() | None) | Block(int(), _):
+            return True
+        case _:
+            return False
 
 
 class Swarm(Kademlia):
@@ -148,6 +161,8 @@ class Swarm(Kademlia):
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         if not isinstance(message, Have | Offer | Request | Block):
             return super().on_message(sender, message, cx)
+        if not _is_well_formed(message):
+            return None
         if (file := self.files.get(message.file)) is None:
             return self.refuse(sender, message, cx)
         match message:
@@ -157,10 +172,10 @@ class Swarm(Kademlia):
                 self.on_offer(file, sender, blocks, cx)
             case Request(_, block):
                 self.on_request(file, sender, block, cx)
-            case Block(_, None):  # Discard it, and decline for now.
-                self.on_offer(file, sender, (), cx)
-            case Block(_, int(block)):
+            case Block(_, int(block)) if 0 <= block < file.count:
                 self.on_block(file, sender, block, cx)
+            case Block():  # It is corrupt: discard it, and decline for now.
+                self.on_offer(file, sender, (), cx)
         self.serve(file, cx)
 
     def on_timer(self, timer: Any, cx: Context) -> None:
