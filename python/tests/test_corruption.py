@@ -37,6 +37,15 @@ def test_a_run_goes_on(protocol: Any, seed: int) -> None:
     assert run.summary["lookups"]["exact"] > 0
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_a_corrupted_block_of_the_only_source_is_requested_again(seed: int) -> None:
+    content = [FILM | {"size": "8 MiB", "fetchers": 1}]
+    lab = LAB.but(content=content, workload=[], duration=200)
+    run = lab.simulate(seed, faults=[pg.corrupt(0.2, at=9.5)])
+    assert list(run.rows("kind == fault && type == garbled && why ~ Block"))
+    assert run.summary["contents"][0]["whole"] == 1
+
+
 class Damaging(pg.Swarm):
     """Follows each type of message, once, by copies with every kind of damage to each field."""
 

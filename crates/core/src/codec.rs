@@ -113,14 +113,24 @@ pub trait Codec: Send + Sync {
         packet: &PacketView<'_, Self::Message>,
         dice: &mut Rng,
     ) -> Result<Self::Message, Cow<'static, str>> {
-        let mut frame = Vec::new();
-        self.capture(packet, &mut frame);
-        Flips::draw(frame.len() as u64, dice).apply(&mut frame);
-        let body = take_frame(&mut &frame[..], frame.len()).map_err(|error| error.to_string())?;
-        let mut peers = SimulatedPeers::between(packet.from, packet.to);
-        let message = self.decode(body, &mut peers);
-        message.map_err(|error| error.to_string().into())
+        flip_bits(self, packet, dice)
     }
+}
+
+/// The default of [`Codec::damage`], for codecs that override it for some messages only.
+#[doc(hidden)]
+pub fn flip_bits<C: Codec + ?Sized>(
+    codec: &C,
+    packet: &PacketView<'_, C::Message>,
+    rng: &mut Rng,
+) -> Result<C::Message, Cow<'static, str>> {
+    let mut frame = Vec::new();
+    codec.capture(packet, &mut frame);
+    Flips::draw(frame.len() as u64, rng).apply(&mut frame);
+    let body = take_frame(&mut &frame[..], frame.len()).map_err(|error| error.to_string())?;
+    let mut peers = SimulatedPeers::between(packet.from, packet.to);
+    let message = codec.decode(body, &mut peers);
+    message.map_err(|error| error.to_string().into())
 }
 
 /// A message that is about to cross the simulated network.

@@ -114,6 +114,14 @@ impl Messages<Said> for ClassMessages {
     }
 }
 
+/// Returns `message` as it fails its hash check, if it is a block of a `Swarm`.
+pub(crate) fn corrupt_block(message: &Said) -> Option<Said> {
+    let corrupt =
+        |py: Python<'_>| said(module(py)?.call_method1("corrupted", (message.value(py)?,))?);
+    let mut block = message.clone();
+    replace(&mut block, Python::attach(corrupt).ok()?, message.size).then_some(block)
+}
+
 fn module(py: Python<'_>) -> PyResult<&Bound<'_, PyModule>> {
     static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
     let import = || py.import("peerglass._forgery").map(Bound::unbind);

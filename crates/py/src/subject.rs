@@ -1,11 +1,12 @@
 //! Protocols written in Python as a subject of the lab, and what their messages are on the wire.
 
+use std::borrow::Cow;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use peerglass_core::codec::Codec;
+use peerglass_core::codec::{Codec, PacketView, flip_bits};
 use peerglass_core::wire::{Directory, WireError, varint_len};
-use peerglass_core::{Peer as Handle, Value};
+use peerglass_core::{Peer as Handle, Rng, Value};
 use peerglass_lab::Scenario;
 use peerglass_lab::subject::discovery::{ANNOUNCE, COPY, FIND, unannounced};
 use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
@@ -17,6 +18,7 @@ use pyo3::prelude::*;
 use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::discovery;
+use crate::forgery::corrupt_block;
 use crate::laws::Functions;
 use crate::protocol::{Asked, Said, Student, Told};
 use crate::simulate::read;
@@ -56,6 +58,15 @@ impl Codec for Wire {
 
     fn wire_len(&self, message: &Said) -> u64 {
         wire_len(&message.data, message.size)
+    }
+
+    /// Bit errors in a block hit its data, which is not encoded.
+    fn damage(
+        &self,
+        packet: &PacketView<'_, Said>,
+        rng: &mut Rng,
+    ) -> Result<Said, Cow<'static, str>> {
+        corrupt_block(packet.message).map_or_else(|| flip_bits(self, packet, rng), Ok)
     }
 }
 

@@ -98,17 +98,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         message: &P::Message,
         bytes: u64,
     ) -> bool {
-        let Some(least) = self.world.network.bulk.filter(|_| from != to) else {
-            return false;
-        };
-        if P::streamed(message).is_some() {
-            return true;
-        }
-        let is_large = bytes >= least && !P::is_packet(message);
-        if is_large && let Some(fault) = self.world.fault_of_packets_only(from, to) {
+        let is_large = |least| bytes >= least && !P::is_packet(message);
+        let is_bulk = |least| P::streamed(message).is_some() || is_large(least);
+        from != to && self.world.network.bulk.is_some_and(is_bulk)
+    }
+
+    /// Tells the protocol if only its size spares a message of a stream from a fault of packets.
+    fn note_spared(&self, queued: &Queued<P>) {
+        let (Packet { from, to, .. }, message) = (queued.packet, &queued.parcel.message);
+        if P::streamed(message).is_none()
+            && let Some(fault) = self.world.fault_of_packets_only(from, to)
+        {
             P::note_spared(&self.world.config, message, fault);
         }
-        is_large
     }
 
     /// Appends a message to its stream.
@@ -116,6 +118,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Packet { from, to, order } = queued.packet;
         let (bytes, account) = (u64::from(queued.parcel.bytes), queued.account());
         let bulk = P::streamed(&queued.parcel.message).unwrap_or(0);
+        self.note_spared(&queued);
         let passage = match self.admit(&queued) {
             Ok(passage) => passage,
             Err(why) => {
@@ -268,6 +271,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// The last byte of a message has left, and arrives at `time`.
     fn leave_stream(&mut self, (from, to): Pair, item: &Item, time: Time) {
         let mut queued = self.unload((from, to), item);
+        self.note_spared(&queued);
         let mut faults = LinkFaults::default();
         faults.add(LinkFault::Corrupt(self.faults_of(&queued, 0).corrupt));
         faults.add(LinkFault::Corrupt(self.world.network.impairment.corrupt));
