@@ -133,8 +133,8 @@ def test_the_command_counts_the_same_bytes_in_every_group(size, tmp_path):
     folder = case.simulate().save(tmp_path / "run")
     for by in ("kind", "type", "peer", "pair", "500ms"):
         command = [sys.executable, "-m", "peerglass", "inspect", folder, "--by", by, "--json"]
-        lines = subprocess.run(command, capture_output=True, check=True).stdout.splitlines()
-        groups = [json.loads(line)["bytes"] for line in lines]
+        output = subprocess.run(command, capture_output=True, check=True).stdout
+        groups = [group["bytes"] for group in json.loads(output)["groups"].values()]
         assert sum(groups) == pytest.approx(case.capacity(END), abs=2)
     assert max(groups) <= case.rate * 0.5 + 1
 
