@@ -77,7 +77,7 @@ use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Show, Time};
 pub use election::Role;
 pub use log::{Entry, Log, Position};
 pub use message::{Body, Command, Event, Message, Timer};
-use options::{Options, PRE_VOTE};
+use options::{Lease, Options};
 pub use wire::Wire;
 
 /// Parameters of all servers.
@@ -136,6 +136,8 @@ pub struct Raft {
     leader: Option<Peer>,
     /// If no leader is heard of until then, the next term begins.
     patience: Time,
+    /// How long the leader counts as alive.
+    lease: Lease,
     /// Saved.
     options: Options,
     /// The servers that have backed this one since its last election timeout, including itself: a
@@ -153,7 +155,7 @@ impl Protocol for Raft {
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.options.save(cx);
         self.be_patient(cx);
-        cx.wake_in(self.patience.since(cx.now()), Timer::Election);
+        self.arm_election_timer(cx);
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
@@ -175,6 +177,7 @@ impl Protocol for Raft {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        let poll = message.pre_vote_term();
         let Message { term, body } = message;
         if let Body::Propose { command } = body {
             // From anybody. Whoever proposed it hears of it when it is committed, or tries again.
@@ -190,12 +193,18 @@ impl Protocol for Raft {
         if !cx.config().servers.contains(&from) {
             return;
         }
-        if term > self.term {
-            self.enter(term, cx);
+        match (poll, &body) {
+            (Some(term), Body::RequestVote { last }) => return self.on_poll(from, term, *last, cx),
+            (Some(term), Body::Vote { granted }) => {
+                return self.on_pre_vote(from, term, *granted, cx);
+            }
+            (_, Body::RequestVote { .. }) if self.protects_leader(term, cx) => {
+                return self.ignore_candidate(from, term, cx);
+            }
+            _ if term > self.term => self.enter(term, cx),
+            _ => {}
         }
         match body {
-            Body::RequestVote { last } if term == PRE_VOTE => self.on_poll(from, last, cx),
-            Body::Vote { granted } if term == PRE_VOTE => self.on_pre_vote(from, granted, cx),
             Body::RequestVote { last } => self.on_vote_request(from, term, last, cx),
             Body::Vote { granted } => self.on_vote(from, term, granted, cx),
             Body::Append {
@@ -227,7 +236,7 @@ impl Protocol for Raft {
                     self.be_patient(cx);
                     self.stand(cx);
                 }
-                cx.wake_in(self.patience.since(cx.now()), Timer::Election);
+                self.arm_election_timer(cx);
             }
             Timer::Heartbeat { term } => {
                 if self.is_leader() && term == self.term {
@@ -275,6 +284,15 @@ impl Raft {
                 cx.emit(Event::Refused { command, why });
             }
         }
+    }
+
+    fn arm_election_timer(&self, cx: &mut Cx<'_, Self>) {
+        let mut delay = self.patience.since(cx.now());
+        if self.options.has_check_quorum {
+            // The same timer checks a leader's quorum, and this server may lead before it fires.
+            delay = delay.min(cx.config().election);
+        }
+        cx.wake_in(delay, Timer::Election);
     }
 
     fn send(&self, to: Peer, body: Body, cx: &mut Cx<'_, Self>) {

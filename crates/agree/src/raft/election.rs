@@ -191,6 +191,7 @@ impl Raft {
         }
         self.role = Role::Follower;
         self.be_patient(cx);
+        self.renew_lease(cx);
         self.support.clear();
         if self.leader != Some(from) {
             self.leader = Some(from);

@@ -4,17 +4,36 @@ use std::sync::Arc;
 
 use peerglass_core::{Describe, Fields, Peer};
 
-use super::{Entry, PRE_VOTE, Position};
+use super::{Entry, Position};
+
+/// The bit of [`Message::term`] that marks a pre-vote and its request. No real term gets so far.
+const PRE_VOTE: u64 = 1 << 63;
 
 /// A message between servers. A server that sees a term greater than its own adopts that term and
 /// becomes a follower.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Message {
-    /// The sender's term. A [pre-vote](super::Raft::with_pre_vote) and its request belong to no
-    /// term, and carry 0.
+    /// The sender's term, unless the message has a [`Message::pre_vote_term`].
     pub term: u64,
     /// The request or response.
     pub body: Body,
+}
+
+impl Message {
+    /// Returns a pre-vote or its request, whose `body` is that of a vote or its request.
+    pub(super) fn pre_vote(term: u64, body: Body) -> Self {
+        let term = if term == 0 { 0 } else { term | PRE_VOTE };
+        Self { term, body }
+    }
+
+    /// Returns the term of a [pre-vote](super::Raft::with_pre_vote) or its request, and `None` for
+    /// any other message. A request and a grant have the term that the requester would begin, and a
+    /// refusal has its sender's term.
+    #[must_use]
+    pub fn pre_vote_term(&self) -> Option<u64> {
+        let is_vote = matches!(self.body, Body::RequestVote { .. } | Body::Vote { .. });
+        (is_vote && (self.term == 0 || self.term > PRE_VOTE)).then_some(self.term & !PRE_VOTE)
+    }
 }
 
 /// The request or response that a message carries.
@@ -130,8 +149,8 @@ pub enum Event {
 impl Describe for Message {
     fn name(&self) -> &'static str {
         match self.body {
-            Body::RequestVote { .. } if self.term == PRE_VOTE => "REQUEST_PRE_VOTE",
-            Body::Vote { .. } if self.term == PRE_VOTE => "PRE_VOTE",
+            Body::RequestVote { .. } if self.pre_vote_term().is_some() => "REQUEST_PRE_VOTE",
+            Body::Vote { .. } if self.pre_vote_term().is_some() => "PRE_VOTE",
             Body::RequestVote { .. } => "REQUEST_VOTE",
             Body::Vote { .. } => "VOTE",
             Body::Append { .. } => "APPEND",
@@ -146,7 +165,7 @@ impl Describe for Message {
     }
 
     fn fields(&self, fields: &mut Fields) {
-        fields.add("term", self.term);
+        fields.add("term", self.pre_vote_term().unwrap_or(self.term));
         match &self.body {
             Body::RequestVote { last } => fields.add("log_ends_with", last.to_string()),
             Body::Vote { granted } => fields.add("granted", *granted),

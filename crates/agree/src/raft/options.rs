@@ -1,14 +1,15 @@
 //! CheckQuorum and PreVote (Ongaro: *Consensus: Bridging Theory and Practice*, 2014, sections 6.2
 //! and 9.6). Neither affects safety: they only decide when a server leads or campaigns.
 
+use core::hash::{Hash, Hasher};
 use std::collections::BTreeSet;
 
-use peerglass_core::{Cx, Peer, Saved};
+use peerglass_core::{Cx, Peer, Saved, Time};
 
 use super::{Body, Message, Position, Raft, Role, of_term};
 
-/// The term of a pre-vote and of its request. No server campaigns in it, or adopts it.
-pub(super) const PRE_VOTE: u64 = 0;
+/// The term of every pre-vote and request from a server of version 0.1.3.
+const UNKNOWN_TERM: u64 = 0;
 const NAME: &str = "options";
 
 /// A server saves them, because [`Config`](super::Config) is all else that a restart gives it.
@@ -37,9 +38,23 @@ impl Options {
     }
 }
 
+/// The end of the minimum election timeout after the leader's last message. A server without
+/// options keeps none, which saves the model checker states.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Lease(Option<Time>);
+
+/// The model checker seeds handlers with the hash of their state. An absent lease adds nothing to
+/// it, so that a seed of a search without options finds what it found in earlier versions.
+impl Hash for Lease {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.iter().for_each(|end| end.hash(hasher));
+    }
+}
+
 impl Raft {
     /// Turns CheckQuorum on or off, before the server starts: a leader steps down if no majority
-    /// has responded within an election timeout. The server keeps the option across restarts.
+    /// has responded within the minimum election timeout, and a server whose leader is alive
+    /// ignores candidates, as in etcd. The server keeps the option across restarts.
     #[must_use]
     pub fn with_check_quorum(mut self, is_on: bool) -> Self {
         self.options.has_check_quorum = is_on;
@@ -74,30 +89,67 @@ impl Raft {
         }
     }
 
-    /// Requests pre-votes.
+    pub(super) fn renew_lease(&mut self, cx: &Cx<'_, Self>) {
+        if self.options != Options::default() {
+            self.lease = Lease(Some(cx.now() + cx.config().election));
+        }
+    }
+
+    /// Returns whether this server leads, or has heard from its leader within the minimum election
+    /// timeout. Waiting for its own random timeout instead would delay every election.
+    fn has_live_leader(&self, cx: &Cx<'_, Self>) -> bool {
+        let is_recent = self.lease.0.is_none_or(|end| cx.now() < end);
+        self.is_leader() || (self.leader.is_some() && is_recent)
+    }
+
+    /// Returns whether a request for votes in `term` must not depose the leader (section 4.2.3).
+    /// Only with CheckQuorum is a leader that still sends known to have a majority.
+    pub(super) fn protects_leader(&self, term: u64, cx: &Cx<'_, Self>) -> bool {
+        self.options.has_check_quorum && term > self.term && self.has_live_leader(cx)
+    }
+
+    pub(super) fn ignore_candidate(&self, from: Peer, term: u64, cx: &mut Cx<'_, Self>) {
+        cx.step(of_term(term), |step| {
+            step.named("refuse_vote_to")
+                .with("peer", from)
+                .with("why", "its leader is alive")
+        });
+    }
+
+    /// Requests pre-votes for the next term.
     pub(super) fn poll(&mut self, cx: &mut Cx<'_, Self>) {
-        let (me, last) = (cx.me(), self.log.last());
+        let (me, last, next) = (cx.me(), self.log.last(), self.term.saturating_add(1));
         (self.role, self.leader) = (Role::Follower, None);
         self.support = BTreeSet::from([me]);
         for server in cx.config().servers.iter().filter(|server| **server != me) {
-            let (term, body) = (PRE_VOTE, Body::RequestVote { last });
-            cx.send(*server, Message { term, body });
+            cx.send(*server, Message::pre_vote(next, Body::RequestVote { last }));
         }
         self.campaign_if_supported(cx);
     }
 
-    /// A pre-vote promises nothing, so it changes no state.
-    pub(super) fn on_poll(&self, from: Peer, last: Position, cx: &mut Cx<'_, Self>) {
-        let granted = self.leader.is_none() && last >= self.log.last();
-        let (term, body) = (PRE_VOTE, Body::Vote { granted });
-        cx.send(from, Message { term, body });
+    /// A pre-vote promises nothing, so it changes no state. A grant repeats the requested term, and
+    /// a refusal has this server's own, so that a requester that is behind catches up.
+    pub(super) fn on_poll(&self, from: Peer, term: u64, last: Position, cx: &mut Cx<'_, Self>) {
+        let is_ahead = term > self.term || term == UNKNOWN_TERM;
+        let granted = is_ahead && !self.has_live_leader(cx) && last >= self.log.last();
+        let term = if granted { term } else { self.term };
+        cx.send(from, Message::pre_vote(term, Body::Vote { granted }));
     }
 
-    pub(super) fn on_pre_vote(&mut self, from: Peer, granted: bool, cx: &mut Cx<'_, Self>) {
+    pub(super) fn on_pre_vote(
+        &mut self,
+        from: Peer,
+        term: u64,
+        granted: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let is_polling = !self.is_leader() && !self.support.is_empty();
-        if granted && is_polling {
+        let is_current = term == self.term.saturating_add(1) || term == UNKNOWN_TERM;
+        if granted && is_polling && is_current {
             self.support.insert(from);
             self.campaign_if_supported(cx);
+        } else if !granted && term > self.term {
+            self.enter(term, cx);
         }
     }
 

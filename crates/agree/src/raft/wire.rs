@@ -32,6 +32,7 @@ static FORMAT: Format = Format(&[
     Known(6, "commit", Holds::Number),
     Known(7, "entry", Holds::Message(&ENTRY)),
     Known(8, "bytes", Holds::Bytes(Kind::Plain)),
+    Known(9, "pre_vote_term", Holds::Number),
 ]);
 
 static ENTRY: Format = Format(&[
@@ -60,7 +61,11 @@ impl Codec for Wire {
             Body::Propose { .. } => 5,
         };
         put_varint_field(out, 1, kind);
-        put_varint_field(out, 2, message.term);
+        // Without a term of its own, a pre-vote is also one to a server of version 0.1.3.
+        match message.pre_vote_term() {
+            Some(term) => put_varint_field(out, 9, term),
+            None => put_varint_field(out, 2, message.term),
+        }
         match &message.body {
             Body::RequestVote { last } => put_position(out, *last),
             Body::Vote { granted } => put_varint_field(out, 5, (*granted).into()),
@@ -95,7 +100,7 @@ impl Codec for Wire {
     fn decode(&self, body: &[u8], _: &mut dyn Directory) -> Result<Message, WireError> {
         let (mut kind, mut term, mut at) = (None, 0, Position::default());
         let (mut yes, mut commit, mut entries, mut bytes) = (false, 0, Vec::new(), &[][..]);
-        let mut fields = FieldReader::new(body);
+        let (mut fields, mut pre_vote_term) = (FieldReader::new(body), None);
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => kind = Some(value.varint()?),
@@ -106,6 +111,7 @@ impl Codec for Wire {
                 6 => commit = value.varint()?,
                 7 => entries.push(take_entry(value.bytes()?)?),
                 8 => bytes = value.bytes()?,
+                9 => pre_vote_term = Some(value.varint()?),
                 _ => {}
             }
         }
@@ -130,7 +136,12 @@ impl Codec for Wire {
             },
             _ => return Err(WireError::Invalid("no message of Raft")),
         };
-        Ok(Message { term, body })
+        Ok(match (pre_vote_term, &body) {
+            (Some(term), Body::RequestVote { .. } | Body::Vote { .. }) => {
+                Message::pre_vote(term, body)
+            }
+            _ => Message { term, body },
+        })
     }
 }
 

@@ -9,6 +9,7 @@
 mod disk;
 mod laws;
 mod nonsense;
+mod options;
 mod progress;
 mod world;
 

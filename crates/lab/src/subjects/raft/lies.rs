@@ -24,10 +24,15 @@ pub(super) fn equivocate(
     to: Peer,
     _: &mut Rng,
 ) -> Option<&'static str> {
+    let is_pre_vote = message.pre_vote_term().is_some();
     match &mut message.body {
         Body::Append { entries, .. } if is_deceived(to) => forge(entries),
         Body::Vote { granted } if !*granted => {
             *granted = true;
+            if is_pre_vote {
+                // A refusal does not tell the requested term. One without a term fits any request.
+                message.term = 0;
+            }
             Some("grants a vote that it had to refuse")
         }
         _ => None,
