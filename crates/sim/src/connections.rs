@@ -13,7 +13,9 @@ use core::time::Duration;
 use peerglass_core::{Peer, Protocol, Rng, Time};
 use peerglass_record::Recorder;
 
-use crate::network::transport::{IDLE_TIMEOUT, packets, retransmission};
+use crate::network::transport::{
+    HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
+};
 use crate::network::{Packet, Transport};
 use crate::shard::Stage;
 use crate::{Host, Simulation};
@@ -51,23 +53,38 @@ struct Connection {
     heard: Option<Time>,
     /// For each lane, when its negotiation is complete and when it closes.
     lanes: [(Time, Time); 2],
+    /// The number of round trips that this end has measured.
+    samples: u8,
+    /// When the latest packet was sent, whose acknowledgement is not among them yet.
+    sent: Option<Time>,
 }
 
 impl Connection {
     /// Uses a lane, and returns when it is ready. `step` gives the duration of one round trip of a
-    /// handshake.
-    fn open(&mut self, lane: Lane, now: Time, step: &mut dyn FnMut() -> Duration) -> Time {
+    /// handshake, from the number of samples before it.
+    fn open(&mut self, lane: Lane, now: Time, step: &mut dyn FnMut(u8) -> Duration) -> Time {
         if now >= self.closes {
             *self = Self::default();
-            self.established = now + step();
+            self.established = now + step(0);
+            self.samples = 1;
         }
         let (ready, closes) = &mut self.lanes[lane as usize];
         if now >= *closes {
-            *ready = now.max(self.established) + step();
+            *ready = now.max(self.established) + step(self.samples);
+            self.samples = self.samples.saturating_add(1);
         }
         *closes = now.max(*ready) + STREAM_IDLE;
         self.closes = self.closes.max(*closes + CONNECTION_IDLE);
         now.max(*ready)
+    }
+
+    /// Notes a message that leaves `at`, and returns the number of samples by then. Messages that
+    /// leave together are acknowledged together.
+    fn send(&mut self, at: Time) -> u8 {
+        if self.sent.replace(at).is_some_and(|before| before < at) {
+            self.samples = self.samples.saturating_add(1);
+        }
+        self.samples
     }
 }
 
@@ -107,19 +124,29 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Returns when the handshakes are complete that `packet` has to wait for.
     pub(crate) fn connect(&mut self, packet: &Packet, lane: Lane) -> Time {
-        let (now, world) = (self.shard.now, self.world);
-        if world.transport == Transport::Ideal {
-            return now;
+        match self.world.transport {
+            Transport::Ideal => self.shard.now,
+            Transport::Quic => self.dial(packet, lane).0,
         }
+    }
+
+    /// Returns when `packet` can leave, and how often its connection has measured the round trip.
+    fn dial(&mut self, packet: &Packet, lane: Lane) -> (Time, u8) {
+        let (now, world) = (self.shard.now, self.world);
         let mut rng = Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, !packet.order);
-        let mut step = || {
+        let mut step = |samples| {
             let route = world.route(packet.from, packet.to);
-            let lost = retransmission(2.0, route.loss, &|| route.round_trip, &mut rng);
+            let timeout = || match samples {
+                0 => HANDSHAKE_PROBE,
+                _ => probe_timeout(route.round_trip, samples),
+            };
+            let lost = retransmission_after(2.0, route.loss, &timeout, &mut rng);
             route.round_trip + lost.unwrap_or(IDLE_TIMEOUT)
         };
         let connections = &mut self.shard.own(packet.from).connections;
         let connection = connections.get_or_insert_default().to(packet.to, now);
-        connection.open(lane, now, &mut step)
+        let ready = connection.open(lane, now, &mut step);
+        (ready, connection.send(ready))
     }
 
     /// Notes that `to` has received a message of `from`, and can answer on the same lane.
@@ -131,7 +158,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let now = self.shard.now;
         let connections = self.shard.own(to).connections.get_or_insert_default();
         let connection = connections.to(from, now);
-        connection.open(lane, now, &mut || Duration::ZERO);
+        connection.open(lane, now, &mut |_| Duration::ZERO);
         connection.heard = Some(now);
     }
 
@@ -154,12 +181,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Returns how long a message outside streams waits for handshakes and retransmissions, or
     /// `None` if its connection times out.
     pub(crate) fn connection_delay(&mut self, packet: &Packet, bytes: u64) -> Option<Duration> {
-        let ready = self.connect(packet, Lane::Packets);
+        let (ready, samples) = self.dial(packet, Lane::Packets);
         let world = self.world;
         let loss = world.loss(packet.from, packet.to);
-        let round_trip = || world.route(packet.from, packet.to).round_trip;
+        let timeout = || probe_timeout(world.route(packet.from, packet.to).round_trip, samples);
         let rng = &mut Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, packet.order);
-        let lost = retransmission(packets(bytes), loss, &round_trip, rng)?;
+        let lost = retransmission_after(packets(bytes), loss, &timeout, rng)?;
         Some(ready.since(self.shard.now) + lost)
     }
 }

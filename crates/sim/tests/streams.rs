@@ -321,10 +321,10 @@ fn quic_retransmits_every_message_and_pays_for_headers_and_slow_start() {
     let times = finish(&mut sim);
     assert!(times.len() == 200 && times[0] < times[199], "{times:?}");
 
-    // Two round trips of handshakes, and two in which 32 and 64 packets do not fill the link.
+    // Two round trips of handshakes, and two in which the first windows do not fill the link.
     let mut sim = transfer(network());
     sim.use_transport(Transport::Quic);
-    let rest = (4_000_000 - 96 * 1418) * 1480 / 1418 / 1000;
+    let rest = (4_000_000 - 3 * 32 * 1200) * 1480 / 1418 / 1000;
     assert!(finish(&mut sim)[0].abs_diff(400 + rest + 50) <= 1);
 }
 
@@ -343,4 +343,24 @@ fn a_dial_times_out_unless_its_peer_comes_back_meanwhile() {
         finish(&mut sim);
         assert_eq!(sim.peer(Peer(0)).unwrap().lost, lost);
     }
+}
+
+#[test]
+fn a_loss_on_a_new_connection_costs_the_timeouts_of_the_rfc() {
+    // At a round trip of 100 ms: the handshake, the negotiation after one sample, and the message
+    // after two. No loss at all gives 250 ms.
+    let single_losses = [0, 300, 100 + 200 + 25, 100 + 150 + 25].map(|it| 250 + it);
+    let mut times = std::collections::BTreeSet::new();
+    for seed in 0..300 {
+        let lossy = Network {
+            loss: Loss::Bernoulli(0.1),
+            ..Network::default()
+        };
+        let mut sim = world(seed, 2, lossy);
+        sim.use_transport(Transport::Quic);
+        send(&mut sim, ms(0), 0, 1, 10);
+        times.extend(finish(&mut sim));
+    }
+    times.retain(|time| *time < 250 + 2 * 275);
+    assert_eq!(times, single_losses.into());
 }

@@ -31,8 +31,17 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A receiver may hold an acknowledgement back for this long.
 const ACK_DELAY: Duration = Duration::from_millis(25);
 
-/// The first and the smallest congestion window, in packets.
-const INITIAL_PACKETS: u64 = 32;
+/// The time until a lost packet of the QUIC handshake is sent again: three times the node's initial
+/// estimate of the round trip (RFC 9002, section 6.2.2).
+pub(crate) const HANDSHAKE_PROBE: Duration = Duration::from_millis(300);
+/// After this many samples of the round trip, the first estimate of its variation has decayed to
+/// less than a ten-thousandth.
+const SETTLED: u8 = 32;
+
+/// The first congestion window in bytes: 32 of the datagrams that quinn sends before it has
+/// discovered the path's MTU.
+const INITIAL_WINDOW: u64 = 32 * 1200;
+/// The smallest congestion window, in packets.
 const MIN_PACKETS: f64 = 4.0;
 /// The flow control window of a stream, in bytes.
 const STREAM_WINDOW: u64 = 12 << 20;
@@ -57,16 +66,14 @@ impl Transport {
         let congestion = tolerated.max(MIN_PACKETS) * PAYLOAD as f64;
         match self {
             Transport::Ideal => congestion,
-            Transport::Quic => {
-                congestion.min((INITIAL_PACKETS * PAYLOAD + sent).min(STREAM_WINDOW) as f64)
-            }
+            Transport::Quic => congestion.min((INITIAL_WINDOW + sent).min(STREAM_WINDOW) as f64),
         }
     }
 
     /// Returns when a stream continues whose path was broken from `since` until `now`. QUIC finds
     /// out with its next probe, and doubles the interval between probes.
     pub(crate) fn resumption(self, since: Time, now: Time, round_trip: Duration) -> Time {
-        let (mut probe, mut interval) = (since, probe_timeout(round_trip));
+        let (mut probe, mut interval) = (since, probe_timeout(round_trip, SETTLED));
         while self == Transport::Quic && probe < now {
             probe += interval;
             interval = interval.saturating_mul(2);
@@ -90,28 +97,44 @@ pub(crate) fn packets(bytes: u64) -> f64 {
     bytes.div_ceil(PAYLOAD) as f64
 }
 
-/// Draws the time until the last of `packets` has been retransmitted, if each is lost with the
-/// probability `loss`. Returns `None` if the connection times out first. Most messages lose
-/// nothing, and save computing `round_trip`.
+/// Draws [`retransmission_after`] for the end of a stream, whose earlier packets have measured the
+/// round trip.
 pub(crate) fn retransmission(
-    mut packets: f64,
+    packets: f64,
     loss: f64,
     round_trip: &dyn Fn() -> Duration,
     rng: &mut Rng,
 ) -> Option<Duration> {
+    retransmission_after(packets, loss, &|| probe_timeout(round_trip(), SETTLED), rng)
+}
+
+/// Draws the time until the last of `packets` has been retransmitted, if each is lost with the
+/// probability `loss`. Returns `None` if the connection times out first. Most messages lose
+/// nothing, and save computing the first `timeout`.
+pub(crate) fn retransmission_after(
+    mut packets: f64,
+    loss: f64,
+    timeout: &dyn Fn() -> Duration,
+    rng: &mut Rng,
+) -> Option<Duration> {
     let (mut delay, mut interval) = (Duration::ZERO, Duration::ZERO);
     while loss > 0.0 && !rng.chance(libm::pow(1.0 - loss, packets.max(1.0))) {
-        interval = probe_timeout(round_trip()).max(2 * interval);
+        interval = timeout().max(2 * interval);
         delay = Some(delay + interval).filter(|it| *it < IDLE_TIMEOUT)?;
         packets *= loss;
     }
     Some(delay)
 }
 
-/// The time until an unacknowledged packet is sent again (RFC 9002, section 6.2.1), on a path
-/// without jitter.
-fn probe_timeout(round_trip: Duration) -> Duration {
-    round_trip.saturating_add(ACK_DELAY)
+/// Returns the time until an unacknowledged packet is sent again, after this many `samples` of the
+/// round trip on a path without jitter (RFC 9002, sections 5.3 and 6.2.1). The variation starts at
+/// half of the first sample, shrinks by a quarter with each further one, and counts four times.
+pub(crate) fn probe_timeout(round_trip: Duration, samples: u8) -> Duration {
+    let variation = match samples {
+        SETTLED.. => Duration::ZERO,
+        _ => (1..samples).fold(round_trip / 2, |it, _| it - it / 4),
+    };
+    (round_trip.saturating_add(variation.saturating_mul(4))).saturating_add(ACK_DELAY)
 }
 
 #[cfg(test)]
@@ -128,6 +151,18 @@ mod tests {
         let expected: f64 = (1..7).map(|n| 0.1_f64.powi(n) * 0.05 * 2_f64.powi(n)).sum();
         assert!((mean / expected - 1.0).abs() < 0.05, "{mean}");
         assert_eq!(retransmission(1.0, 1.0, &|| ROUND_TRIP, rng), None);
+    }
+
+    #[test]
+    fn the_probe_timeout_follows_the_estimator_of_the_rfc() {
+        let sample = ROUND_TRIP.as_secs_f64();
+        let (mut smoothed, mut variation) = (sample, sample / 2.0);
+        for samples in 1..=u8::MAX {
+            let timeout = probe_timeout(ROUND_TRIP, samples).as_secs_f64();
+            assert!((timeout - (smoothed + 4.0 * variation + 0.025)).abs() < 1e-4);
+            variation = 0.75 * variation + 0.25 * (smoothed - sample).abs();
+            smoothed = 0.875 * smoothed + 0.125 * sample;
+        }
     }
 
     #[test]
