@@ -111,7 +111,7 @@ pub struct Config {
     /// ([`Kad::contact`](crate::Kad::contact)).
     pub admit_requesters: bool,
     /// The maximum number of bootstrap peers from [`Kad::join`](crate::Kad::join) that are kept for
-    /// rejoining. Default 16.
+    /// rejoining, and of the contacts that an isolated peer keeps for that. Default 16.
     pub bootstrap: usize,
     /// The maximum number of peers remembered as clients. They are not probed again, and are
     /// returned only to lookups for their exact key. Default 64.
@@ -119,7 +119,8 @@ pub struct Config {
 
     /// The interval between routing table refreshes. Default 10 min, with 10 % jitter.
     pub refresh_interval: Duration,
-    /// The interval between attempts to join while the table is empty. Default 2 min (go).
+    /// The longest interval between attempts to join while no peer responds. The first is 1/128 of
+    /// it, and each failure doubles it. Default 2 min (go).
     pub rejoin_interval: Duration,
     /// The maximum number of liveness checks per refresh. Default 64.
     pub checks_per_refresh: usize,

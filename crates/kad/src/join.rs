@@ -20,7 +20,8 @@ use crate::preimage::Preimages;
 
 impl Kad {
     /// Joins the network through the bootstrap peers `contacts` and any contacts already in the
-    /// table. Ends with [`Event::Joined`].
+    /// table. Ends with [`Event::Joined`]. If no peer responds, the join is repeated with
+    /// exponential backoff, and each repetition emits that event too.
     pub fn join(&mut self, contacts: &[Peer], cx: &mut Cx<'_, Self>) -> Operation {
         let me = cx.me();
         let mut through: Vec<Peer> = contacts
@@ -52,6 +53,10 @@ impl Kad {
             return;
         };
         let from = next_bucket.unwrap_or(0);
+        match running.search.hops() {
+            0 => self.back_off(cx),
+            _ => self.end_isolation(cx),
+        }
         let go_on = outcome == Outcome::Done && cx.config().refresh_on_join;
         let Some(bucket) =
             (from..self.table.buckets().saturating_sub(1)).find(|b| go_on && self.has_room(*b, cx))

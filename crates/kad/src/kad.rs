@@ -23,6 +23,7 @@ use crate::event::{Command, Event, Outcome, Timer};
 use crate::message::{Message, Response};
 use crate::operation::{Queued, Running, UPKEEP};
 use crate::providers::Providers;
+use crate::rejoin::Isolation;
 use crate::republish::Published;
 use crate::requests::{Purpose, Requests};
 use crate::table::Table;
@@ -55,6 +56,7 @@ pub struct Kad {
     /// With their numbers, so that finding one does not read the others. An operation is taken out
     /// and put back at every answer: a pointer moves, not three kilobytes.
     pub(crate) running: SmallVec<[(u32, Box<Running>); 1]>,
+    pub(crate) isolation: Option<Box<Isolation>>,
     pub(crate) alarms: Alarms,
     pub(crate) queued: VecDeque<Queued>,
     /// The current generation of the refresh timer.
@@ -305,10 +307,8 @@ impl Protocol for Kad {
         self.queued
             .iter()
             .for_each(|queued| queued.job.peers(visit));
-        self.bootstrap()
-            .iter()
-            .chain(self.clients())
-            .copied()
+        self.entry_peers()
+            .chain(self.clients().iter().copied())
             .for_each(&mut *visit);
         if let Some(providers) = &self.providers {
             providers.peers(visit);

@@ -21,7 +21,7 @@
 //! | [`preimage`] | preimages for lookups of random keys |
 //! | [`config`] | all parameters and bounds, with their sources |
 //! | [`wire`] | the wire format of libp2p's `/kad/1.0.0` |
-//! | [`Kad`] | the protocol, implemented in `search`, `join`, `upkeep`, `server`, `values`, `providers`, `republish`, `requests` |
+//! | [`Kad`] | the protocol, implemented in `search`, `join`, `rejoin`, `upkeep`, `server`, `values`, `providers`, `republish`, `requests` |
 //!
 //! # Lookup length
 //!
@@ -81,6 +81,7 @@ mod join;
 mod kad;
 mod operation;
 mod providers;
+mod rejoin;
 mod released;
 mod republish;
 mod requests;

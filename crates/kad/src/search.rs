@@ -108,14 +108,15 @@ impl Kad {
         }
     }
 
-    /// Gives the lookup of `running` its first candidates: the closest contacts, and whoever is
-    /// named to join through.
+    /// Gives the lookup of `running` its first candidates: the closest contacts, and the peers to
+    /// join through if it is a join or no contact responds.
     pub(crate) fn seed(&mut self, running: &mut Running, cx: &mut Cx<'_, Self>) {
         let (config, acquaintances, me) = (cx.config(), cx.acquaintances(), cx.me());
         let shape = running.search.shape();
         let mut seeds = Vec::with_capacity(shape.k);
         self.table
             .closest(running.key, shape.k, me, acquaintances, &mut seeds);
+        let needs_entry = seeds.is_empty() || self.is_alone();
         if seeds.is_empty() {
             // Better a contact that failed lately than none.
             seeds.extend(self.table.contacts().map(|c| c.peer).take(shape.k));
@@ -124,6 +125,9 @@ impl Kad {
             Job::Join { contacts, .. } => seeds.extend(contacts),
             Job::Sweep(sweep) => seeds.extend(&sweep.near),
             _ => {}
+        }
+        if needs_entry && !matches!(running.job, Job::Join { .. }) {
+            seeds.extend(self.entry_peers().filter(|it| !self.clients().contains(it)));
         }
         running.search = Paths::new(
             shape,

@@ -20,8 +20,8 @@
 //! cannot be reached, and they would keep their places for ever.
 //!
 //! Refresh, every ten minutes or so: contacts that have been silent are checked, buckets where no
-//! lookup went are looked up at a random key, then the own key. A table that has lost everybody
-//! joins again through the peers it once joined through.
+//! lookup went are looked up at a random key, then the own key. An isolated peer joins again
+//! instead (see `rejoin`).
 //!
 //! A network that is split while its peers join becomes two, each with full tables that know nobody
 //! beyond. When the split is over, no lookup leads from one to the other: the only ones who
@@ -102,6 +102,9 @@ impl Kad {
             return;
         }
         self.admit(from, cx);
+        if self.isolation.is_some() {
+            self.rejoin(cx);
+        }
     }
 
     fn admit(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
@@ -195,7 +198,10 @@ impl Kad {
                     self.probe(peer, Purpose::Check, cx);
                 }
             }
-            Failure::Evicted { replacement } => Self::evicted(peer, replacement, cx),
+            Failure::Evicted { replacement } => {
+                Self::evicted(peer, replacement, cx);
+                self.on_contact_lost(peer, cx);
+            }
         }
     }
 
@@ -256,14 +262,18 @@ impl Kad {
         bootstrap.shrink_to_fit();
     }
 
-    /// Sets the refresh timer: soon when the table is empty, else after the interval, a tenth
-    /// earlier or later by the dice.
+    /// Sets the refresh timer: sooner for a peer that is isolated or has no contacts yet.
     pub(crate) fn arm_refresh(&mut self, cx: &mut Cx<'_, Self>) {
-        let interval = if self.table.is_empty() {
+        let interval = if self.is_alone() {
             cx.config().rejoin_interval
         } else {
             cx.config().refresh_interval
         };
+        self.refresh_in(interval, cx);
+    }
+
+    /// Replaces the refresh timer with one that fires after `interval`, with 10 % jitter.
+    pub(crate) fn refresh_in(&mut self, interval: Duration, cx: &mut Cx<'_, Self>) {
         self.refresh = self.refresh.wrapping_add(1);
         let delay = cx
             .rng()
@@ -277,18 +287,16 @@ impl Kad {
         );
     }
 
-    /// Refreshes the table, or joins again when nobody is left.
+    /// Refreshes the table, or joins again if the peer is isolated.
     pub(crate) fn on_refresh(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.table.is_empty() {
-            let bootstrap = self.bootstrap().to_vec();
-            if !bootstrap.is_empty() {
-                self.join(&bootstrap, cx);
-            }
-        } else {
-            self.check_silent(cx);
-            self.knock(cx);
-            self.refresh_buckets(cx);
+        if self.is_alone() {
+            // First, because a join that fails replaces this timer.
+            self.arm_refresh(cx);
+            return self.rejoin(cx);
         }
+        self.check_silent(cx);
+        self.knock(cx);
+        self.refresh_buckets(cx);
         self.arm_refresh(cx);
     }
 
