@@ -79,7 +79,10 @@ class LivePeer:
         return self._simulation._request(self, "put", key, bytes(value))
 
     def get(self, key: str | bytes) -> Request[bytes | None]:
-        """Finds the newest value of `key` in the DHT. The result is `None` if there is none."""
+        """Finds the newest value of `key` in the DHT. The result is `None` if there is none.
+
+        It fails if no peer answers, unless this peer stores the value itself.
+        """
         return self._simulation._request(self, "get", key)
 
     def share(self, name: str, size: str | int | None = None) -> Request[str]:

@@ -50,7 +50,9 @@ class Outcome:
         calls: dict[int, Call] = {}
         for place, (ask, peer) in enumerate(self.order):
             if peer is not None:
-                calls[ask] = Call(ask, Peer(peer), self.commands.get(ask), None, place, None)
+                # A resumed download starts more than once.
+                call = Call(ask, Peer(peer), self.commands.get(ask), None, place, None)
+                calls.setdefault(ask, call)
             elif ask in calls and calls[ask].end is None:
                 calls[ask] = calls[ask]._replace(result=self.results[ask], end=place)
         return list(calls.values())

@@ -8,7 +8,7 @@ of distance, and finds the peers closest to a key by asking ever closer ones. Ov
 |---|---|
 | `("lookup", key)` | the closest peers, the hops to the first, and the number of queries |
 | `("put", key, (version, value))`, `("share", key, size)` | the number of peers that stored it |
-| `("get", key)` | the newest `(version, value)`, or `None` |
+| `("get", key)` | the newest `(version, value)`, or `None` if the peers that answered have none |
 | any | the reason for its failure, as text |
 """
 
@@ -25,6 +25,8 @@ BITS = 256
 LARGEST_VALUE = 64 << 10
 # What a lookup knows of a peer. Replays show these letters.
 HEARD, WAITING, ANSWERED, FAILED = "hwaf"
+REJOIN = "rejoin"
+UNANSWERED = "no peer has answered, so the value may exist: try again later"
 
 
 @message
@@ -85,6 +87,8 @@ class Kademlia(Protocol):
     """The number of queries that a lookup has in flight."""
     timeout = 2.0
     """The seconds after which a peer that has not answered counts as down."""
+    rejoin_delays = (1.0, 120.0)
+    """The first and the longest pause in seconds before a peer that gets no answer joins again."""
 
     survives = ("bootstrap", "values", "providers")
 
@@ -113,6 +117,8 @@ class Kademlia(Protocol):
         self.providers: dict[int, set[Peer]] = {}
         self.lookups: dict[int, Lookup] = {}
         self.operations = 0
+        self.rejoin_delay = 0.0  # the latest pause, or 0 once a join has succeeded
+        self.is_rejoin_due = False
 
     def restart(self, cx: Context) -> None:
         self.look_up("join", self.key, None, cx)
@@ -150,6 +156,9 @@ class Kademlia(Protocol):
                     self.on_answer(lookup, sender, message, cx)
 
     def on_timer(self, timer: Any, cx: Context) -> None:
+        if timer == REJOIN:
+            self.is_rejoin_due = False
+            return self.look_up("join", self.key, None, cx)
         number, peer, is_store = timer
         lookup = self.lookups.get(number)
         if lookup and lookup.is_storing == is_store and lookup.states[peer] == WAITING:
@@ -173,10 +182,21 @@ class Kademlia(Protocol):
             self.forget(leaving)
         bucket.append(peer)
         self.keys[peer] = key
+        # The first peers had few or none to join through, and need some after a restart.
+        if len(self.bootstrap) < self.alpha and peer not in self.bootstrap:
+            self.bootstrap = [*self.bootstrap, peer]
 
     def forget(self, peer: Peer) -> None:
         if (key := self.keys.pop(peer, None)) is not None:
             self.buckets[BITS - (key ^ self.key).bit_length()].remove(peer)
+
+    def rejoin_later(self, cx: Context) -> None:
+        """Schedules a join with exponential backoff. Lookups try the bootstrap peers meanwhile."""
+        if self.bootstrap and not self.is_rejoin_due:
+            first, longest = self.rejoin_delays
+            self.rejoin_delay = min(2 * self.rejoin_delay or first, longest)
+            self.is_rejoin_due = True
+            cx.wake_in(self.rejoin_delay, REJOIN)
 
     # Lookups.
 
@@ -185,7 +205,8 @@ class Kademlia(Protocol):
     ) -> None:
         self.operations += 1
         lookup = self.lookups[self.operations] = Lookup(self.operations, job, key, ask, value)
-        for peer in self.keys or self.bootstrap:
+        is_isolated = self.rejoin_delay or not self.keys
+        for peer in [*self.keys, *(self.bootstrap if is_isolated else ())]:
             self.consider(lookup, peer, 1, cx)
         self.advance(lookup, "begin", cx, job=job, key=key)
 
@@ -241,12 +262,17 @@ class Kademlia(Protocol):
         if lookup.job == "get":
             result["had_by"] = [cx.me] * (lookup.key in self.values) + lookup.holders
         self.trace(lookup, "done", closest, cx, job=lookup.job, **result)
+        if not closest and (lookup.job == "join" or not self.keys):
+            self.rejoin_later(cx)
+        elif lookup.job == "join":
+            self.rejoin_delay = 0.0
         if lookup.job == "join":
             cx.emit("joined", contacts=len(self.keys))
             for bits in range(max(self.buckets, default=0)):  # those beyond the closest contact
                 self.look_up("refresh", self.key ^ (1 << (BITS - 1 - bits)), None, cx)
         elif lookup.ask is not None:
-            results = {"lookup": (closest, hops, lookup.queries), "get": lookup.value}
+            value = lookup.value or (None if closest else UNANSWERED)
+            results = {"lookup": (closest, hops, lookup.queries), "get": value}
             cx.done(lookup.ask, results.get(lookup.job, len(closest)))
 
     # What records and replays show.

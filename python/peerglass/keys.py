@@ -185,6 +185,7 @@ class Content(TypedDict, total=False):
     reshare: bool
     swarm: bool
     order: Literal["sequential", "rarest-first"]
+    resume: bool
 
 
 class Lookup(TypedDict):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from peerglass import pictures
 from peerglass._native import Peer, PeerglassError, Stepper
+from peerglass._warn import warn
 from peerglass.replay import Replay
 from peerglass.run import Row
 
@@ -21,6 +22,14 @@ Reply = tuple[Any, str | None]
 
 Begun = tuple[int, str | None, int]
 """The first record of an operation, its name at its peer, and that peer's crashes until then."""
+
+
+UNANSWERED = {
+    "lookup": "no peer has answered, so the result is empty",
+    "put": "no other peer has stored the value",
+    "share": "no peer has stored the announcement, so others may not find the file",
+}
+"""The warning for each call whose result is an empty list or no replicas."""
 
 
 def begun(engine: Stepper, peer: int) -> Begun:
@@ -45,7 +54,11 @@ class Request(Generic[T]):
         peer: int,
         start: Begun,
         reply: Callable[[], Reply | None],
+        *,
+        resumes: bool = False,
+        doubt: Callable[[], str | None] = lambda: None,
     ) -> None:
+        self._resumes, self._doubt = resumes, doubt
         self.peer = Peer(peer)
         self._simulation, self._call, self._reply = simulation, call, reply
         self._first, self._operation, self._crashes = start
@@ -58,7 +71,9 @@ class Request(Generic[T]):
     def wait(self) -> T:
         """Advances the simulation until the operation has ended, and returns its result.
 
-        Raises `PeerglassError` if it fails, its peer goes down, or the scenario ends first.
+        Raises `PeerglassError` if it fails, its peer goes down, or the scenario ends first. The
+        download of a content with `resume` waits for its peer to restart. A lookup, put or share
+        that no peer has answered returns its result with a warning.
         """
         simulation = self._simulation
         simulation._run_while(lambda: not self.done, "change")
@@ -67,6 +82,8 @@ class Request(Generic[T]):
             raise PeerglassError(
                 f"{self._call} at {self.peer} failed by {simulation.now:g} s: {failure}"
             )
+        if doubt := self._doubt():
+            warn(f"{self._call} at {self.peer}: {doubt}")
         return cast("T", result)
 
     @property
@@ -94,9 +111,11 @@ class Request(Generic[T]):
 
     def _end(self) -> Reply | None:
         reply = self._reply()
-        if reply is None and self._simulation._native.crashes(self.peer.number) > self._crashes:
+        if reply is not None or self._resumes:
+            return reply
+        if self._simulation._native.crashes(self.peer.number) > self._crashes:
             return None, f"{self.peer} went down, and forgot it: make a new call after a restart"
-        return reply
+        return None
 
     def _walk(self) -> tuple[list[str], str]:
         return self._simulation._native.walk(self.peer.number, self._recorded(), self._first)

@@ -132,6 +132,11 @@ class Scenario:
         is_built_in = self._protocol is None and self._keys.get("protocol") in (None, "files")
         return is_built_in or self._shares_files
 
+    def _resumes(self, name: str) -> bool:
+        """Returns whether downloads of the content `name` go on after a restart."""
+        contents = _several(self._keys.get("content") or [], dict)
+        return any(it.get("resume") and it.get("name") == name for it in contents)
+
     @property
     def _has_workloads(self) -> bool:
         """Whether its class joins and gets commands as a built-in protocol does, for comparison."""

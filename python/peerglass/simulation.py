@@ -23,7 +23,7 @@ from peerglass.interception import Action, InFlight, Intercepted, Interceptor, T
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Law, LawBroken
 from peerglass.replay import Replay
-from peerglass.request import Begun, Reply, Request, begun
+from peerglass.request import UNANSWERED, Begun, Reply, Request, begun
 from peerglass.run import Row, Run
 from peerglass.topology import Topology
 from peerglass.units import Duration, as_text, nanoseconds, seconds
@@ -393,7 +393,13 @@ class Simulation:
             found = self._reply(number, tag)
             return (key, found[1]) if found and call == "share" else found
 
-        return Request(self, f"{call}({key!r})", number, begun(self._native, number), reply)
+        def doubt() -> str | None:
+            found = self._reply(number, tag)
+            return None if found and found[0] else UNANSWERED.get(call)
+
+        resumes = call == "fetch" and self._scenario._resumes(encoded.decode(errors="replace"))
+        name, start = f"{call}({key!r})", begun(self._native, number)
+        return Request(self, name, number, start, reply, resumes=resumes, doubt=doubt)
 
     def _reply(self, peer: int, tag: int) -> Reply | None:
         if self._replies.get((peer, tag)) is None and not self._native.is_finished:

@@ -115,7 +115,10 @@ class Swarm(Kademlia):
         self.files: dict[int, File] = {}
 
     def restart(self, cx: Context) -> None:
-        """Keeps the blocks, and forgets the neighbours and downloads."""
+        """Keeps the blocks, and forgets the neighbours and downloads.
+
+        For a content with `resume`, the application then repeats its `fetch`.
+        """
         super().restart(cx)
         kept, self.files = self.files, {}
         for file in kept.values():
@@ -126,6 +129,8 @@ class Swarm(Kademlia):
             case ("share", key, size):
                 file = self.open(key, size, cx)
                 file.have.update(range(file.count))
+                # So it is found even if all peers that store the record lose their disks.
+                self.providers.setdefault(key, set()).add(cx.me)
                 self.look_up("share", key, cx.ask, cx)
                 self.on_progress(file, cx)
             case ("fetch", key, size):

@@ -149,7 +149,8 @@ def test_a_restart_ends_a_request_and_keeps_blocks_and_values(lab: pg.Scenario) 
 def test_a_python_peer_without_bootstrap_peers_recovers_from_a_partition() -> None:
     sim = started(PYTHON)
     sim.inject(pg.partition([0]))
-    assert [sim.peers[0].lookup(key).wait() for key in "ab"] == [[], []]
+    with pytest.warns(UserWarning, match="no peer has answered"):
+        assert [sim.peers[0].lookup(key).wait() for key in "ab"] == [[], []]
     sim.heal()
     assert sim.peers[0].put("colour", b"blue").wait() == 11
 

@@ -1,41 +1,103 @@
 //! [`Heard`]: the host that keeps a peer's events, so that invariants and metrics can read them.
 
-use peerglass_core::{Protocol, Time};
+use std::fmt;
+
+use peerglass_core::{Key, Protocol, Time};
 use peerglass_sim::{Host, HostCx};
+
+use crate::files::hosted::Call;
+use crate::files::resume::Downloads;
 
 /// The local application of a subject's peer, which collects the protocol's events.
 #[derive(Clone, Debug)]
-pub struct Heard<P: Protocol>(Vec<(Time, P::Event)>);
+pub struct Heard<P: Protocol> {
+    events: Vec<(Time, P::Event)>,
+    resumption: Option<Box<Resumption<P>>>,
+}
+
+/// The unfinished downloads of a subject that shares files, and how its commands and events relate
+/// to them: see [`Sharing`](crate::files::hosted::Sharing).
+pub(crate) struct Resumption<P: Protocol> {
+    pub(crate) downloads: Box<Downloads>,
+    pub(crate) as_fetch: fn(&P::Command) -> Option<(u64, Key)>,
+    pub(crate) ends: fn(u64, &P::Event) -> bool,
+    pub(crate) repeat: fn(u64, Call) -> Option<P::Command>,
+}
+
+// Derived implementations would require these traits of the commands too.
+impl<P: Protocol> Clone for Resumption<P> {
+    fn clone(&self) -> Self {
+        let downloads = self.downloads.clone();
+        Self { downloads, ..*self }
+    }
+}
+
+impl<P: Protocol> fmt::Debug for Resumption<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.downloads.fmt(f)
+    }
+}
 
 impl<P: Protocol> Heard<P> {
     /// An application that has heard this.
     pub(crate) fn of(events: impl Iterator<Item = (Time, P::Event)>) -> Self {
-        Self(events.collect())
+        Self {
+            events: events.collect(),
+            resumption: None,
+        }
+    }
+
+    /// An application that issues its unfinished fetches again after a restart.
+    pub(crate) fn resuming(resumption: Option<Resumption<P>>) -> Self {
+        Self {
+            events: Vec::new(),
+            resumption: resumption.map(Box::new),
+        }
     }
 
     pub(crate) fn hear(&mut self, at: Time, event: P::Event) {
-        self.0.push((at, event));
+        self.events.push((at, event));
     }
 
     /// Returns all events, each with its time.
     #[must_use]
     pub fn events(&self) -> &[(Time, P::Event)] {
-        &self.0
+        &self.events
     }
 }
 
 impl<P: Protocol> Default for Heard<P> {
     fn default() -> Self {
-        Self(Vec::new())
+        Self::resuming(None)
     }
 }
 
 impl<P: Protocol> Host<P> for Heard<P> {
     fn hand_over(&mut self, fresh: &mut Self) {
-        fresh.0 = std::mem::take(&mut self.0);
+        *fresh = std::mem::take(self);
+    }
+
+    fn on_start(&mut self, world: &mut HostCx<'_, P>) {
+        let Some(it) = &self.resumption else { return };
+        for (number, content) in it.downloads.unfinished() {
+            if let Some(command) = (it.repeat)(number, Call::Fetch(content.key, content.bytes)) {
+                world.command(command);
+            }
+        }
+    }
+
+    fn on_issued(&mut self, command: &P::Command) {
+        if let Some(it) = &mut self.resumption
+            && let Some((number, key)) = (it.as_fetch)(command)
+        {
+            it.downloads.begin(number, |content| content.key == key);
+        }
     }
 
     fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>) {
+        if let Some(it) = self.resumption.as_deref_mut() {
+            it.downloads.end(|number| (it.ends)(number, &event));
+        }
         self.hear(world.now(), event);
     }
 }

@@ -88,12 +88,7 @@ impl<'a, S: Study> Striker<'a, S> {
                     self.study.host(self.orders, peer),
                 )));
                 simulation.fault_at(at, peer, PeerFault::Restart { fresh })?;
-                // It has forgotten whom it knew, and joins as it did on its first day.
-                let contacts = self
-                    .joins
-                    .get(peer.index())
-                    .map(|join| join.contacts.clone())
-                    .unwrap_or_default();
+                let contacts = contacts_after_wipe(self.joins, peer, S::HAS_FILE_WORKLOADS);
                 return match self.study.join(contacts) {
                     Some(command) => simulation.command_at(at, peer, command),
                     None => Ok(()),
@@ -127,6 +122,18 @@ impl<'a, S: Study> Striker<'a, S> {
             down: restrained(self.access.down, throttle.down),
         }
     }
+}
+
+/// Returns the bootstrap peers of one that has lost its state: those of its first join. The first
+/// peer of a DHT had none and would stay alone, so it gets the peers that joined through it.
+fn contacts_after_wipe(joins: &[Join], peer: Peer, is_dht: bool) -> Vec<Peer> {
+    let first = joins.get(peer.index()).map_or(&[][..], |it| &it.contacts);
+    if !first.is_empty() || !is_dht {
+        return first.to_vec();
+    }
+    let others = (0..).map(Peer).zip(joins);
+    let followers = others.filter(|(_, join)| join.contacts.contains(&peer));
+    followers.map(|(follower, _)| follower).collect()
 }
 
 /// The behaviour, if it is one that needs to know no protocol.

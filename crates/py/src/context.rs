@@ -314,7 +314,7 @@ pub(crate) fn key_to_python(py: Python<'_>, key: Key) -> PyResult<Bound<'_, PyAn
     (py.get_type::<PyInt>()).call_method1(intern!(py, "from_bytes"), arguments)
 }
 
-fn key_of(value: &Bound<'_, PyAny>) -> Option<Key> {
+pub(crate) fn key_of(value: &Bound<'_, PyAny>) -> Option<Key> {
     let bytes = value.call_method1("to_bytes", (32, "big")).ok()?;
     let bytes = bytes.cast::<PyBytes>().ok()?.as_bytes().try_into().ok()?;
     Some(Key::from_bytes(bytes))

@@ -3,7 +3,7 @@
 //! A command is a tuple of a call's name and its arguments. `kademlia.py` lists them, with the
 //! results that `cx.done` takes.
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Key, Peer, Time};
 use peerglass_lab::stepping::{Call, Reply, Sharing};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
@@ -11,7 +11,7 @@ use pyo3::types::PyBytes;
 
 use crate::class::Class;
 use crate::contacts;
-use crate::context::key_to_python;
+use crate::context::{key_of, key_to_python};
 use crate::data::Data;
 use crate::protocol::{Asked, Student, Told};
 use crate::subject::Students;
@@ -36,6 +36,19 @@ impl Sharing for Students {
             )
         };
         Some(reply(result).unwrap_or_else(|| Reply::Failed(malformed())))
+    }
+
+    fn as_fetch(asked: &Asked) -> Option<(u64, Key)> {
+        let Asked::Call(number, command, "fetch") = asked else {
+            return None;
+        };
+        let key = Python::attach(|py| key_of(&command.bind(py).get_item(1).ok()?))?;
+        Some((u64::from(*number), key))
+    }
+
+    fn repeat(number: u64, call: Call) -> Option<Asked> {
+        let (name, command) = Python::attach(|py| command(py, call).ok())?;
+        Some(Asked::Call(number as u32, command, name))
     }
 
     fn contacts(peer: &Student) -> usize {

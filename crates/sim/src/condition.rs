@@ -262,6 +262,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         };
         condition.thaw(Time::ZERO);
         for (stamp, pending) in take(&mut condition.waiting) {
+            if let Input::Command { command, .. } = &pending.input {
+                self.shard.own(peer).host.on_issued(command);
+            }
             self.happen(stamp, pending.cause, pending.input);
         }
     }

@@ -193,6 +193,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let cause = self.log.note(self.shard.now, peer, cause, |words| {
             What::Command(words.describe(&command))
         });
+        self.shard.own(peer).host.on_issued(&command);
         self.handle(peer, cause, |protocol, cx| protocol.on_command(command, cx));
     }
 

@@ -35,6 +35,9 @@ pub trait Host<P: Protocol> {
     {
     }
 
+    /// Notes a command that was issued to the peer while it was up, by this host or from outside.
+    fn on_issued(&mut self, _command: &P::Command) {}
+
     /// The peer's disk is like this from now on.
     fn on_disk(&mut self, _disk: Disk, _world: &mut HostCx<'_, P>) {}
 

@@ -29,6 +29,7 @@ pub struct Stack {
     /// Made when it is first needed: of a million peers most only route.
     transfer: Option<Box<Transfer>>,
     asks: Asks,
+    reports_unanswered_gets: bool,
 }
 
 impl Stack {
@@ -39,7 +40,16 @@ impl Stack {
             kad: Kad::new(&config.kad),
             transfer: None,
             asks: Asks::default(),
+            reports_unanswered_gets: false,
         }
+    }
+
+    /// Makes a get that finds no value, because no peer answered, end with an [`Event::Nodes`]
+    /// that names no peer. By default it ends like a get of a key that has no value.
+    #[must_use]
+    pub fn with_unanswered_gets_reported(mut self) -> Self {
+        self.reports_unanswered_gets = true;
+        self
     }
 
     /// The Kademlia part, to look at.
@@ -305,13 +315,27 @@ impl Stack {
                 }
             }
             kad::Event::Value {
-                operation, value, ..
+                operation,
+                value,
+                report,
             } => {
                 if let Some(Purpose::Get { tag }) = self.asks.end(operation) {
-                    cx.emit(Event::Value { tag, value });
+                    cx.emit(self.end_of_get(tag, value, &report));
                 }
             }
         }
+    }
+
+    fn end_of_get(&self, tag: Tag, value: Option<Arc<[u8]>>, report: &kad::Report) -> Event {
+        if self.reports_unanswered_gets && value.is_none() && report.hops == 0 {
+            return Event::Nodes {
+                tag,
+                closest: Vec::new(),
+                hops: 0,
+                requests: report.requests,
+            };
+        }
+        Event::Value { tag, value }
     }
 
     /// Providers came to light: for the application, or for a fetch. `ended` tells the hops of a

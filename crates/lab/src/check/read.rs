@@ -9,7 +9,9 @@ use super::spelling::{explain, take_any_brackets};
 use crate::experiment;
 use crate::registry;
 use crate::runner::AnyProtocol;
-use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model, take_transport};
+use crate::scenario::{
+    Scenario, ScenarioError, Wrong, position, take, take_model, take_resume, take_transport,
+};
 use peerglass_core::text;
 
 impl Scenario {
@@ -107,8 +109,10 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
     let about = take(top.get_mut(), protocols)?;
     let model = take_model(top.get_mut())?;
     let transport = take_transport(top.get_mut())?;
+    let resumed = take_resume(top.get_mut())?;
     let scenario = Scenario::deserialize(Deserializer::from(top))?;
     let mut scenario = scenario.with_model(model).with_transport(transport);
+    scenario.origin.resumed = resumed;
     if let Some((protocol, workload)) = about {
         (scenario.protocol, scenario.workload) = (Some(protocol), workload);
     }

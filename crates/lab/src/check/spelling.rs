@@ -68,6 +68,8 @@ pub(super) fn explain(wrong: Wrong, text: &str, protocols: &[&dyn AnyProtocol]) 
         "`buffer`, `bandwidth`",
         "`buffer`, `bandwidth`, `transport`",
     );
+    // Nor this one of `[[content]]`.
+    let message = message.replace("`swarm`, `order`", "`swarm`, `order`, `resume`");
     let start = text[..floor(text, span.start)]
         .rfind('\n')
         .map_or(0, |end| end + 1);

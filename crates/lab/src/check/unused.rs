@@ -128,6 +128,7 @@ impl<'a> Unused<'a> {
                 ("reshare", content.reshare && !is_fetched),
                 ("swarm", content.swarm && !is_fetched),
                 ("order", is_rarest_first && !is_fetched),
+                ("resume", scenario.resumes(&content.name) && !is_fetched),
             ];
             let why = "the content has no `fetchers`";
             self.report(Table::nth("content", i), &keys, why);

@@ -15,8 +15,9 @@ use peerglass_transfer::{FetchError, FetchSummary};
 
 use crate::files::content::ContentError;
 use crate::files::plan::{Asked, Fetch};
+use crate::files::resume::Downloads;
 use crate::files::show::show_blocks;
-use crate::scenario::Scenario;
+use crate::scenario::{BlockOrder, Scenario};
 use crate::units::Size;
 
 /// Everything that is shared in a run. The peers of the run share it too.
@@ -35,6 +36,9 @@ struct Added {
     dag: Dag,
     next: OnceLock<Box<Added>>,
 }
+
+/// Why a get has failed. `pg.Kademlia` uses the same words.
+const UNANSWERED: &str = "no peer has answered, so the value may exist: try again later";
 
 /// So many contents are asked one after the other whether a block is theirs.
 const FEW: usize = 4;
@@ -173,7 +177,7 @@ pub enum Answer {
     },
     /// It looked for a value.
     Value(Option<Arc<[u8]>>),
-    /// It asked for something that cannot be.
+    /// Its request was refused or has failed, for this reason.
     Rejected(String),
 }
 
@@ -197,6 +201,8 @@ pub struct LabHost {
     pub reshare: bool,
     /// The members of each content's swarm, in the order in which they begin.
     pub(super) swarms: Arc<[Vec<Fetch>]>,
+    /// The fetches that it issues again after a restart.
+    pub(super) downloads: Option<Box<Downloads>>,
     disk: Disk,
 }
 
@@ -214,6 +220,7 @@ impl LabHost {
             wrong: None,
             reshare: false,
             swarms: Arc::default(),
+            downloads: None,
             disk: Disk::Sound,
         }
     }
@@ -361,8 +368,30 @@ impl LabHost {
 }
 
 impl Host<Stack> for LabHost {
+    fn on_start(&mut self, world: &mut HostCx<'_, Stack>) {
+        for (tag, content) in self.downloads.iter().flat_map(|it| it.unfinished()) {
+            let (root, sources) = (content.root, Vec::new());
+            world.command(Command::Fetch { tag, root, sources });
+            if content.order == BlockOrder::RarestFirst {
+                world.command(Command::RarestFirst { tag });
+            }
+            // It had joined the swarm, whose members may be the only sources by now.
+            if self.coming.contains(&(tag, content.number)) {
+                self.meet(content.number, world);
+            }
+        }
+    }
+
+    fn on_issued(&mut self, command: &Command) {
+        if let (Some(downloads), Command::Fetch { tag, root, .. }) = (&mut self.downloads, command)
+        {
+            downloads.begin(*tag, |content| content.root == *root);
+        }
+    }
+
     fn hand_over(&mut self, fresh: &mut Self) {
         fresh.answers = std::mem::take(&mut self.answers);
+        fresh.downloads = self.downloads.take();
         fresh.reshare = self.reshare;
         fresh.swarms = Arc::clone(&self.swarms);
         fresh.wrong = self.wrong;
@@ -403,6 +432,9 @@ impl Host<Stack> for LabHost {
                 (tag, Answer::Fetched(summary))
             }
             Event::FetchFailed { tag, reason } => (tag, Answer::Failed(reason)),
+            Event::Nodes { tag, .. } if matches!(Asked::of(tag), Some(Asked::Get(_))) => {
+                (tag, Answer::Rejected(UNANSWERED.to_owned()))
+            }
             Event::Nodes {
                 tag,
                 closest,
@@ -432,6 +464,9 @@ impl Host<Stack> for LabHost {
             Event::Value { tag, value } => (tag, Answer::Value(value)),
             Event::Rejected { tag, why } => (tag, Answer::Rejected(why.to_string())),
         };
+        if let Some(downloads) = &mut self.downloads {
+            downloads.end(|fetch| fetch == tag);
+        }
         self.answers.push(Answered {
             tag,
             at: world.now(),

@@ -17,6 +17,7 @@ use super::host::Answered;
 use super::plan::{Orders, Reply, Requested};
 use super::summary::Summary;
 use super::{ContentError, Files, value};
+use crate::heard::Resumption;
 use crate::laws::Laws;
 use crate::plain::Plain;
 use crate::plan::{Commands, Join, PlanError, Planner};
@@ -50,6 +51,16 @@ pub trait Sharing: Subject {
 
     /// Returns the result of the call with this number, if `event` ends it.
     fn reply(number: u64, event: &Event<Self>) -> Option<Reply>;
+
+    /// Returns the number and the key of `command`, if it is that of a [`Call::Fetch`].
+    fn as_fetch(_command: &Command<Self>) -> Option<(u64, Key)> {
+        None
+    }
+
+    /// Returns the command of an earlier call once more, for a peer that has restarted.
+    fn repeat(_number: u64, _call: Call) -> Option<Command<Self>> {
+        None
+    }
 
     /// Returns the size of a peer's routing table.
     fn contacts(peer: &Self::Protocol) -> usize;
@@ -213,7 +224,12 @@ impl<S: Sharing> Study for Hosted<S> {
     }
 
     fn host(&self, _: &Calls, _: Peer) -> Self::Host {
-        Heard::default()
+        Heard::resuming(self.files.downloads.clone().map(|downloads| Resumption {
+            downloads,
+            as_fetch: S::as_fetch,
+            ends: |number, event| S::reply(number, event).is_some(),
+            repeat: S::repeat,
+        }))
     }
 
     fn join(&self, contacts: Vec<Peer>) -> Option<Command<S>> {

@@ -9,6 +9,7 @@
 //! | [`host`] | the local application of a simulated peer |
 //! | `hosted` | another implementation, such as a Python class, under the same plan and summary |
 //! | [`plan`] | the schedule of commands for each peer |
+//! | `resume` | the downloads that go on after a restart |
 //! | `adversaries` | protocol-specific Byzantine behaviours |
 //! | [`laws`], [`summary`] | invariants, and the results of a run |
 //! | [`suite`], [`suite_sim`] | the conformance suite, and its runner for the simulator |
@@ -20,6 +21,7 @@ pub mod host;
 pub(crate) mod hosted;
 pub mod laws;
 pub mod plan;
+pub(crate) mod resume;
 pub mod scenario;
 mod show;
 pub mod suite;
@@ -47,6 +49,7 @@ use crate::summary::Findings;
 use content::ContentError;
 use host::{Answered, Catalogue, LabHost};
 use plan::{Orders, Requested};
+use resume::Downloads;
 use summary::Summary;
 
 /// The simulation of peers that share files: the real stack, with the lab's local application.
@@ -56,6 +59,8 @@ pub type LabSimulation<R> = Simulation<Stack, LabHost, R>;
 pub struct Files {
     catalogue: Arc<Catalogue>,
     roots: Vec<Cid>,
+    /// The list with which each peer begins.
+    downloads: Option<Box<Downloads>>,
 }
 
 impl Files {
@@ -91,11 +96,18 @@ impl Study for Files {
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError> {
         let catalogue = Catalogue::of(scenario)?;
         let roots = catalogue.roots();
-        Ok(Self { catalogue, roots })
+        let downloads = Downloads::of(scenario, &catalogue);
+        Ok(Self {
+            catalogue,
+            roots,
+            downloads,
+        })
     }
 
     fn is_prepared_alike(one: &Scenario, other: &Scenario) -> bool {
-        one.content == other.content && one.libraries() == other.libraries()
+        one.content == other.content
+            && one.origin.resumed == other.origin.resumed
+            && one.libraries() == other.libraries()
     }
 
     fn config(&self, scenario: &Scenario) -> Config {
@@ -174,7 +186,7 @@ impl Study for Files {
     }
 
     fn peer(&self, config: &Config, _: Peer) -> Stack {
-        Stack::new(config)
+        Stack::new(config).with_unanswered_gets_reported()
     }
 
     /// What a peer is to publish lies on its disk from its first day.
@@ -183,6 +195,7 @@ impl Study for Files {
         orders
             .published_by(me)
             .for_each(|content| host.fill(content));
+        host.downloads.clone_from(&self.downloads);
         host.reshare = orders.reshares(me);
         host.swarms = Arc::clone(&orders.swarms);
         host

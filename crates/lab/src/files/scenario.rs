@@ -257,6 +257,9 @@ impl Scenario {
     pub fn with_content(mut self, name: &str, path: &Path) -> Self {
         if let Some(content) = self.content.first_mut() {
             let before = std::mem::replace(&mut content.name, name.to_owned());
+            if self.origin.resumed.remove(&before) {
+                self.origin.resumed.insert(name.to_owned());
+            }
             self.workload
                 .iter_mut()
                 .for_each(|workload| workload.what.rename(&before, name));

@@ -11,7 +11,7 @@ use peerglass_stack::{Stack, Tag};
 use peerglass_trace::Recorder;
 use serde::Serialize;
 
-use super::plan::{Lookup, Orders, Publish};
+use super::plan::{Fetch, Lookup, Orders, Publish};
 use crate::files::host::{Answer, Answered, Catalogue};
 use crate::plan::Course;
 use crate::run::{Run, SimulationOf};
@@ -144,6 +144,7 @@ pub struct LookupSummary {
 /// What is counted: operations that begin when what is measured does, or later.
 struct Measured<'a, R: Recorder, S: Study> {
     from: Time,
+    scenario: &'a Scenario,
     plan: &'a Course<CommandOf<S>>,
     orders: &'a Orders,
     /// The same orders, as the study keeps them.
@@ -167,6 +168,7 @@ impl Summary {
             .collect();
         let measured = Measured::<R, S> {
             from: Time::ZERO + scenario.phases.initialisation.0,
+            scenario,
             plan: run.plan(),
             orders,
             kept: run.orders(),
@@ -289,7 +291,7 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
                     continue;
                 }
                 None if !self.simulation.alive(fetch.peer) => summary.down_at_end += 1,
-                None if self.is_under_way(fetch.peer, fetch.at) => {
+                None if self.is_resumed(fetch) || self.is_under_way(fetch.peer, fetch.at) => {
                     summary.under_way += 1;
                     so_far.push(self.simulation.now().since(fetch.at).as_secs_f64());
                 }
@@ -381,6 +383,12 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
     /// Whether `peer` may still be at what it was asked.
     fn is_under_way(&self, peer: Peer, at: Time) -> bool {
         self.plan.stays(peer, at, self.simulation.now())
+    }
+
+    /// Whether `fetch` outlasts the restarts of its peer.
+    fn is_resumed(&self, fetch: &Fetch) -> bool {
+        let content = self.scenario.content.get(fetch.content);
+        content.is_some_and(|content| self.scenario.resumes(&content.name))
     }
 
     fn answer(&self, peer: Peer, tag: Tag) -> Option<Answered> {

@@ -57,6 +57,7 @@ pub(super) fn without(scenario: &Scenario, parts: &[Part]) -> Scenario {
     keep(&mut less.lookup, |i| !parts.contains(&Part::Lookup(i)));
     keep(&mut less.workload, |i| !parts.contains(&Part::Workload(i)));
     keep(&mut less.content, |i| !parts.contains(&Part::Content(i)));
+    (less.origin.resumed).retain(|name| less.content.iter().any(|it| it.name == *name));
     keep(&mut less.group, |i| !parts.contains(&Part::Group(i)));
     less
 }
@@ -173,6 +174,9 @@ fn fewer_operations(scenario: &Scenario) -> Vec<Scenario> {
                 .map(|count| change(move |scenario| scenario.content[i].fetchers = count as u32)),
         );
         changes.push(change(move |scenario| scenario.content[i].reshare = false));
+        changes.push(change(move |scenario| {
+            scenario.origin.resumed.remove(&scenario.content[i].name);
+        }));
         changes.push(change(move |scenario| {
             let content = &mut scenario.content[i];
             (content.swarm, content.order) = (false, BlockOrder::Sequential);

@@ -1,5 +1,6 @@
 //! What can be wrong with a scenario file, and where in the file it stands.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use peerglass_sim::{Latency, Transport};
@@ -65,6 +66,8 @@ pub struct Origin {
     pub(crate) model: super::Model,
     /// Its `[network] transport`, likewise.
     pub(crate) transport: Transport,
+    /// The names of its contents with `resume`, likewise.
+    pub(crate) resumed: BTreeSet<String>,
     /// Its latency model, if that was built in advance: a repeated run must read no file.
     pub(crate) latency: Option<Latency>,
     /// The traces that were read in advance, by their paths in the scenario.
@@ -77,7 +80,8 @@ pub struct Origin {
 
 impl PartialEq for Origin {
     fn eq(&self, other: &Self) -> bool {
-        (self.model, self.transport) == (other.model, other.transport)
+        (self.model, self.transport, &self.resumed)
+            == (other.model, other.transport, &other.resumed)
     }
 }
 
@@ -90,6 +94,9 @@ impl std::fmt::Debug for Origin {
         }
         if self.transport != Transport::default() {
             shown.field(&self.transport);
+        }
+        if !self.resumed.is_empty() {
+            shown.field(&self.resumed);
         }
         shown.finish()
     }

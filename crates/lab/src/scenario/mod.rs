@@ -16,6 +16,7 @@
 //! | `churn` | `[churn]`, and distributions |
 //! | `workload` | `[[workload]]` |
 //! | `crate::files::scenario` | `[kademlia]`, `[[content]]`, `[[lookup]]` |
+//! | `resume` | `[[content]] resume` |
 //!
 //! ```
 //! let text = r#"
@@ -46,6 +47,7 @@ mod model;
 mod moved;
 mod network;
 mod protocol;
+mod resume;
 #[cfg(test)]
 pub(crate) mod samples;
 #[cfg(test)]
@@ -80,6 +82,7 @@ pub use peerglass_check::Model;
 pub use peerglass_sim::Transport;
 pub use protocol::{Located, ProtocolSpec};
 pub(crate) use protocol::{Wrong, take};
+pub(crate) use resume::take_resume;
 pub(crate) use transport::take_transport;
 pub(crate) use workload::OtherWorkload;
 pub use workload::{Pace, WorkloadSpec};
@@ -217,7 +220,7 @@ impl Scenario {
     /// scenario file's directory.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         let text = transport::insert(self, toml::to_string(self)?)?;
-        let text = text + &model::to_toml(self.model())?;
+        let text = resume::insert(self, text)? + &model::to_toml(self.model())?;
         match &self.protocol {
             Some(protocol) => protocol.around(&text),
             None => Ok(text),

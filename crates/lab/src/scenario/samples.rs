@@ -87,6 +87,8 @@ pub(crate) fn scenario(rng: &mut Rng) -> Scenario {
     let names = names(&scenario);
     scenario.content = (0..rng.index(3)).map(|i| content(rng, i)).collect();
     scenario.churn = many(rng, 3, |rng| churn(rng, &names));
+    let swarms = scenario.content.iter().filter(|content| content.swarm);
+    scenario.origin.resumed = swarms.map(|content| content.name.clone()).collect();
     scenario.workload = workloads(rng, &names, &scenario.content);
     scenario.fault = many(rng, 6, |rng| fault(rng, &names, &scenario.content));
     scenario

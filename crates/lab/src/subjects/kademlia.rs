@@ -209,7 +209,11 @@ impl Kademlia {
         find.asked = report.requests;
         let holders = std::mem::take(&mut find.way.1);
         if holders.is_empty() {
-            self.finds.not_found(id, "those nearest do not know", cx);
+            let why = match report.hops {
+                0 => "no peer has answered",
+                _ => "those nearest do not know",
+            };
+            self.finds.not_found(id, why, cx);
         } else {
             self.finds.found(id, holders, report.hops, cx);
         }

@@ -158,12 +158,14 @@ impl Shortlist {
         }
         let answered = self.candidates.iter().filter(|(_, state)| *state == 'a');
         let answered: Vec<Peer> = answered.map(|(peer, _)| *peer).collect();
-        let result = match (peers(row, "had_by"), peers(row, "found")) {
+        let (holders, providers) = (peers(row, "had_by"), peers(row, "found"));
+        let has_nothing = holders.iter().chain(&providers).all(Vec::is_empty);
+        let result = match (holders, providers) {
+            _ if has_nothing && answered.is_empty() => "nobody answered".to_owned(),
             (Some(holders), _) if holders.is_empty() => "nobody had the value".to_owned(),
             (Some(holders), _) => format!("the value, which {} had", list(&holders)),
             (_, Some(found)) if found.is_empty() => "no provider was found".to_owned(),
             (_, Some(found)) => format!("providers: {}", list(&found)),
-            _ if answered.is_empty() => "nobody answered".to_owned(),
             _ => format!("the nearest that answered: {}", list(&answered)),
         };
         writeln!(f, "              result     {result}")

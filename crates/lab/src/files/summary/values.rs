@@ -39,7 +39,8 @@ pub struct ValueSummary {
     /// The number of gets whose value was at least as new as the newest one stored when the get
     /// started.
     pub right: usize,
-    /// The number of gets without a result, because their peer went down or the run ended first.
+    /// The number of gets without a result, because no peer answered, their peer went down, or the
+    /// run ended first.
     pub unanswered: usize,
     /// The number of unanswered gets that are still pending at the end of the run.
     pub under_way: usize,
@@ -105,6 +106,7 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
                 continue;
             };
             summary.gets += 1;
+            summary.unanswered += usize::from(!matches!(answered.answer, Answer::Value(_)));
             if let Answer::Value(Some(value)) = &answered.answer {
                 summary.found += 1;
                 summary.right += usize::from(version(value) >= stored.newest(&get.name, get.at));

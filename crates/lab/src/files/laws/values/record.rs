@@ -123,8 +123,8 @@ impl Record {
                 version(value).unwrap_or_default()
             )),
             (What::Value(_), Some(Answer::Value(None))) => Err("finds nothing".to_owned()),
+            (_, None | Some(Answer::Nodes { .. })) => Err("gets no answer".to_owned()),
             (_, Some(other)) => Err(format!("is told {other:?}")),
-            (_, None) => Err("gets no answer".to_owned()),
         }
     }
 }

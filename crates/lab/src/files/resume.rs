@@ -1,0 +1,78 @@
+//! [`Downloads`]: the fetches that a peer's application repeats after a restart.
+//!
+//! A protocol forgets its operations when it crashes. For a content with `resume`, the application
+//! notes each fetch as it is issued, and issues it again under the same number whenever the peer
+//! comes up, until it has ended. The protocol then requests only the blocks that its disk lacks.
+//!
+//! The list stands for the user's intent, so it also outlasts the loss of the disk.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use peerglass_core::Key;
+use peerglass_stack::provider_name;
+use peerglass_store::Cid;
+
+use crate::files::host::Catalogue;
+use crate::scenario::{BlockOrder, Scenario};
+
+/// A content whose downloads go on after a restart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Resumable {
+    pub(crate) number: usize,
+    pub(crate) root: Cid,
+    pub(crate) key: Key,
+    pub(crate) bytes: u64,
+    pub(crate) order: BlockOrder,
+}
+
+/// The unfinished fetches of one peer.
+#[derive(Clone, Debug)]
+pub(crate) struct Downloads {
+    contents: Arc<[Resumable]>,
+    /// The index of each one's content, by the number of its command.
+    unfinished: BTreeMap<u64, usize>,
+}
+
+impl Downloads {
+    /// Returns an empty list, or `None` if no content of `scenario` has `resume`.
+    pub(crate) fn of(scenario: &Scenario, catalogue: &Catalogue) -> Option<Box<Self>> {
+        let specs = scenario.content.iter().enumerate();
+        let resumed = specs.filter(|(_, spec)| scenario.resumes(&spec.name));
+        let contents = resumed.filter_map(|(number, spec)| {
+            let dag = catalogue.content(number)?;
+            Some(Resumable {
+                number,
+                root: *dag.root(),
+                key: provider_name(dag.root())?.key(),
+                bytes: dag.bytes(),
+                order: spec.order,
+            })
+        });
+        let (contents, unfinished) = (contents.collect::<Arc<[_]>>(), BTreeMap::new());
+        (!contents.is_empty()).then(|| {
+            Box::new(Self {
+                contents,
+                unfinished,
+            })
+        })
+    }
+
+    /// Notes the fetch with this number, if `is_fetched` holds for a content with `resume`.
+    pub(crate) fn begin(&mut self, number: u64, is_fetched: impl Fn(&Resumable) -> bool) {
+        if let Some(index) = self.contents.iter().position(is_fetched) {
+            self.unfinished.insert(number, index);
+        }
+    }
+
+    /// Forgets the fetches whose numbers `has_ended` holds for.
+    pub(crate) fn end(&mut self, has_ended: impl Fn(u64) -> bool) {
+        self.unfinished.retain(|number, _| !has_ended(*number));
+    }
+
+    /// Returns the number and the content of each unfinished fetch.
+    pub(crate) fn unfinished(&self) -> impl Iterator<Item = (u64, &Resumable)> {
+        let unfinished = self.unfinished.iter();
+        unfinished.map(|(number, index)| (*number, &self.contents[*index]))
+    }
+}

@@ -1,0 +1,72 @@
+//! `[[content]] resume`: whether a download goes on after its peer has restarted.
+//!
+//! [`ContentSpec`] cannot get another field. The key is therefore taken out of the file beforehand,
+//! and the scenario's [`Origin`](super::Origin) keeps the names of the contents that set it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use serde::de::IntoDeserializer;
+use toml::de::{DeTable, DeValue};
+
+use super::{ContentSpec, Scenario, Wrong};
+
+const KEY: &str = "resume";
+
+impl Scenario {
+    /// Returns whether downloads of the content called `name` go on after a restart.
+    #[must_use]
+    pub fn resumes(&self, name: &str) -> bool {
+        self.origin.resumed.contains(name)
+    }
+
+    /// Sets whether downloads of the content called `name` go on after a restart.
+    #[must_use]
+    pub fn with_resume(mut self, name: &str, is_on: bool) -> Self {
+        match is_on {
+            true => self.origin.resumed.insert(name.to_owned()),
+            false => self.origin.resumed.remove(name),
+        };
+        self
+    }
+}
+
+/// Takes the key out of each content of a file, and returns the names of those that set it.
+pub(crate) fn take_resume(file: &mut DeTable<'_>) -> Result<BTreeSet<String>, Wrong> {
+    let Some(DeValue::Array(contents)) = file.get_mut("content").map(toml::Spanned::get_mut) else {
+        return Ok(BTreeSet::new());
+    };
+    let mut settings = BTreeMap::new();
+    for content in contents.iter_mut() {
+        // Deserializing the scenario reports a content that is no table, or has no name.
+        let DeValue::Table(table) = content.get_mut() else {
+            continue;
+        };
+        let is_on = match table.remove(KEY) {
+            Some(value) => bool::deserialize(value.into_deserializer())?,
+            None => false,
+        };
+        if let Some(named) = table.get("name")
+            && let Some(name) = named.get_ref().as_str()
+            && settings.insert(name.to_owned(), is_on) == Some(!is_on)
+        {
+            return Err(Wrong {
+                span: named.span(),
+                message: format!("two contents called `{name}` differ in `{KEY}`: rename one"),
+            });
+        }
+    }
+    settings.retain(|_, is_on| *is_on);
+    Ok(settings.into_keys().collect())
+}
+
+/// Adds the key to `text`, the serialized fields of `scenario`, for each content that sets it.
+pub(super) fn insert(scenario: &Scenario, mut text: String) -> Result<String, toml::ser::Error> {
+    let is_resumed = |content: &&ContentSpec| scenario.resumes(&content.name);
+    for content in scenario.content.iter().filter(is_resumed) {
+        let table = toml::to_string(&BTreeMap::from([("content", [content])]))?;
+        let with_key = table.replacen('\n', &format!("\n{KEY} = true\n"), 1);
+        text = text.replacen(&table, &with_key, 1);
+    }
+    Ok(text)
+}
