@@ -85,6 +85,7 @@
 //! | [`statistics`] | confidence intervals over replicated runs, and comparisons with theory |
 
 mod adversary;
+mod barrier;
 mod bulk;
 pub mod byzantine;
 mod clock;

@@ -23,18 +23,19 @@
 use core::time::Duration;
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::Barrier;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Journal, Record, Recorder};
 
+use crate::barrier::Barrier;
 use crate::shard::{Mail, Shard, Stage};
 use crate::show::shown_at;
 use crate::window::Sifting;
 use crate::world::World;
-use crate::{Detection, Host, Network, Simulation, Stop};
+use crate::{Detection, Host, Simulation, Stop};
 
 /// More threads than this are not asked of a simulation.
 const MOST_SHARDS: usize = 64;
@@ -48,12 +49,9 @@ where
     /// Runs up to and including `time` on `threads` threads. The result is that of
     /// [`Simulation::run_until`].
     pub fn run_until_on(&mut self, time: Time, threads: usize) -> Stop {
-        let lookahead = lookahead(&self.world.network);
-        if threads <= 1
-            || (!self.log.is_off() && self.world.sieve.is_none())
-            || lookahead.is_zero()
-            || self.world.network.bulk.is_some()
-        {
+        let lookahead = self.lookahead();
+        if threads <= 1 || lookahead.is_zero() {
+            self.deal(1);
             return self.run_until(time);
         }
         self.deal(threads.next_power_of_two().min(MOST_SHARDS));
@@ -70,8 +68,9 @@ where
         let share = shards.len().div_ceil(threads);
         let meeting = Meeting::new(shards.len(), shards.len().div_ceil(share), bound, lookahead);
         let mut jobs: Vec<Job<'_>> = Vec::new();
-        for lane in shards.chunks_mut(share) {
-            jobs.push(Box::new(|| meeting.work(world, lane)));
+        for (thread, lane) in shards.chunks_mut(share).enumerate() {
+            let meeting = &meeting;
+            jobs.push(Box::new(move || meeting.work(world, thread, lane)));
         }
         run_on_threads(jobs);
         if let Some(panic) = lock(&meeting.panic).take() {
@@ -88,6 +87,21 @@ where
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
+    /// Returns how long nothing that a peer does can reach another, or zero if the run is confined
+    /// to one thread.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lookahead(&self) -> Duration {
+        let network = &self.world.network;
+        if (!self.log.is_off() && self.world.sieve.is_none()) || network.bulk.is_some() {
+            return Duration::ZERO;
+        }
+        match network.detection {
+            Detection::After(delay) => network.min_latency().min(delay),
+            Detection::Never | Detection::RoundTrip => network.min_latency(),
+        }
+    }
+
     /// Deals peers and events out to `count` shards.
     pub(crate) fn deal(&mut self, count: usize) {
         if self.shards.len() == count {
@@ -136,31 +150,41 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 /// The work of one thread. Its type is erased, so that spawning is compiled once.
 type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
 
-fn run_on_threads(jobs: Vec<Job<'_>>) {
+/// The calling thread takes a job too, so that its caches and its heap stay in use.
+fn run_on_threads(mut jobs: Vec<Job<'_>>) {
     std::thread::scope(|scope| {
+        let own = jobs.pop();
         for job in jobs {
             scope.spawn(job);
         }
+        own.into_iter().for_each(|job| job());
     });
 }
 
-/// How long nothing that a peer does can reach another.
-fn lookahead(network: &Network) -> Duration {
-    match network.detection {
-        Detection::After(delay) => network.min_latency().min(delay),
-        Detection::Never | Detection::RoundTrip => network.min_latency(),
-    }
+/// A value with a cache line of its own.
+#[derive(Default)]
+#[repr(align(128))]
+struct Padded<T>(T);
+
+/// What the threads leave for each other at the end of a window.
+struct Handover<P: Protocol, H> {
+    /// By thread, the first event that it has or has sent, in nanoseconds.
+    next: Vec<Padded<AtomicU64>>,
+    /// By the shard that receives it, and then by the shard that has sent it.
+    mail: Vec<Padded<Mutex<Mail<P, H>>>>,
+    has_panicked: AtomicBool,
 }
 
 /// Where the threads of a run meet between windows.
 struct Meeting<P: Protocol, H> {
     bound: Time,
     lookahead: Duration,
+    shards: usize,
+    threads: usize,
     barrier: Barrier,
-    /// What has come for each shard.
-    mail: Vec<Mutex<Mail<P, H>>>,
-    /// When each shard's next event is, in nanoseconds.
-    next: Vec<AtomicU64>,
+    /// Used in turns: a thread fills one while a slower thread still reads the other. A window then
+    /// needs one barrier instead of two.
+    handovers: [Handover<P, H>; 2],
     /// The records that passed the sieve ([`crate::window`]).
     sifted: Mutex<Vec<Record>>,
     panic: Mutex<Option<Box<dyn Any + Send>>>,
@@ -168,76 +192,85 @@ struct Meeting<P: Protocol, H> {
 
 impl<P: Protocol, H: Host<P>> Meeting<P, H> {
     fn new(shards: usize, threads: usize, bound: Time, lookahead: Duration) -> Self {
+        let handover = || Handover {
+            next: (0..threads).map(|_| Padded::default()).collect(),
+            mail: (0..shards * shards).map(|_| Padded::default()).collect(),
+            has_panicked: AtomicBool::new(false),
+        };
         Self {
             bound,
             lookahead,
-            barrier: Barrier::new(threads),
-            mail: (0..shards).map(|_| Mutex::new(Vec::new())).collect(),
-            next: (0..shards).map(|_| AtomicU64::new(u64::MAX)).collect(),
+            shards,
+            threads,
+            barrier: Barrier::default(),
+            handovers: [handover(), handover()],
             sifted: Mutex::default(),
             panic: Mutex::new(None),
         }
     }
 
     /// What each thread does: window after window, until none is left.
-    fn work(&self, world: &World<P>, lane: &mut [Shard<P, H>]) {
-        loop {
-            for shard in &mut *lane {
-                let at = shard.number as usize;
-                core::mem::take(&mut *lock(&self.mail[at]))
-                    .into_iter()
-                    .for_each(|(stamp, pending)| shard.queue.push(stamp, pending));
-                self.next[at].store(
-                    shard
-                        .queue
-                        .first()
-                        .map_or(u64::MAX, |stamp| stamp.time.as_nanos()),
-                    Ordering::Relaxed,
-                );
-            }
-            self.barrier.wait();
-            let start = self
-                .next
-                .iter()
-                .map(|next| next.load(Ordering::Relaxed))
-                .min()
-                .unwrap_or(u64::MAX);
-            if start == u64::MAX || Time::from_nanos(start) > self.bound {
-                return;
-            }
-            let end = (Time::from_nanos(start) + self.lookahead - Duration::from_nanos(1))
-                .min(self.bound);
+    fn work(&self, world: &World<P>, thread: usize, lane: &mut [Shard<P, H>]) {
+        let mut log = Journal::new(Sifting(world.sieve, Vec::new()));
+        let [mut handover, mut following] = self.handovers.each_ref();
+        while let Some(end) = self.meet(handover, thread, lane) {
+            core::mem::swap(&mut handover, &mut following);
             // A panic that is no protocol's and no host's ends the run; the other threads must not
             // wait for ever.
             let outcome = catch_unwind(AssertUnwindSafe(|| {
-                lane.iter_mut()
-                    .for_each(|shard| self.run_window(world, shard, end))
+                for shard in &mut *lane {
+                    Stage::new(world, shard, &mut log).play_until(end);
+                }
             }));
             if let Err(panic) = outcome {
                 *lock(&self.panic) = Some(panic);
-            }
-            self.barrier.wait();
-            // Nobody can panic between this meeting and the next, so all threads see the same here.
-            if lock(&self.panic).is_some() {
-                return;
+                handover.has_panicked.store(true, Relaxed);
             }
         }
+        lock(&self.sifted).append(&mut log.recorder.1);
     }
 
-    fn run_window(&self, world: &World<P>, shard: &mut Shard<P, H>, end: Time) {
-        let mut log = Journal::new(Sifting(world.sieve, Vec::new()));
-        Stage::new(world, shard, &mut log).play_until(end);
-        if world.sieve.is_some() {
-            lock(&self.sifted).append(&mut log.recorder.1);
+    /// Exchanges the events between the shards, and returns the end of the next window, if any.
+    fn meet(
+        &self,
+        handover: &Handover<P, H>,
+        thread: usize,
+        lane: &mut [Shard<P, H>],
+    ) -> Option<Time> {
+        let mut next = Time::MAX;
+        for shard in &mut *lane {
+            next = shard
+                .queue
+                .first()
+                .map_or(next, |first| next.min(first.time));
+            let boxes = handover.mail[shard.number as usize..]
+                .iter()
+                .step_by(self.shards);
+            for (mail, sent) in boxes
+                .zip(&mut shard.outbox)
+                .filter(|(_, sent)| !sent.is_empty())
+            {
+                next = sent
+                    .iter()
+                    .map(|(stamp, _)| stamp.time)
+                    .fold(next, Time::min);
+                // The box is empty, and its memory becomes the outbox.
+                core::mem::swap(&mut *lock(&mail.0), sent);
+            }
         }
-        for (mail, sent) in self
-            .mail
-            .iter()
-            .zip(&mut shard.outbox)
-            .filter(|(_, sent)| !sent.is_empty())
-        {
-            lock(mail).append(sent);
+        handover.next[thread].0.store(next.as_nanos(), Relaxed);
+        self.barrier.wait(self.threads);
+        for shard in lane {
+            for mail in &handover.mail[shard.number as usize * self.shards..][..self.shards] {
+                for (stamp, pending) in lock(&mail.0).drain(..) {
+                    shard.queue.push(stamp, pending);
+                }
+            }
         }
+        let start = handover.next.iter().map(|next| next.0.load(Relaxed)).min();
+        let start = Time::from_nanos(start?);
+        (start < Time::MAX && start <= self.bound && !handover.has_panicked.load(Relaxed))
+            .then(|| (start + self.lookahead - Duration::from_nanos(1)).min(self.bound))
     }
 }
 

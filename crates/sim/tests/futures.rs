@@ -202,6 +202,7 @@ proptest! {
         many.run_until_on(ms(pause), threads);
         // From threads to steps and back: shards are nobody's business.
         (0..20).for_each(|_| { many.step(); });
+        many.run_until_on(ms(pause + 300), 1);
         many.run_until_on(Time::from_secs(5), threads);
         prop_assert_eq!(outcome(&one), outcome(&many));
     }
