@@ -10,8 +10,8 @@
 //!   checkpoint          ▲           ▲       ▲ cursor
 //! ```
 //!
-//! The first pass goes only as far as a query needs, and indexes what it passes. A segment that has
-//! left the cache is computed again from the nearest checkpoint, or else from the start.
+//! The first pass goes one segment further than a query needs, and indexes what it passes. A
+//! segment that has left the cache is computed again from the nearest checkpoint, or the start.
 //!
 //! A source runs outside the lock, so a thread waits only while another indexes a segment or copies
 //! a checkpoint. Two threads may compute the same segment; the first to finish indexes it.
@@ -22,9 +22,10 @@ mod segment;
 mod tests;
 
 use std::fmt;
-use std::panic::RefUnwindSafe;
+use std::panic::{RefUnwindSafe, resume_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread;
 
 use peerglass_trace::filter::Bounds;
 use peerglass_trace::replay::index;
@@ -37,6 +38,7 @@ use crate::error::ReadError;
 use crate::groups::{self, Group};
 use crate::index::Indexer;
 use crate::operations::{Merged, OperationAt, Wanted};
+use crate::platform::HAS_THREADS;
 use crate::run::RecordFile;
 
 /// A paused computation of records. It ends its segments at the same records every time.
@@ -78,6 +80,15 @@ struct Known {
     indexer: Indexer,
     index: Vec<Arc<index::Segment>>,
     cache: Cache,
+}
+
+/// Where a segment is in the run.
+#[derive(Clone, Copy)]
+struct Place {
+    number: usize,
+    is_last: bool,
+    /// The size of the source at the segment's end.
+    source_memory: u64,
 }
 
 impl Computed {
@@ -184,23 +195,47 @@ impl Computed {
             None => Cursor::new(0, (self.start)().map_err(failed)?),
         };
         loop {
-            let segment = Segment::new(&self.header, self.capture).map_err(failed)?;
-            let segment = cursor.source.advance(segment).map_err(failed)?;
-            let encoded = segment.encode().map_err(failed)?;
-            let file = encoded.file.clone();
-            cursor = Cursor::new(cursor.next + 1, cursor.source);
-            let mut known = self.known()?;
-            known.add(encoded, &cursor)?;
-            if cursor.next > number {
-                known.cache.park(cursor);
-                return Ok(file);
-            }
-            drop(known);
-            if let Err(interrupted) = self.poll() {
+            let file = self.advance(&mut cursor)?;
+            let polled = self.poll();
+            if cursor.next > number || polled.is_err() {
                 self.known()?.cache.park(cursor);
-                return Err(interrupted);
+                return polled.map(|()| file);
             }
         }
+    }
+
+    /// Returns the segment at `cursor`. While another thread encodes and indexes it, this one
+    /// records the following segment, which takes about as long.
+    fn advance(&self, cursor: &mut Cursor) -> Result<RecordFile, ReadError> {
+        let ahead = cursor.ahead.take();
+        let segment = ahead.unwrap_or_else(|| self.record(&mut *cursor.source))?;
+        (cursor.next, cursor.memory) = (cursor.next + 1, cursor.source.memory());
+        let place = Place {
+            number: cursor.next - 1,
+            is_last: cursor.source.is_over(),
+            source_memory: cursor.memory,
+        };
+        let mut known = self.known()?;
+        if place.number == known.segments.len() {
+            known.cache.checkpoint_if_due(cursor);
+        }
+        drop(known);
+        let add = move || {
+            let encoded = segment.encode().map_err(failed)?;
+            let file = encoded.file.clone();
+            self.known()?.add(encoded, place).map(|()| file)
+        };
+        if place.is_last {
+            return add();
+        }
+        beside(add, || {
+            cursor.ahead = Some(self.record(&mut *cursor.source));
+        })
+    }
+
+    fn record(&self, source: &mut dyn Source) -> Result<Segment, ReadError> {
+        let segment = Segment::new(&self.header, self.capture).map_err(failed)?;
+        source.advance(segment).map_err(failed)
     }
 
     fn poll(&self) -> Result<(), ReadError> {
@@ -217,9 +252,8 @@ impl Computed {
 }
 
 impl Known {
-    /// Takes the segment that ends at `cursor`.
-    fn add(&mut self, encoded: Encoded, cursor: &Cursor) -> Result<(), ReadError> {
-        let (number, bytes) = (cursor.next - 1, encoded.statistics.bytes);
+    fn add(&mut self, encoded: Encoded, place: Place) -> Result<(), ReadError> {
+        let (number, bytes) = (place.number, encoded.statistics.bytes);
         match self.segments.get(number) {
             Some(first) if *first == encoded.statistics => {}
             Some(_) => {
@@ -230,16 +264,16 @@ impl Known {
             }
             None => {
                 self.segments.push(encoded.statistics);
-                self.is_complete = cursor.source.is_over();
+                self.is_complete = place.is_last;
                 self.operations.add(&encoded.chunks);
                 if encoded.chunks.iter().any(|chunk| !chunk.is_empty()) {
                     encoded.chunks.iter().for_each(|it| self.indexer.add(it));
                     self.index.push(self.indexer.cut());
                 }
-                self.cache.checkpoint_if_due(cursor, bytes);
+                self.cache.pass(bytes);
             }
         }
-        let reserved = self.index_memory() + cursor.memory;
+        let reserved = self.index_memory() + place.source_memory;
         self.cache.insert(number, encoded.file, bytes, reserved);
         Ok(())
     }
@@ -268,6 +302,21 @@ impl fmt::Debug for Computed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Computed").finish_non_exhaustive()
     }
+}
+
+/// Calls `work` on another thread, and `meanwhile` on this one. If no thread can be started, it
+/// calls only `work`.
+fn beside<T: Send>(work: impl FnOnce() -> T + Send, meanwhile: impl FnOnce()) -> T {
+    let mut work = Some(work);
+    let done = thread::scope(|scope| {
+        let call = || work.take().map(|work| work());
+        let spawned = HAS_THREADS.then(|| thread::Builder::new().spawn_scoped(scope, call));
+        let thread = spawned?.ok()?;
+        meanwhile();
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+    });
+    done.or_else(|| work.map(|work| work()))
+        .expect("either thread has called it")
 }
 
 fn failed(why: impl fmt::Display) -> ReadError {

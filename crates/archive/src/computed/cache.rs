@@ -5,13 +5,16 @@
 
 use std::collections::VecDeque;
 
-use super::Source;
+use super::{Segment, Source};
+use crate::error::ReadError;
 use crate::run::RecordFile;
 
 /// A source with its position.
 pub(super) struct Cursor {
     /// The number of the segment that it yields next.
     pub(super) next: usize,
+    /// That segment, if the source has already recorded it.
+    pub(super) ahead: Option<Result<Segment, ReadError>>,
     pub(super) source: Box<dyn Source>,
     pub(super) memory: u64,
 }
@@ -20,14 +23,15 @@ impl Cursor {
     pub(super) fn new(next: usize, source: Box<dyn Source>) -> Self {
         Self {
             next,
+            ahead: None,
             memory: source.memory(),
             source,
         }
     }
 
+    /// Copies a cursor whose source is not ahead.
     fn checkpoint(&self) -> Option<Self> {
-        let source = self.source.checkpoint()?;
-        Some(Self { source, ..*self })
+        Some(Self::new(self.next, self.source.checkpoint()?))
     }
 }
 
@@ -81,12 +85,16 @@ impl Cache {
     }
 
     pub(super) fn park(&mut self, cursor: Cursor) {
-        self.parked = Some(cursor).filter(|it| !it.source.is_over());
+        self.parked = Some(cursor).filter(|it| it.ahead.is_some() || !it.source.is_over());
     }
 
-    /// Notes that the first pass has reached `cursor` with a segment of this size.
-    pub(super) fn checkpoint_if_due(&mut self, cursor: &Cursor, bytes: u64) {
+    /// Notes a segment of this size in the first pass.
+    pub(super) fn pass(&mut self, bytes: u64) {
         self.bytes_since_checkpoint += bytes;
+    }
+
+    /// Notes that the first pass has reached `cursor`.
+    pub(super) fn checkpoint_if_due(&mut self, cursor: &Cursor) {
         let is_due = self.bytes_since_checkpoint / self.spacing >= cursor.memory;
         if !is_due || cursor.memory > self.budget / 2 || cursor.source.is_over() {
             return;

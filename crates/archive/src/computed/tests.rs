@@ -68,10 +68,10 @@ impl Counter {
 }
 
 #[test]
-fn the_first_pass_goes_only_as_far_as_a_query_needs() {
+fn the_first_pass_goes_only_one_segment_further_than_a_query_needs() {
     let source = Counter::default();
     let run = source.open();
-    assert_eq!(source.query(&run, "seq == 2"), (1, 3));
+    assert_eq!(source.query(&run, "seq == 2"), (1, 4));
     assert_eq!(source.query(&run, "time <= 2ns"), (6, 4));
     assert_eq!(run.known_len(), None);
     assert_eq!(run.count_all().unwrap(), SEGMENTS);
@@ -79,7 +79,7 @@ fn the_first_pass_goes_only_as_far_as_a_query_needs() {
 
 #[test]
 fn an_evicted_segment_is_computed_from_the_nearest_checkpoint_or_the_start() {
-    for (has_checkpoints, cost) in [(true, 1..=8), (false, 51..=51)] {
+    for (has_checkpoints, cost) in [(true, 2..=9), (false, 52..=52)] {
         let source = Counter {
             has_checkpoints,
             ..Counter::default()
