@@ -2,6 +2,8 @@
 
 The run that was viewed last has one memory budget, and all others share a second. The previous run
 always keeps its cache. A run that loses it stays usable, and computes its records again.
+
+The latest runs also keep the log of their topology. Without it, the records give the topology.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import shutil
 import sys
 import weakref
 from pathlib import Path
+from typing import Any
 
 from peerglass import _memory, _native, _platform
 from peerglass._outcome import Outcome
@@ -19,6 +22,12 @@ from peerglass.run import Run
 
 COUNTED_EVENTS = 50_000
 """Up to this many events, `repr` counts the records, which takes about a tenth of a second."""
+
+LOG_BYTES = 256 << 20
+"""The maximum size of the topology logs of all runs together."""
+
+_logs: dict[object, _native.TopologyLog] = {}
+"""By the key of the run; the oldest is first."""
 
 _caches: dict[object, _native.Recorded] = {}
 """By the key of the run; the least recently viewed is first.
@@ -34,7 +43,9 @@ if sys.platform != "win32" and hasattr(os, "register_at_fork"):
 class OnDemandRun(Run):
     """A run that is written to disk only by `save` and `folder`."""
 
-    def __init__(self, simulation: _native.OnDemand, capture: str = "full") -> None:
+    def __init__(
+        self, simulation: _native.OnDemand, log: _native.TopologyLog | None, capture: str
+    ) -> None:
         self._simulation, self._capture = simulation, capture
         self._holder, self._outcome = None, Outcome()
         self._stored: list[Run] = []
@@ -42,6 +53,36 @@ class OnDemandRun(Run):
         weakref.finalize(self, _caches.pop, self._key, None)
         self._summary = json.loads(simulation.summary)
         self.header = json.loads(simulation.open(0).header())
+        self._has_walked = False
+        if log is not None:
+            self._keep(log)
+
+    def _keep(self, log: _native.TopologyLog) -> None:
+        _logs[self._key], room = log, LOG_BYTES
+        weakref.finalize(self, _logs.pop, self._key, None)
+        for key, kept in reversed(_logs.copy().items()):
+            if (room := room - kept.memory) < 0:
+                _logs.pop(key, None)
+
+    def _graph(self, instant: int | None) -> dict[str, Any]:
+        log = _logs.get(self._key)
+        return (log and self._simulation.topology(log, instant)) or super()._graph(instant)
+
+    def _has_contacts(self) -> bool:
+        known = log.has_contacts if (log := _logs.get(self._key)) else None
+        return super()._has_contacts() if known is None else known
+
+    def _walk(self, peer: int, operation: str) -> str:
+        # Recording one peer is several times faster than recording all, but serves no later view.
+        if self._has_walked or self._is_counted():
+            return super()._walk(peer, operation)
+        walk = self._simulation.open_peer(peer, _memory.budget()).walk(peer, operation)
+        self._has_walked = True
+        return walk
+
+    def _is_counted(self) -> bool:
+        cache = _caches.get(self._key)
+        return bool(self._stored) or (cache is not None and cache.is_counted())
 
     @property
     def folder(self) -> Path:
@@ -95,9 +136,7 @@ class OnDemandRun(Run):
             raise
 
     def _size(self) -> str:
-        cache = _caches.get(self._key)
-        is_counted = self._stored or (cache is not None and cache.is_counted())
-        is_quick = is_counted or self._simulation.events <= COUNTED_EVENTS
+        is_quick = self._is_counted() or self._simulation.events <= COUNTED_EVENTS
         return super()._size() if is_quick else "records on demand"
 
     def __bool__(self) -> bool:

@@ -256,18 +256,39 @@ class Run:
         return replay
 
     def topology(self, at: str | float | None = None) -> Topology:
-        """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end."""
+        """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end.
+
+        Each edge has the `messages` and `bytes` from its source to its target since the run began.
+        """
         if at is not None and not 0 <= seconds(at) < 2**64 / 1e9:
             raise PeerglassError(f"cannot show the topology at {at}: choose a time within the run")
         instant = None if at is None else nanoseconds(at)
         # As in a replay, a real node's run also starts at 0.
         if instant is not None and instant < self._origin // 2:
             instant += self._origin
-        topology = Topology(self._native.topology(instant))
+        topology = self._topology(instant)
         if at is not None and seconds(at) > (end := self._summary.get("seconds", math.inf)) + 1e-6:
             warn(f"this is the topology at {end:g} s, when the run ended: choose an earlier time")
         warn(self._missing_links(topology))
         return topology
+
+    def _topology(self, instant: int | None) -> Topology:
+        graph, end = self._graph(instant), self._summary.get("seconds")
+        if end is not None and instant is not None:
+            graph["graph"]["t_ns"] = str(min(instant, nanoseconds(end)))
+        elif end is not None and not self._opened.partial():
+            graph["graph"]["t_ns"] = str(nanoseconds(end))
+        return Topology(graph)
+
+    def _graph(self, instant: int | None) -> dict[str, Any]:
+        """Returns the node-link graph, with the time of the last record that it has read."""
+        return self._native.topology(instant)
+
+    def _has_contacts(self) -> bool:
+        return self._has("kind == step && type == admit && has other")
+
+    def _walk(self, peer: int, operation: str) -> str:
+        return self._native.walk(peer, operation)
 
     def _missing_links(self, topology: Topology) -> str | None:
         if topology.edges:
@@ -279,7 +300,7 @@ class Run:
             )
         if gap := _gaps.uncaptured(self._capture, STEPS):
             return gap
-        if self._has("kind == step && type == admit && has other"):
+        if self._has_contacts():
             return None
         return f"the topology has no links, because {_gaps.no_contacts(self._summary)}"
 
@@ -385,8 +406,8 @@ class Run:
 
     @cached_property
     def _display(self) -> tuple[str, str]:
-        """The HTML and the SVG. A notebook asks for both, and the topology reads all records."""
-        topology = Topology(self._native.topology())  # first, because it may count the records
+        """The HTML and the SVG. A notebook asks for both, and the topology may read all records."""
+        topology = self._topology(None)  # first, because it may count the records
         overview = pictures.overview(repr(self)[1:-1], topology, self._summary)
         gap = self._missing_links(topology)
         note = f"<p>Note: {pictures.escape(gap)}.</p>" if gap else ""
@@ -427,7 +448,7 @@ class Operation:
         return f"no step of {self.name} was recorded: {remedy}"
 
     def __str__(self) -> str:
-        walk = self._run._native.walk(self.peer, self._operation)
+        walk = self._run._walk(self.peer, self._operation)
         warn(_gaps.uncaptured(self._run._capture, MESSAGES) if walk else self._absence())
         return walk
 

@@ -305,12 +305,12 @@ class Scenario:
                 )._simulate(progress)
         holder = None if folder else _platform.temporary_folder()
         where = Path(folder) if folder else Path(holder.name if holder else ".")
-        unrecorded: list[_native.OnDemand] = []
+        unrecorded: list[tuple[_native.OnDemand, _native.TopologyLog | None]] = []
 
         def result(outcome: Outcome) -> Run:
             if holder and unrecorded:
                 holder.cleanup()
-                return OnDemandRun(unrecorded[0], capture)
+                return OnDemandRun(*unrecorded[0], capture)
             return Run(where, _holder=holder, _outcome=outcome)
 
         with shown("simulating", progress) as tell, scenario._naming_arguments():

@@ -90,6 +90,46 @@ def test_an_early_view_computes_only_the_start(monkeypatch: pytest.MonkeyPatch) 
     assert f"{len(run):,} records" in repr(run)
 
 
+def test_a_topology_and_the_first_walk_compute_no_records(eager: pg.Run) -> None:
+    run = SCENARIO.simulate(7)
+    for at in (0, 10, 35, 45.5, None):
+        assert vars(run.topology(at)) == vars(eager.topology(at))
+    assert VIEWS["walk"](run) == VIEWS["walk"](eager)
+    assert (run.topology(45.5).time, run.topology().time) == (45.5, 60)
+    with pytest.warns(match="the topology has no links"):
+        (raft := pg.Scenario(protocol="raft", peers=3, duration=12).simulate()).topology()
+    assert run._native.memory() == raft._native.memory() == 0
+
+
+def test_a_run_that_loses_its_log_keeps_its_topology(monkeypatch: pytest.MonkeyPatch) -> None:
+    old = SMALL.simulate()
+    expected = vars(old.topology())
+    monkeypatch.setattr(_on_demand, "LOG_BYTES", [*_on_demand._logs.values()][-1].memory)
+    new = SMALL.simulate()
+    assert vars(old.topology()) == vars(new.topology()) == expected
+    assert old._native.memory() > new._native.memory() == 0
+
+
+def test_only_data_blocks_are_transfers_and_edges_carry_their_bytes(tmp_path: Path) -> None:
+    content = {"name": "f", "size": "2 MiB", "publishers": 1, "publish_at": 15, "fetch_at": 20}
+    content |= {"fetchers": 7, "swarm": True, "order": "rarest-first"}
+    lab = pg.Scenario(peers=8, duration=40, network={"up": "8 Mbit/s"}, content=[content])
+    stepped = lab.start()
+    stepped.run_until(40)
+    run, stored = lab.simulate(), lab.simulate(folder=tmp_path / "run")
+    edges = run.topology().edges
+    assert edges == stored.topology().edges == stepped.topology().edges
+    transfers = [edge for edge in edges if edge["key"] == "transfer"]
+    blocks = [*run.rows("kind == step && type == block")]
+    data = [row for row in blocks if row["fields"]["bytes"] > 10_000]
+    assert sum(edge["blocks"] for edge in transfers) == len(data) == len(blocks) - 7
+    assert sum(edge["bytes"] for edge in transfers) > 7 << 20
+    pairs = {(row["other"], row["peer"]) for row in data}
+    assert pairs < {(row["other"], row["peer"]) for row in blocks}
+    drawn = [link for link in run.replay().links if link["kind"] == "transfer"]
+    assert {(link["from"], link["to"]) for link in drawn} == pairs
+
+
 def test_an_oversized_replay_is_refused_without_computing_records() -> None:
     run = pg.Scenario(protocol="swim", peers=20, duration="2 h").simulate()
     for window in ((None, None), (600, None), (1, 7000)):

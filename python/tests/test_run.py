@@ -125,8 +125,10 @@ def test_a_topology_is_a_graph_of_networkx_and_a_picture(run: pg.Run) -> None:
 def test_an_edge_has_the_attributes_of_node_link_json(run: pg.Run) -> None:
     admit = next(run.rows("type == admit && peer == 7"))
     edge = {"source": "p7", "target": f"p{admit['other']}", "key": "contact"}
-    edge |= {"begun_ns": admit["t_ns"], "messages": 0, "bytes": 0}
-    assert edge in run.topology(f"{admit['t_ns']}ns").edges
+    sent = [*run.rows(f"kind == sent && peer == 7 && other == {admit['other']}")]
+    edge |= {"begun_ns": admit["t_ns"], "messages": len(sent)}
+    edge |= {"bytes": sum(row["bytes"] for row in sent)}
+    assert sent and edge in run.topology().edges
 
 
 def test_a_run_shows_itself(run: pg.Run) -> None:

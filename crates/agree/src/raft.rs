@@ -255,6 +255,10 @@ impl Protocol for Raft {
         self.role.peers(visit);
     }
 
+    fn shown_role(&self, me: Peer, config: &Config) -> Option<&'static str> {
+        Some(self.role_name(me, config))
+    }
+
     fn show(&self, config: &Config, show: &mut Show<'_>) {
         self.show_fields(config, show);
     }

@@ -1,15 +1,17 @@
 //! The topology of a run at one moment.
 
+use std::collections::BTreeSet;
+
 use peerglass_core::Time;
-use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::draw::History;
+use peerglass_trace::topology::{Topology, is_index_block};
 
 use crate::recorded::own_filter;
 use crate::{Recorded, RecordedError};
 
 impl Recorded {
     /// Brings an empty `topology` to the time `at`, or to the end, and notes its changes in
-    /// `history`. Traffic and history need every record; otherwise the index replaces most of them.
+    /// `history`. The index replaces most records, except for a history and for traffic.
     ///
     /// # Errors
     ///
@@ -27,24 +29,45 @@ impl Recorded {
             _ => 0,
         };
         let rest = format!("seq >= {from} && time <= {}ns", at.as_nanos());
-        let sent = if topology.counts_traffic() {
-            ", sent"
-        } else {
-            ""
-        };
-        let changes =
-            format!("{rest} && kind in {{step, up, down, link_up, link_down, fault{sent}}}");
+        let changes = format!("{rest} && kind in {{step, up, down, link_up, link_down, fault}}");
+        let index_blocks = self.index_blocks(&rest)?;
         self.each(own_filter(&changes).as_ref(), |row| {
-            if let Some((change, history)) = topology.add(row).zip(history.as_mut()) {
+            if !index_blocks.contains(&row.seq())
+                && let Some((change, history)) = topology.add(row).zip(history.as_mut())
+            {
                 history.add(change, &topology);
             }
             Ok::<_, RecordedError>(())
         })?;
+        if topology.counts_traffic() {
+            let traffic = format!("time <= {}ns && {}", at.as_nanos(), Topology::TRAFFIC);
+            self.each(own_filter(&traffic).as_ref(), |row| {
+                topology.add(row);
+                Ok::<_, RecordedError>(())
+            })?;
+        }
         // Only these few records are read with their contents.
         let roles = format!("{rest} && {}", Topology::ROLES);
         for row in self.rows(own_filter(&roles).as_ref())? {
             topology.add(&row?);
         }
         Ok(topology)
+    }
+
+    /// Returns the numbers of the steps that pass `condition` and are about a root or index block.
+    /// A topology must skip them if it gets records without their contents.
+    ///
+    /// # Errors
+    ///
+    /// When the records cannot be read.
+    #[doc(hidden)]
+    pub fn index_blocks(&self, condition: &str) -> Result<BTreeSet<u64>, RecordedError> {
+        let blocks = format!("{condition} && kind == step && type == block");
+        let mut found = BTreeSet::new();
+        for row in self.rows(own_filter(&blocks).as_ref())? {
+            let row = row?;
+            found.extend(is_index_block(&row).then_some(row.seq));
+        }
+        Ok(found)
     }
 }

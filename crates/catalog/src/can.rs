@@ -149,6 +149,8 @@ impl Protocol for Node {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.pending.clear();
         cx.wake_in(cx.config().refresh.0, Timer::Refresh);
@@ -228,6 +230,14 @@ impl Protocol for Node {
 
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
+    fn shown_role(&self, _: Peer, _: &Config) -> Option<&'static str> {
+        Some(if self.zone.is_some() {
+            "owner"
+        } else {
+            "joining"
+        })
+    }
+
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let splits = self.splits.iter();
         let entries = splits.flat_map(|(half, neighbours)| neighbours.iter().chain([half]));
@@ -238,11 +248,11 @@ impl Protocol for Node {
     }
 
     /// A node is drawn at the centre of its zone, by the first two coordinates.
-    fn show(&self, _: &Config, show: &mut Show<'_>) {
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        show.optional_role("role", self.shown_role(show.me(), config));
         let Some(zone) = &self.zone else {
-            return show.role("role", "joining");
+            return;
         };
-        show.role("role", "owner");
         let centre = zone.centre();
         let [x, y] = [0, 1].map(|axis| centre.get(axis).copied().unwrap_or(0.5));
         let position = [x, y, x, y, 0.0, 0.0];

@@ -116,6 +116,8 @@ impl Protocol for Client {
     type Command = Connect;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.queue.clear();
         self.is_uploading = false;
@@ -190,18 +192,21 @@ impl Protocol for Client {
 
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
+    fn shown_role(&self, _: Peer, config: &Config) -> Option<&'static str> {
+        Some(match self.pieces.len() {
+            _ if self.is_free_rider => "free rider",
+            0 => "newcomer",
+            count if count < config.pieces => "leecher",
+            _ => "seed",
+        })
+    }
+
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.neighbours.keys().copied().for_each(visit);
     }
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {
-        let role = match self.pieces.len() {
-            _ if self.is_free_rider => "free rider",
-            0 => "newcomer",
-            count if count < config.pieces => "leecher",
-            _ => "seed",
-        };
-        show.role("role", role);
+        show.optional_role("role", self.shown_role(show.me(), config));
         show.value("pieces", self.pieces.len());
         if config.pieces <= MAX_SHOWN {
             show.when_changed("blocks", &self.pieces.0, |show| {

@@ -88,6 +88,8 @@ impl Protocol for Site {
     type Command = ();
     type Event = Informed;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     /// Rounds begin at multiples of the period, so all peers count the same rounds.
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         let period = cx.config().period.nanos();
@@ -130,16 +132,19 @@ impl Protocol for Site {
 
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
-    fn peers(&self, _: &mut dyn FnMut(Peer)) {}
-
-    fn show(&self, config: &Config, show: &mut Show<'_>) {
-        let state = match self {
+    fn shown_role(&self, _: Peer, _: &Config) -> Option<&'static str> {
+        Some(match self {
             Self::Susceptible => "susceptible",
             Self::Exposed => "exposed",
             Self::Infective => "infective",
             Self::Removed => "removed",
-        };
-        show.role("state", state);
+        })
+    }
+
+    fn peers(&self, _: &mut dyn FnMut(Peer)) {}
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        show.optional_role("state", self.shown_role(show.me(), config));
         if !show.is_simulated() {
             return;
         }

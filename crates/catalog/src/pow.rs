@@ -119,6 +119,8 @@ impl Protocol for Miner {
     type Command = ();
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     /// Mining has no memory, so a change of the tip needs no new timer.
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         let config = cx.config();
@@ -189,6 +191,14 @@ impl Protocol for Miner {
 
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
+    fn shown_role(&self, me: Peer, config: &Config) -> Option<&'static str> {
+        Some(match (me, config.attack) {
+            (ATTACKER, Some(_)) => "attacker",
+            (MERCHANT, Some(Attack::DoubleSpend)) => "merchant",
+            _ => "miner",
+        })
+    }
+
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.tree.peers(visit);
     }
@@ -196,12 +206,7 @@ impl Protocol for Miner {
     /// A block is labelled with its miner, or with `$` if it pays the merchant or `!` if it spends
     /// that coin otherwise.
     fn show(&self, config: &Config, show: &mut Show<'_>) {
-        let role = match (show.me(), config.attack) {
-            (ATTACKER, Some(_)) => "attacker",
-            (MERCHANT, Some(Attack::DoubleSpend)) => "merchant",
-            _ => "miner",
-        };
-        show.role("role", role);
+        show.optional_role("role", self.shown_role(show.me(), config));
         show.value("height", self.tip.height);
         let label = |block: &Block| match block.spend.map(|spend| spend.to) {
             _ if block.height == 0 => "genesis".to_owned(),

@@ -228,7 +228,10 @@ const MOVING: &str = "peers = 20\nduration = '30 s'
 #[test]
 fn a_run_depends_on_its_seed_and_not_on_the_threads() {
     let findings = |seed, threads| {
-        let mut run = scenario(MOVING).start(seed, Box::new(Off), None).unwrap();
+        let mut run = scenario(MOVING)
+            .on_all_threads()
+            .start(seed, Box::new(Off), None)
+            .unwrap();
         run.run(threads, &mut |_| true);
         let findings = serde_json::to_value(run.findings()).unwrap();
         findings["messages"].clone()

@@ -155,11 +155,25 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// it is called only if steps are recorded.
     pub fn step(&mut self, operation: Operation, tell: impl FnOnce(Step) -> Step) {
         if self.sink.watched() {
-            let mut told = self.sink.spare();
-            told.operation = operation;
-            told.step = tell(core::mem::replace(&mut told.step, Step::new("")));
-            self.sink.push(Effect::Step(told));
+            self.push_step(operation, tell);
         }
+    }
+
+    /// Like [`Cx::step`], for a step that changes the topology: `admit`, `replace`, `evict`,
+    /// `resume` or `block`. See [`Protocol::REPORTS_TOPOLOGY`].
+    #[doc(hidden)]
+    pub fn link_step(&mut self, operation: Operation, tell: impl FnOnce(Step) -> Step) {
+        if self.sink.watches_links() {
+            self.push_step(operation, tell);
+        }
+    }
+
+    #[inline]
+    fn push_step(&mut self, operation: Operation, tell: impl FnOnce(Step) -> Step) {
+        let mut told = self.sink.spare();
+        told.operation = operation;
+        told.step = tell(core::mem::replace(&mut told.step, Step::new("")));
+        self.sink.push(Effect::Step(told));
     }
 
     /// Returns an empty list, reusing an earlier allocation if there is one. Recycle the lists of
@@ -251,6 +265,10 @@ impl<C: Protocol, P: Compose<C>> Sink<C> for Lift<'_, P, C> {
 
     fn watched(&self) -> bool {
         self.parent.watched()
+    }
+
+    fn watches_links(&self) -> bool {
+        self.parent.watches_links()
     }
 
     fn spare(&mut self) -> Box<Told> {

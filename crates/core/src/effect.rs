@@ -95,6 +95,12 @@ pub trait Sink<P: Protocol> {
         false
     }
 
+    /// Returns whether the steps that change a topology are recorded, even if no others are.
+    #[doc(hidden)]
+    fn watches_links(&self) -> bool {
+        self.watched()
+    }
+
     /// Returns a step without fields, whose name and operation are unspecified. A sink that
     /// receives many steps can reuse an earlier allocation.
     fn spare(&mut self) -> Box<Told> {

@@ -100,6 +100,12 @@ pub trait Protocol: Sized {
     /// A notification to the local application.
     type Event: Describe;
 
+    /// Whether the topology can be followed without building other steps and without calling
+    /// [`Protocol::show`]: every step that changes it is a [`Cx::link_step`], and
+    /// [`Protocol::shown_role`] returns the role. The same must hold for its host.
+    #[doc(hidden)]
+    const REPORTS_TOPOLOGY: bool = false;
+
     /// Starts the peer. The driver calls it once, before any other handler.
     fn start(&mut self, cx: &mut Cx<'_, Self>);
 
@@ -163,6 +169,12 @@ pub trait Protocol: Sized {
     /// Lists the fields of this state that replays draw. It is called only while contents are
     /// recorded. See [`crate::show`].
     fn show(&self, _config: &Self::Config, _show: &mut Show<'_>) {}
+
+    /// Returns the first role that [`Protocol::show`] lists for the peer `me`.
+    #[doc(hidden)]
+    fn shown_role(&self, _me: Peer, _config: &Self::Config) -> Option<&'static str> {
+        None
+    }
 
     /// Prefetches what a handler will read. Only very large simulations need it. See [`Ahead`].
     fn prefetch(&self, _ahead: Ahead<'_, Self>) {}

@@ -87,6 +87,14 @@ impl Show<'_> {
         self.put(name, "", "role", |fields| fields.add("value", role));
     }
 
+    /// Shows the result of [`Protocol::shown_role`](crate::Protocol::shown_role).
+    #[doc(hidden)]
+    pub fn optional_role(&mut self, name: &str, role: Option<&str>) {
+        if let Some(role) = role {
+            self.role(name, role);
+        }
+    }
+
     /// Shows a value as text.
     pub fn value(&mut self, name: &str, value: impl ToValue) {
         self.put(name, "", "value", |fields| fields.add("value", value));

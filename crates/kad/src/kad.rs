@@ -190,7 +190,7 @@ impl Protocol for Kad {
 
     /// Keeps the routing table and stored records, and drops pending operations without an event.
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.step(UPKEEP, |step| {
+        cx.link_step(UPKEEP, |step| {
             step.named("resume").with("contacts", self.table.len())
         });
         self.requests.forget();

@@ -119,7 +119,7 @@ impl Kad {
                             .with("buckets", buckets)
                     });
                 }
-                cx.step(UPKEEP, |step| {
+                cx.link_step(UPKEEP, |step| {
                     step.named("admit")
                         .with("peer", peer)
                         .with("bucket", bucket)
@@ -200,9 +200,9 @@ impl Kad {
     }
 
     fn evicted(peer: Peer, replacement: Option<Peer>, cx: &mut Cx<'_, Self>) {
-        cx.step(UPKEEP, |step| step.named("evict").with("peer", peer));
+        cx.link_step(UPKEEP, |step| step.named("evict").with("peer", peer));
         if let Some(replacement) = replacement {
-            cx.step(UPKEEP, |step| {
+            cx.link_step(UPKEEP, |step| {
                 step.named("replace")
                     .with("peer", replacement)
                     .with("of", peer)

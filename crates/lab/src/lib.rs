@@ -64,7 +64,9 @@ pub mod subject;
 mod subjects;
 pub mod summary;
 mod table;
+mod threads;
 pub mod to_come;
+mod topology_log;
 pub mod units;
 pub mod watch;
 

@@ -1,7 +1,7 @@
 //! Runs that are repeated to compute their records, instead of storing them.
 //!
 //! ```text
-//!   Scenario ──▶ Repeatable ──unrecorded──▶ Runner ──▶ Findings
+//!   Scenario ──▶ Repeatable ──first_run──▶ FirstRun ──▶ Findings, TopologyLog
 //!                files are read  └──start──▶ Repetition ──advance──▶ records
 //!                                              └──checkpoint──▶ Repetition
 //! ```
@@ -13,8 +13,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use peerglass_core::Time;
+use peerglass_core::{Protocol, Time};
 use peerglass_sim::{Stats, Watch};
+use peerglass_trace::journal::Focus;
 use peerglass_trace::{Capture, Off, Record, Recorder, Totals};
 
 use crate::checkpoints::{self, Paused};
@@ -22,6 +23,7 @@ use crate::run::{Run, RunError};
 use crate::runner::{Prepared, Runner, WatchOf};
 use crate::scenario::Scenario;
 use crate::study::Study;
+pub use crate::topology_log::TopologyLog;
 use crate::watch::Counts;
 use crate::{network, plan};
 
@@ -59,25 +61,67 @@ impl Repeatable {
         }))
     }
 
-    /// Sets up the run without a recorder, for its findings.
+    /// Sets up the run that gives the findings. If its protocol allows, it logs its topology in up
+    /// to `limit` bytes; it records nothing else.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up.
-    pub fn unrecorded(&self) -> Result<Box<dyn Runner>, RunError> {
+    pub fn first_run(&self, limit: usize) -> Result<FirstRun, RunError> {
         let (scenario, prepared) = (self.scenario.clone(), Arc::clone(&self.prepared));
-        scenario.start_prepared(prepared, self.seed, Box::new(Off), None)
+        // A lower level of capture has another topology, and `[watch]` needs other records.
+        let has_log = prepared.reports_topology()
+            && self.capture.with(Capture::Full) == self.capture
+            && scenario.watch.is_none();
+        let log = has_log.then(|| Rc::new(RefCell::new(TopologyLog::new(limit))));
+        let recorder: Box<dyn Recorder> = match &log {
+            Some(log) => Box::new(Logging(Rc::clone(log))),
+            None => Box::new(Off),
+        };
+        let mut runner = scenario.start_prepared(prepared, self.seed, recorder, None)?;
+        if let Some(controls) = runner.controls().filter(|_| has_log) {
+            controls.focus(Focus::Topology);
+        }
+        Ok(FirstRun { runner, log })
     }
 
-    /// Sets up a repetition at time zero.
+    /// Sets up a repetition at time zero, which records what `focus` needs.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up.
-    pub fn start(&self) -> Result<Repetition, RunError> {
+    pub fn start(&self, focus: Focus) -> Result<Repetition, RunError> {
         Ok(Repetition {
-            engine: Arc::clone(&self.prepared).engine(self.scenario.clone(), self.seed)?,
+            engine: Arc::clone(&self.prepared).engine(self.scenario.clone(), self.seed, focus)?,
             capture: self.capture,
             end: Time::ZERO + self.scenario.duration.0,
         })
+    }
+}
+
+/// The run that is repeated later.
+pub struct FirstRun {
+    /// The run itself.
+    pub runner: Box<dyn Runner>,
+    log: Option<Rc<RefCell<TopologyLog>>>,
+}
+
+impl FirstRun {
+    /// Ends the run, and returns its log if it has one.
+    #[must_use]
+    pub fn into_log(self) -> Option<TopologyLog> {
+        self.log.map(|log| log.take())
+    }
+}
+
+/// The recorder of a first run.
+struct Logging(Rc<RefCell<TopologyLog>>);
+
+impl Recorder for Logging {
+    fn wants(&self) -> Capture {
+        Capture::Full
+    }
+
+    fn record(&mut self, record: &Record) {
+        self.0.borrow_mut().add(record);
     }
 }
 
@@ -155,7 +199,15 @@ impl Recorder for Lent {
 /// A protocol that is ready for repetitions.
 pub trait Repeater: Prepared {
     /// Sets up the simulation of `scenario`.
-    fn engine(self: Arc<Self>, scenario: Scenario, seed: u64) -> Result<Box<dyn Engine>, RunError>;
+    fn engine(
+        self: Arc<Self>,
+        scenario: Scenario,
+        seed: u64,
+        focus: Focus,
+    ) -> Result<Box<dyn Engine>, RunError>;
+
+    /// Returns [`Protocol::REPORTS_TOPOLOGY`].
+    fn reports_topology(&self) -> bool;
 }
 
 /// The part of a [`Repetition`] that is compiled for each protocol.
@@ -168,11 +220,21 @@ pub trait Engine: Send {
 }
 
 impl<S: Study> Repeater for S {
-    fn engine(self: Arc<Self>, scenario: Scenario, seed: u64) -> Result<Box<dyn Engine>, RunError> {
+    fn engine(
+        self: Arc<Self>,
+        scenario: Scenario,
+        seed: u64,
+        focus: Focus,
+    ) -> Result<Box<dyn Engine>, RunError> {
         // The setup only schedules events, so it makes no records.
         let watch: WatchOf<S> = Watch::under_no_law(Box::new(Off));
-        let simulation = Run::of(self, scenario, seed, watch)?.into_simulation();
+        let mut simulation = Run::of(self, scenario, seed, watch)?.into_simulation();
+        simulation.focus(focus);
         Ok(Box::new(EngineOf::<S>(Some(simulation.with_recorder(Off)))))
+    }
+
+    fn reports_topology(&self) -> bool {
+        S::Protocol::REPORTS_TOPOLOGY
     }
 }
 

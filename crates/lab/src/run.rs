@@ -19,6 +19,7 @@ use crate::stepping::InjectError;
 use crate::strike::Striker;
 use crate::study::{CommandOf, Study, course};
 use crate::summary::Traffic;
+use crate::threads::{Slice, Threads};
 use crate::units::Span;
 
 pub use crate::released::run::*;
@@ -87,6 +88,7 @@ pub struct Run<R: Recorder, S: Study = Files> {
     /// The messages of `[phases] initialisation`, once that is over.
     unmeasured: Option<Traffic>,
     pace: Pace,
+    threads: Threads,
 }
 
 impl<R: Recorder> Run<R> {
@@ -116,6 +118,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         }
         let mut run = Self {
             pace: Pace::new(scenario.duration),
+            threads: Threads::default(),
             scenario,
             study,
             plan,
@@ -187,7 +190,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         self.run_on(1, progress);
     }
 
-    /// The same on so many threads, with the same result ([`Simulation::run_until_on`]).
+    /// The same on up to this many threads, with the same result ([`Simulation::run_until_on`]).
     pub fn run_on(&mut self, threads: usize, mut progress: impl FnMut(Time)) {
         self.run_while(threads, &mut |now| {
             progress(now);
@@ -198,18 +201,37 @@ impl<R: Recorder, S: Study> Run<R, S> {
     /// The same as long as `progress` says so. Another call continues from there.
     pub(crate) fn run_while(&mut self, threads: usize, progress: &mut dyn FnMut(Time) -> bool) {
         while let Some(until) = self.next_pause() {
-            self.simulation.run_until_on(until, threads);
+            self.run_slice(until, threads);
             if !self.is_recorded() || !progress(until) {
                 return;
             }
         }
     }
 
+    /// Runs up to and including `until`, on as many of the `allowed` threads as pay.
+    pub(crate) fn run_slice(&mut self, until: Time, allowed: usize) {
+        let simulation = &mut self.simulation;
+        let (start, events) = (simulation.now(), simulation.stats().events);
+        let threads = match self.scenario.origin.uses_all_threads {
+            true => allowed,
+            false => self.threads.next(allowed),
+        };
+        simulation.run_until_on(until, threads);
+        let stats = simulation.stats();
+        let slice = Slice {
+            events: stats.events - events,
+            length: until.since(start),
+            lookahead: simulation.lookahead(),
+        };
+        self.threads.adapt(allowed, &slice, &stats);
+    }
+
     /// Where to pause next. One pause is at the last instant of the initialisation, to count the
     /// messages that are not measured.
     pub(crate) fn next_pause(&mut self) -> Option<Time> {
         let now = self.simulation.now();
-        let next = self.pace.next(now, self.simulation.stats().events)?;
+        let events = self.simulation.stats().events;
+        let next = self.pace.next(now, events, self.threads.is_parallel())?;
         match self.initialising() {
             Some(last) if now < last => return Some(next.min(last)),
             Some(_) => self.begin_measuring(),
@@ -344,6 +366,8 @@ struct Pace {
 impl Pace {
     /// So many events take some hundredths of a second.
     const EVENTS: u64 = 30_000;
+    /// The same on several threads, which are started again after every pause.
+    const PARALLEL_EVENTS: u64 = 8 * Self::EVENTS;
 
     fn new(duration: Span) -> Self {
         let most = (duration.0 / 100).max(Duration::from_nanos(1));
@@ -357,13 +381,17 @@ impl Pace {
     }
 
     /// Where to pause next, when so many events have happened by `now`. `None` at the end.
-    fn next(&mut self, now: Time, events: u64) -> Option<Time> {
+    fn next(&mut self, now: Time, events: u64, is_parallel: bool) -> Option<Time> {
+        let aim = match is_parallel {
+            true => Self::PARALLEL_EVENTS,
+            false => Self::EVENTS,
+        };
         let happened = events - self.events;
         self.events = events;
-        self.step = if happened > Self::EVENTS {
-            let times = (happened / Self::EVENTS + 1).min(1 << 20) as u32;
+        self.step = if happened > aim {
+            let times = (happened / aim + 1).min(1 << 20) as u32;
             (self.step / times).max(Duration::from_nanos(1))
-        } else if happened < Self::EVENTS / 4 {
+        } else if happened < aim / 4 {
             (self.step * 2).min(self.most)
         } else {
             self.step

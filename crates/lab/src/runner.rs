@@ -141,9 +141,9 @@ pub trait Prepared: Send + Sync {
 
 /// A run of some protocol: about to begin, running, or done.
 pub trait Runner {
-    /// Runs on `threads` threads, and returns the invariant violation, if any. Calls `progress`
-    /// periodically with the virtual time. Stops at the scenario's end, at a violation, when
-    /// recording fails, or when `progress` returns `false`. A run that is recorded or checks
+    /// Runs on up to `threads` threads, and returns the invariant violation, if any. Calls
+    /// `progress` periodically with the virtual time. Stops at the scenario's end, at a violation,
+    /// when recording fails, or when `progress` returns `false`. A run that is recorded or checks
     /// invariants uses one thread. After `progress` has stopped it, another call continues the run,
     /// unless it has an `[[order]]`.
     fn run(&mut self, threads: usize, progress: &mut dyn FnMut(Time) -> bool) -> Option<Violation>;

@@ -26,6 +26,7 @@ use peerglass_core::wire::WireError;
 use peerglass_core::{Codec, Describe, Peer, Time};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{ControlError, Detailed, Intervention, LinkFault, Sieve, Violation};
+use peerglass_trace::journal::Focus;
 use thiserror::Error;
 
 use crate::Scenario;
@@ -52,6 +53,9 @@ pub trait Controls {
     /// Asks the recorder again for its level, and builds steps only for `detailed` peers. With a
     /// `sieve`, only the records that pass it are needed, and several threads may be used.
     fn refocus(&mut self, detailed: Detailed, sieve: Option<Sieve>);
+
+    /// Records from now on only what one view needs.
+    fn focus(&mut self, focus: Focus);
 
     /// Records each message in flight as sent at `start`, and forgets all other causes.
     fn open_window(&mut self, start: Time);

@@ -84,7 +84,7 @@ fn everything_that_a_scenario_asks_for_happens() {
 #[test]
 fn one_thread_and_several_come_to_the_same_and_so_does_recording() {
     let summary_on = |threads| {
-        let mut run = Run::new(scenario(), 2, Off).expect("the lab can be run");
+        let mut run = Run::new(scenario().on_all_threads(), 2, Off).expect("the lab can be run");
         run.run_on(threads, |_| {});
         run.summary()
     };
@@ -94,4 +94,19 @@ fn one_thread_and_several_come_to_the_same_and_so_does_recording() {
         Run::new(scenario(), 2, Counting::new(Capture::Full)).expect("the lab can be run");
     recorded.run_on(2, |_| {});
     assert_eq!(recorded.summary(), one);
+}
+
+/// Its windows of 50 ms are full while peers join, and nearly empty afterwards.
+#[test]
+fn a_run_that_takes_up_and_gives_back_a_thread_comes_to_the_same() {
+    let text = "title = 't'\npeers = 300\nduration = '200 s'\njoin.within = '2 s'\nkademlia.k = 4
+        network.latency = { kind = 'constant', mean = '50 ms' }
+        lookup = [{ count = 500, at = '20 s', within = '170 s' }]";
+    let [one, two] = [1, 2].map(|threads| {
+        let scenario = Scenario::parse(text, "t.toml".as_ref()).expect("the scenario is valid");
+        let mut run = Run::new(scenario, 1, Off).expect("it can be run");
+        run.run_on(threads, |_| {});
+        run.summary()
+    });
+    assert_eq!(one, two);
 }

@@ -554,6 +554,8 @@ impl Protocol for Mail {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.identity.start(cx);
         self.begin(cx);

@@ -191,7 +191,7 @@ impl Protocol for HyParView {
     }
 
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.step(LINKS, |step| {
+        cx.link_step(LINKS, |step| {
             step.named("resume").with("contacts", self.active.len())
         });
         self.start(cx);
@@ -328,7 +328,7 @@ impl HyParView {
         }
         self.passive.retain(|known| *known != peer);
         self.active.push(Link { peer, silent: 0 });
-        cx.step(LINKS, |step| step.named("admit").with("peer", peer));
+        cx.link_step(LINKS, |step| step.named("admit").with("peer", peer));
         cx.emit(Event::Up(peer));
     }
 
@@ -336,7 +336,7 @@ impl HyParView {
         let before = self.active.len();
         self.active.retain(|link| link.peer != peer);
         if self.active.len() < before {
-            cx.step(LINKS, |step| step.named("evict").with("peer", peer));
+            cx.link_step(LINKS, |step| step.named("evict").with("peer", peer));
             cx.emit(Event::Down(peer));
         }
     }

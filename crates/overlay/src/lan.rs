@@ -145,6 +145,8 @@ impl Protocol for Lan {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     /// Starts periodic work at a random offset, so that peers are not synchronised.
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         let period = cx.config().period;

@@ -132,7 +132,7 @@ impl Protocol for Neighbours {
     }
 
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.step(LINKS, |step| {
+        cx.link_step(LINKS, |step| {
             step.named("resume").with("contacts", self.links.len())
         });
         self.start(cx);
@@ -228,7 +228,7 @@ impl Neighbours {
         let has_room = self.links.len() < cx.config().most as usize && peer != cx.me();
         if has_room {
             self.links.push(Link { peer, silent: 0 });
-            cx.step(LINKS, |step| step.named("admit").with("peer", peer));
+            cx.link_step(LINKS, |step| step.named("admit").with("peer", peer));
         }
         has_room
     }
@@ -237,7 +237,7 @@ impl Neighbours {
         let before = self.links.len();
         self.links.retain(|link| link.peer != peer);
         if self.links.len() < before {
-            cx.step(LINKS, |step| step.named("evict").with("peer", peer));
+            cx.link_step(LINKS, |step| step.named("evict").with("peer", peer));
         }
     }
 

@@ -186,6 +186,8 @@ impl Protocol for Plumtree {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.viewing(cx, HyParView::start);
     }

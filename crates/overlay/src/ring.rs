@@ -97,6 +97,8 @@ impl Protocol for Ring {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.flooding(cx, Flood::start);
     }

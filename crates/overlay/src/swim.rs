@@ -167,6 +167,8 @@ impl Protocol for Swim {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         cx.wake_in(cx.config().period, Timer::Period);
     }
@@ -391,7 +393,7 @@ impl Swim {
         if before == Status::Dead && belief.status != Status::Dead {
             let at = cx.rng().index(self.round.len() + 1);
             self.round.insert(at, peer);
-            cx.step(probe(UPKEEP), |step| step.named("admit").with("peer", peer));
+            cx.link_step(probe(UPKEEP), |step| step.named("admit").with("peer", peer));
             cx.emit(Event::Joined { peer });
         }
         match belief.status {
@@ -412,7 +414,7 @@ impl Swim {
             Status::Dead if before == Status::Dead => {}
             Status::Dead => {
                 self.round.retain(|other| *other != peer);
-                cx.step(probe(UPKEEP), |step| step.named("evict").with("peer", peer));
+                cx.link_step(probe(UPKEEP), |step| step.named("evict").with("peer", peer));
                 cx.emit(Event::Failed { peer });
             }
         }

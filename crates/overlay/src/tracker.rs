@@ -155,6 +155,8 @@ impl Protocol for Tracker {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         cx.wake_in(cx.config().refresh, Timer::Refresh);
     }
@@ -251,16 +253,23 @@ impl Protocol for Tracker {
     /// Does nothing: requests are retried when they time out.
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
+    fn shown_role(&self, me: Peer, config: &Config) -> Option<&'static str> {
+        Some(if me == config.tracker {
+            "tracker"
+        } else {
+            "peer"
+        })
+    }
+
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let holders = self.index.values().flat_map(BTreeMap::keys);
         holders.copied().for_each(visit);
     }
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {
-        let is_tracker = show.me() == config.tracker;
-        show.role("role", if is_tracker { "tracker" } else { "peer" });
+        show.optional_role("role", self.shown_role(show.me(), config));
         show.value("items", self.own.len());
-        if is_tracker {
+        if show.me() == config.tracker {
             show.value("indexed", self.index.len());
         }
     }

@@ -198,6 +198,8 @@ impl Protocol for Walk {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         cx.child(&mut Vec::new(), |cx| self.neighbours.start(cx));
     }

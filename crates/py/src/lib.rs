@@ -98,7 +98,7 @@ mod _native {
     #[pymodule_export]
     use super::node::{Node, identity_in};
     #[pymodule_export]
-    use super::on_demand::OnDemand;
+    use super::on_demand::{OnDemand, TopologyLog};
     #[pymodule_export]
     use super::peer::Peer;
     #[pymodule_export]

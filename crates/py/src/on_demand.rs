@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use peerglass_lab::{Scenario, registry};
+use peerglass_core::{Peer, Time};
+use peerglass_lab::{Scenario, registry, repeat};
 use peerglass_trace::replay::Replay;
 use pyo3::prelude::*;
 
@@ -20,6 +21,25 @@ pub(crate) struct OnDemand {
     /// The contents of `summary.json`.
     #[pyo3(get)]
     pub(crate) summary: String,
+}
+
+/// The topology of such a simulation at every instant. Python decides how long it is kept.
+#[pyclass(frozen, module = "peerglass._native")]
+pub(crate) struct TopologyLog(pub(crate) repeat::TopologyLog);
+
+#[pymethods]
+impl TopologyLog {
+    /// Its size in bytes.
+    #[getter]
+    fn memory(&self) -> usize {
+        self.0.memory()
+    }
+
+    /// Whether any peer ever admits a contact, if it can tell.
+    #[getter]
+    fn has_contacts(&self) -> Option<bool> {
+        self.0.has_contacts()
+    }
 }
 
 impl OnDemand {
@@ -46,6 +66,24 @@ impl OnDemand {
         let segment = peerglass_runner::OnDemand::SEGMENT;
         let run = this.get().run.open(budget, segment, is_interrupted);
         Recorded::computed(run, this)
+    }
+
+    /// Returns the records that the walks of one peer need, which have other numbers.
+    fn open_peer(this: Py<Self>, peer: u32, budget: u64) -> Recorded {
+        let run = this.get().run.open_peer(Peer(peer), budget, is_interrupted);
+        Recorded::computed(run, this)
+    }
+
+    /// Returns the node-link graph at a time or at the end, unless `log` was full by then.
+    fn topology<'py>(
+        &self,
+        py: Python<'py>,
+        log: &TopologyLog,
+        at_ns: Option<u64>,
+    ) -> PyResult<Option<Bound<'py, PyAny>>> {
+        let topology = py.detach(|| log.0.at(at_ns.map_or(Time::MAX, Time::from_nanos)));
+        let graph = topology.map(|it| crate::topology::graph(py, &it, self.run.header()));
+        graph.transpose()
     }
 
     /// Writes the whole run into an empty folder.

@@ -206,7 +206,7 @@ impl Recorded {
             peerglass_runner::check_recorded(&kept, at)
                 .map_err(|error| raise(&error.doing, &*error.why))?;
         }
-        let topology = py.detach(|| kept.topology(at, Topology::new(), None));
+        let topology = py.detach(|| kept.topology(at, Topology::with_traffic(), None));
         let topology = topology.map_err(|why| self.blame(&why))?;
         crate::topology::graph(py, &topology, kept.header())
     }

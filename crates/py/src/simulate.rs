@@ -19,7 +19,7 @@ use pyo3::prelude::*;
 
 use crate::class::{Class, Registered, Setup};
 use crate::error::{PeerglassError, raise};
-use crate::on_demand::OnDemand;
+use crate::on_demand::{OnDemand, TopologyLog};
 use crate::scenario_file::ScenarioFile;
 use crate::subject::Students;
 
@@ -256,9 +256,11 @@ fn run_unrecorded(
     seed: u64,
     capture: Capture,
     progress: &mut Progress,
-) -> PyResult<Option<OnDemand>> {
+) -> PyResult<Option<(OnDemand, Option<TopologyLog>)>> {
     let mut continues = |now| progress.continues(now);
-    let ended = peerglass_runner::OnDemand::simulate(scenario, seed, capture, &mut continues);
+    let mut log = None;
+    let keep = |it| log = Some(TopologyLog(it));
+    let ended = peerglass_runner::OnDemand::simulate(scenario, seed, capture, &mut continues, keep);
     let Some((run, findings)) = ended.map_err(|why| raise("set up the scenario", &why))? else {
         return Ok(None);
     };
@@ -271,11 +273,12 @@ fn run_unrecorded(
     if let Ok(file) = std::path::absolute(&scenario.origin.file) {
         scenario.origin.file = file;
     }
-    Ok(Some(OnDemand {
+    let run = OnDemand {
         run,
         scenario,
         summary: summary.to_json()?,
-    }))
+    };
+    Ok(Some((run, log)))
 }
 
 fn run(

@@ -10,7 +10,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString};
 
-/// Returns the parsed form of [`Drawing::node_link`], for a topology that counts no traffic.
+/// Returns the parsed form of [`Drawing::node_link`].
 pub(crate) fn graph<'py>(
     py: Python<'py>,
     topology: &Topology,
@@ -51,6 +51,10 @@ fn edges<'py>(py: Python<'py>, drawing: &Drawing<'_>) -> PyResult<Bound<'py, PyL
         let dict = template.copy()?;
         dict.set_item(intern!(py, "target"), name(edge.to))?;
         dict.set_item(intern!(py, "begun_ns"), edge.since.as_nanos().to_string())?;
+        if edge.traffic.messages > 0 {
+            dict.set_item(intern!(py, "messages"), edge.traffic.messages)?;
+            dict.set_item(intern!(py, "bytes"), edge.traffic.bytes)?;
+        }
         if edge.blocks > 0 {
             dict.set_item(intern!(py, "blocks"), edge.blocks)?;
         }

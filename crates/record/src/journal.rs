@@ -6,6 +6,8 @@
 use std::io;
 
 use peerglass_core::codec::{Codec, PacketView};
+use peerglass_core::describe::Step;
+use peerglass_core::show::STATE;
 use peerglass_core::{Describe, Fields, Peer, Time, Told};
 
 use crate::{Capture, Described, Record, Recorder, What};
@@ -24,6 +26,39 @@ impl Cause {
     #[must_use]
     pub fn record(self) -> Option<u64> {
         self.0.checked_sub(1)
+    }
+}
+
+/// The view for which a run is recorded. Frequent records that it does not need are never built, so
+/// such a run is nearly as fast as an unrecorded one. Its records have other numbers than those of
+/// a whole recording.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Focus {
+    /// Every view.
+    #[default]
+    All,
+    /// The topology: sent messages without their contents, links and roles.
+    Topology,
+    /// The operations of one peer: its records, its messages, and what those cause at other peers.
+    Peer(Peer),
+}
+
+impl Focus {
+    /// Whether a message between these peers is recorded at both ends, with its contents.
+    #[inline]
+    fn follows(self, from: Peer, to: Peer) -> bool {
+        match self {
+            Focus::All => true,
+            Focus::Topology => false,
+            Focus::Peer(peer) => peer == from || peer == to,
+        }
+    }
+
+    /// Whether a command or an event of `peer` is recorded.
+    #[inline]
+    fn follows_local(self, peer: Peer, cause: Cause) -> bool {
+        self.follows(peer, peer) || (self != Focus::Topology && cause != Cause::NONE)
     }
 }
 
@@ -88,6 +123,9 @@ pub struct Journal<R: ?Sized> {
     /// The number of the next record.
     next: u64,
     words: Words,
+    focus: Focus,
+    /// By peer, the last argument of [`Journal::note_role`].
+    roles: Vec<Option<&'static str>>,
     /// The commonest kinds of record are filled in here, in place, because moving a record takes
     /// longer than building it.
     step: Record,
@@ -120,6 +158,8 @@ impl<R: Recorder> Journal<R> {
             recorder,
             next,
             words,
+            focus: Focus::All,
+            roles: Vec::new(),
             step: blank(What::Step { operation, step }),
             sent: blank(What::Sent {
                 to: Peer(0),
@@ -136,7 +176,10 @@ impl<R: Recorder> Journal<R> {
 
     /// A journal that goes on in another recorder.
     pub fn with<S: Recorder>(&self, recorder: S) -> Journal<S> {
-        Journal::from(recorder, self.next)
+        Journal {
+            focus: self.focus,
+            ..Journal::from(recorder, self.next)
+        }
     }
 }
 
@@ -145,6 +188,19 @@ impl<R: Recorder + ?Sized> Journal<R> {
     /// Asks the recorder once more how much it wants, when that may have changed.
     pub fn ask_again(&mut self) {
         self.words.capture = self.recorder.wants();
+    }
+
+    /// Limits the records from now on.
+    #[doc(hidden)]
+    pub fn set_focus(&mut self, focus: Focus) {
+        self.focus = focus;
+    }
+
+    /// Returns the view for which the run is recorded.
+    #[doc(hidden)]
+    #[inline]
+    pub fn focus(&self) -> Focus {
+        self.focus
     }
 
     /// How many records were written.
@@ -158,6 +214,12 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.words.capture == Capture::Off
     }
 
+    /// Whether records have the numbers by which users know them.
+    #[doc(hidden)]
+    pub fn is_whole(&self) -> bool {
+        !self.is_off() && self.focus == Focus::All
+    }
+
     /// Whether the bytes of messages on the wire are wanted.
     pub fn watches_wire(&self) -> bool {
         self.words.wants_wire()
@@ -166,7 +228,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
     /// Whether the steps of operations are wanted.
     #[inline]
     pub fn watches_steps(&self) -> bool {
-        self.words.capture.contents()
+        self.words.capture.contents() && self.focus != Focus::Topology
     }
 
     /// Records what `what` builds; builds nothing when recording is off. Gives the cause for what
@@ -203,6 +265,82 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.write(time, peer, cause, what)
     }
 
+    /// Records that a timer fires.
+    #[doc(hidden)]
+    #[inline]
+    pub fn note_timer(
+        &mut self,
+        time: Time,
+        peer: Peer,
+        cause: Cause,
+        timer: &impl Describe,
+    ) -> Cause {
+        if !self.focus.follows(peer, peer) {
+            return Cause::NONE;
+        }
+        self.note_traffic(time, peer, cause, |words| {
+            What::Timer(words.describe(timer))
+        })
+    }
+
+    /// Records a command.
+    #[doc(hidden)]
+    #[inline]
+    pub fn note_command(
+        &mut self,
+        time: Time,
+        peer: Peer,
+        cause: Cause,
+        command: &impl Describe,
+    ) -> Cause {
+        if !self.focus.follows_local(peer, cause) {
+            return Cause::NONE;
+        }
+        self.note(time, peer, cause, |words| {
+            What::Command(words.describe(command))
+        })
+    }
+
+    /// Records an event.
+    #[doc(hidden)]
+    #[inline]
+    pub fn note_event(
+        &mut self,
+        time: Time,
+        peer: Peer,
+        cause: Cause,
+        event: &impl Describe,
+    ) -> Cause {
+        // This event gives a peer its role in a topology.
+        if !self.focus.follows_local(peer, cause) && event.name() != "mode" {
+            return Cause::NONE;
+        }
+        self.note(time, peer, cause, |words| {
+            What::Event(words.describe(event))
+        })
+    }
+
+    /// Records the role of `peer` if it has changed, for a run whose other state is not recorded.
+    #[doc(hidden)]
+    #[inline]
+    pub fn note_role(&mut self, time: Time, peer: Peer, role: Option<&'static str>) {
+        if self.roles.get(peer.index()).copied().flatten() != role {
+            self.change_role(time, peer, role);
+        }
+    }
+
+    #[cold]
+    fn change_role(&mut self, time: Time, peer: Peer, role: Option<&'static str>) {
+        self.roles
+            .resize(self.roles.len().max(peer.index() + 1), None);
+        self.roles[peer.index()] = role;
+        if let Some(role) = role {
+            let step = Step::new("role").with("field", "role").with("value", role);
+            let operation = STATE;
+            self.write(time, peer, Cause::NONE, What::Step { operation, step });
+        }
+    }
+
     /// Records that `packet` is sent, as [`Journal::note_traffic`] would, but faster.
     #[doc(hidden)]
     #[inline]
@@ -216,16 +354,23 @@ impl<R: Recorder + ?Sized> Journal<R> {
         if !capture.messages() {
             return cause;
         }
+        let is_followed = self.focus.follows(packet.from, packet.to);
+        if !is_followed && self.focus != Focus::Topology {
+            return Cause::NONE;
+        }
         if let What::Sent { to, message, bytes } = &mut self.sent.what {
             (*to, *bytes) = (packet.to, packet.bytes);
-            (message.protocol, message.name) = (packet.message.protocol(), packet.message.name());
-            message.fields.clear();
-            message.wire.clear();
-            if capture.contents() {
-                packet.message.fields(&mut message.fields);
-            }
-            if let Some(codec) = codec.filter(|_| capture.wire()) {
-                codec.capture(packet, &mut message.wire);
+            if is_followed {
+                message.protocol = packet.message.protocol();
+                message.name = packet.message.name();
+                message.fields.clear();
+                message.wire.clear();
+                if capture.contents() {
+                    packet.message.fields(&mut message.fields);
+                }
+                if let Some(codec) = codec.filter(|_| capture.wire()) {
+                    codec.capture(packet, &mut message.wire);
+                }
             }
         }
         self.sent
@@ -240,6 +385,9 @@ impl<R: Recorder + ?Sized> Journal<R> {
     pub fn note_received(&mut self, packet: &PacketView<'_, impl Describe>, cause: Cause) -> Cause {
         if !self.words.capture.messages() {
             return cause;
+        }
+        if !self.focus.follows(packet.from, packet.to) {
+            return Cause::NONE;
         }
         if let What::Received {
             from,

@@ -51,6 +51,8 @@ pub mod totals;
 
 pub use csv::Csv;
 pub use header::{RunHeader, Source};
+#[doc(hidden)]
+pub use journal::Focus;
 pub use journal::{Cause, Journal, Words};
 pub use json::JsonLines;
 pub use kind::Kind;

@@ -1,5 +1,14 @@
 //! [`OnDemand`]: a simulation that ran unrecorded, and is repeated when its records are needed.
 //!
+//! | view | source | cost |
+//! |---|---|---|
+//! | a topology | the log of the first run | reading it |
+//! | the text of an operation | a repetition that records one peer | an unrecorded run |
+//! | any with numbers of records | a repetition that records all | a recording up to there |
+//!
+//! The number of a record depends on all earlier steps and changes of state, which the first run
+//! does not compute. So the last kind of view cannot start from a checkpoint of the first run.
+//!
 //! Recording asks protocols for their steps and states, so a faulty protocol could behave
 //! differently when it is repeated. The first run therefore notes its counters at each of its
 //! pauses, of which there are at least a hundred, and a repetition fails where its own differ.
@@ -11,11 +20,15 @@ use std::sync::Arc;
 
 use peerglass_archive::computed::{Segment, Source};
 use peerglass_archive::{Recording, Run};
-use peerglass_core::Time;
-use peerglass_lab::repeat::{Repeatable, Repetition};
+use peerglass_core::{Peer, Time};
+use peerglass_lab::repeat::{Repeatable, Repetition, TopologyLog};
 use peerglass_lab::run::RunError;
 use peerglass_lab::{Findings, Scenario};
-use peerglass_record::{Capture, MessageTotal, Recorder, RunHeader};
+use peerglass_record::{Capture, Focus, MessageTotal, Recorder, RunHeader};
+
+/// The maximum size of the log of a topology: eight million messages, which take half a second to
+/// read. A later topology is made from the records.
+const LOG_BYTES: usize = 128 << 20;
 
 /// Everything from which the records of a finished or interrupted simulation can be computed.
 #[derive(Clone)]
@@ -35,8 +48,9 @@ struct Pause {
 }
 
 impl OnDemand {
-    /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`. Returns `None`,
-    /// and runs nothing, if it cannot be repeated.
+    /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`, and gives
+    /// `keep` the log of its topology if it has one. Returns `None`, and runs nothing, if it cannot
+    /// be repeated.
     ///
     /// # Errors
     ///
@@ -46,11 +60,13 @@ impl OnDemand {
         seed: u64,
         capture: Capture,
         progress: &mut dyn FnMut(Time) -> bool,
+        keep: impl FnOnce(TopologyLog),
     ) -> Result<Option<(Self, Findings)>, RunError> {
         let Some(repeatable) = Repeatable::new(scenario, seed, capture)? else {
             return Ok(None);
         };
-        let (mut runner, mut pauses) = (repeatable.unrecorded()?, Vec::new());
+        let mut first = repeatable.first_run(LOG_BYTES)?;
+        let (runner, mut pauses) = (&mut first.runner, Vec::new());
         loop {
             let mut paused = None;
             runner.run(1, &mut |time| {
@@ -72,7 +88,17 @@ impl OnDemand {
             capture,
             pauses: pauses.into(),
         };
-        Ok(Some((run, runner.findings())))
+        let findings = runner.findings();
+        if let Some(log) = first.into_log() {
+            keep(log);
+        }
+        Ok(Some((run, findings)))
+    }
+
+    /// Returns the header of its records.
+    #[must_use]
+    pub fn header(&self) -> &RunHeader {
+        &self.header
     }
 
     /// Returns the number of events that the simulator processed.
@@ -105,9 +131,26 @@ impl OnDemand {
     /// Returns the records as a [`Run::computed`], in segments of at least `segment` records.
     #[must_use]
     pub fn open(&self, budget: u64, segment: u64, is_interrupted: fn() -> bool) -> Run {
+        self.computed(Focus::All, budget, segment, is_interrupted)
+    }
+
+    /// Returns only the records that the walks of the operations of `peer` need. They have other
+    /// numbers than in the whole run.
+    #[must_use]
+    pub fn open_peer(&self, peer: Peer, budget: u64, is_interrupted: fn() -> bool) -> Run {
+        self.computed(Focus::Peer(peer), budget, Self::SEGMENT, is_interrupted)
+    }
+
+    fn computed(
+        &self,
+        focus: Focus,
+        budget: u64,
+        segment: u64,
+        is_interrupted: fn() -> bool,
+    ) -> Run {
         // Starting a repetition changes nothing that a later one could observe.
         let this = AssertUnwindSafe(self.clone());
-        let start = move || match this.repeat(segment) {
+        let start = move || match this.repeat(focus, segment) {
             Ok(repetition) => Ok(Box::new(repetition) as Box<dyn Source>),
             Err(why) => Err(why.to_string()),
         };
@@ -132,7 +175,7 @@ impl OnDemand {
         dir: &Path,
         is_interrupted: fn() -> bool,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let mut repetition = self.repeat(Self::SEGMENT)?;
+        let mut repetition = self.repeat(Focus::All, Self::SEGMENT)?;
         let mut recording = Recording::create(dir, self.header.clone(), self.capture)?;
         while !repetition.is_over() && recording.error().is_none() {
             if is_interrupted() {
@@ -146,9 +189,9 @@ impl OnDemand {
     /// A number of records that takes a few hundredths of a second to compute.
     pub const SEGMENT: u64 = 1 << 15;
 
-    fn repeat(&self, segment: u64) -> Result<Checked, RunError> {
+    fn repeat(&self, focus: Focus, segment: u64) -> Result<Checked, RunError> {
         Ok(Checked {
-            repetition: self.repeatable.start()?,
+            repetition: self.repeatable.start(focus)?,
             pauses: Arc::clone(&self.pauses),
             passed: 0,
             segment: segment.max(1),
@@ -172,10 +215,12 @@ impl Checked {
             run.records() + self.segment,
             run.records() + 3 * self.segment,
         );
+        // An interrupt is noticed between segments, so one must end even if it gets few records.
+        let events = run.stats().events + 8 * self.segment;
         while let Some(pause) = self
             .pauses
             .get(self.passed)
-            .filter(|_| run.records() < least)
+            .filter(|_| run.records() < least && run.stats().events < events)
         {
             recorder = run.advance(recorder, most, pause.time);
             if run.records() >= most {
@@ -225,7 +270,7 @@ mod tests {
         let text = "title = \"ten\"\npeers = 10\nduration = \"30 s\"\n";
         let scenario = Scenario::parse(text, "ten.toml".as_ref()).unwrap();
         let [first, other] = [1, 2].map(|seed| {
-            let run = OnDemand::simulate(&scenario, seed, Capture::Full, &mut |_| true);
+            let run = OnDemand::simulate(&scenario, seed, Capture::Full, &mut |_| true, drop);
             run.unwrap().unwrap().0
         });
         let row = |run: &OnDemand| run.open(0, 1000, || false).rows(None).next().unwrap();

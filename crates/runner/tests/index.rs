@@ -11,6 +11,7 @@ use peerglass_core::show::{DRAWING, STATE};
 use peerglass_core::{Key, Operation, Peer, Rng, Time, Value};
 use peerglass_lab::Scenario;
 use peerglass_lab::repeat::Repeatable;
+use peerglass_record::Focus;
 use peerglass_trace::replay::{Selection, index};
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Described, Record, Recorder, RunHeader, What};
@@ -59,7 +60,7 @@ fn the_same_records_have_the_same_index_until_its_version_changes() {
     write(dir.path(), &arbitrary(4, 2_000), 2);
     let bytes = fs::read(dir.path().join("index/000001.index")).unwrap();
     let found = (index::VERSION, Key::of(&bytes).high());
-    assert_eq!(found, (3, 11_359_464_183_703_834_190), "raise the version");
+    assert_eq!(found, (4, 747_047_794_941_572_877), "raise the version");
 }
 
 #[test]
@@ -247,7 +248,7 @@ fn write(dir: &Path, records: &[Record], files: usize) {
 
 fn simulate(scenario: &Scenario, capture: Capture, records: u64) -> Vec<Record> {
     let repeatable = Repeatable::new(scenario, scenario.seed, capture).unwrap();
-    let mut run = repeatable.unwrap().start().unwrap();
+    let mut run = repeatable.unwrap().start(Focus::All).unwrap();
     run.advance(Vec::new(), records, Time::from_nanos(u64::MAX))
 }
 

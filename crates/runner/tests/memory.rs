@@ -3,6 +3,7 @@
 use peerglass_core::Time;
 use peerglass_lab::Scenario;
 use peerglass_lab::repeat::Repeatable;
+use peerglass_record::Focus;
 use peerglass_trace::{Capture, Off};
 use test_support::allocations::Counting;
 
@@ -21,7 +22,7 @@ fn the_estimate_is_within_a_factor_of_four() {
     });
     for scenario in large.iter().chain(&long) {
         let repeatable = Repeatable::new(scenario, 1, Capture::Full).unwrap();
-        let mut run = repeatable.unwrap().start().unwrap();
+        let mut run = repeatable.unwrap().start(Focus::All).unwrap();
         run.advance(Off, 50_000, Time::MAX);
         let allocated = ALLOCATOR.measure(|| drop(run.checkpoint().unwrap()));
         let ratio = run.memory() as f64 / allocated as f64;

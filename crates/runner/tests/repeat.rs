@@ -7,6 +7,7 @@ use std::time::Duration;
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_lab::repeat::{Repeatable, Repetition};
 use peerglass_lab::{Findings, Scenario};
+use peerglass_record::Focus;
 use peerglass_trace::{Capture, Off, Record, Recorder};
 
 use crate::scenarios::{assert_same_findings, cases, small};
@@ -21,7 +22,7 @@ fn every_protocol_repeats_its_records_under_faults() {
             .unwrap()
             .unwrap();
         let name = scenario.protocol.as_ref().map_or("files", |it| it.name());
-        let checkpoint = repeatable.start().unwrap().checkpoint();
+        let checkpoint = repeatable.start(Focus::All).unwrap().checkpoint();
         assert_eq!(checkpoint.is_none(), WITHOUT_CHECKPOINTS.contains(&name));
         assert_repeats(&repeatable, &recorded(scenario, capture));
     }
@@ -64,13 +65,13 @@ fn a_fixed_order_or_a_watch_that_needs_more_records_is_not_repeatable() {
 }
 
 fn assert_repeats(repeatable: &Repeatable, (expected, findings): &(Vec<Record>, Findings)) {
-    let mut unrecorded = repeatable.unrecorded().unwrap();
+    let mut unrecorded = repeatable.first_run(usize::MAX).unwrap().runner;
     unrecorded.run(1, &mut |now| now.as_secs() < 2);
     unrecorded.run(1, &mut |_| true);
     assert_same_findings(&unrecorded.findings(), findings);
 
     let rng = &mut Rng::for_step(expected.len() as u64, Peer(0), 0);
-    let mut run = repeatable.start().unwrap();
+    let mut run = repeatable.start(Focus::All).unwrap();
     while run.records() < expected.len() as u64 {
         // The original runs ahead first, which would disturb a copy that shares state with it.
         if let Some(copy) = run.checkpoint() {
@@ -97,7 +98,7 @@ fn assert_next_slice(run: &mut Repetition, expected: &[Record], rng: &mut Rng) {
     }
 }
 
-fn recorded(scenario: Scenario, capture: Capture) -> (Vec<Record>, Findings) {
+pub(crate) fn recorded(scenario: Scenario, capture: Capture) -> (Vec<Record>, Findings) {
     let (records, seed) = (Rc::default(), scenario.seed);
     let recorder = Box::new(Shared(Rc::clone(&records), capture));
     let mut run = scenario.start(seed, recorder, None).unwrap();

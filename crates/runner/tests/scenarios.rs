@@ -5,6 +5,7 @@ use peerglass_core::Time;
 use peerglass_lab::hunt::Drawing;
 use peerglass_lab::repeat::Repeatable;
 use peerglass_lab::{Findings, Scenario};
+use peerglass_record::Focus;
 use peerglass_trace::{Capture, Off};
 use test_support::sized;
 
@@ -54,7 +55,7 @@ pub(crate) fn assert_same_findings(found: &Findings, expected: &Findings) {
 fn is_bounded(scenario: &Scenario) -> bool {
     const MOST: u64 = 50_000;
     let repeatable = Repeatable::new(scenario, scenario.seed, Capture::Full).unwrap();
-    let mut run = repeatable.unwrap().start().unwrap();
+    let mut run = repeatable.unwrap().start(Focus::All).unwrap();
     run.advance(Off, MOST, Time::MAX);
     run.records() < MOST
 }

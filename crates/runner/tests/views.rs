@@ -10,10 +10,11 @@ use peerglass_lab::Scenario;
 use peerglass_lab::hunt::Drawing;
 use peerglass_runner::{OnDemand, Options};
 use peerglass_trace::replay::Selection;
-use peerglass_trace::topology::Topology;
-use peerglass_trace::{Capture, Filter, Row};
-use test_support::is_long;
+use peerglass_trace::topology::{Topology, Traffic, draw};
+use peerglass_trace::{Capture, Filter, Row, RunHeader};
+use test_support::{is_long, sized};
 
+use crate::repeat::recorded;
 use crate::scenarios::{assert_same_findings, cases, small};
 
 #[test]
@@ -38,6 +39,75 @@ fn views_are_equal_in_a_larger_run() {
     assert!(compare(&scenario, Capture::Full, 1) > 100_000);
 }
 
+/// They compare their tables to find the changes of contacts, or drive a protocol through a sink of
+/// their own.
+const WITHOUT_LOG: [&str; 5] = ["chord", "recursive", "cyclon", "mesh", "mix"];
+
+#[test]
+fn the_log_of_the_first_run_gives_the_topology_of_all_records() {
+    // A scenario with `[watch]` has no log.
+    for (scenario, _) in cases(2, 1).filter(|(scenario, _)| scenario.watch.is_none()) {
+        let (seed, mut log) = (scenario.seed, None);
+        OnDemand::simulate(&scenario, seed, Capture::Full, &mut |_| true, |it| {
+            log = Some(it)
+        })
+        .unwrap();
+        let name = scenario.protocol.as_ref().map_or("files", |it| it.name());
+        assert_eq!(log.is_none(), WITHOUT_LOG.contains(&name));
+        let Some(log) = log else { continue };
+        let (records, _) = recorded(scenario, Capture::Full);
+        let instants = Vec::from_iter(records.chunk_by(|one, other| one.time == other.time));
+        let mut expected = Topology::with_traffic();
+        for (instant, left) in instants.iter().zip((0..instants.len()).rev()) {
+            instant.iter().for_each(|it| _ = expected.add(&it.view()));
+            if left % (instants.len() / 20 + 1) == 0 {
+                let (time, found) = (instant[0].time, log.at(instant[0].time).unwrap());
+                assert_eq!(graph(found, time), graph(expected.clone(), time));
+            }
+        }
+        assert_eq!(log.has_contacts(), Some(expected.overlay().is_some()));
+    }
+}
+
+/// Returns the node-link graph at `time`, and the traffic of the pairs that are no edge too.
+fn graph(mut topology: Topology, time: Time) -> (String, Vec<Traffic>) {
+    topology.add(&Row {
+        time,
+        ..Row::default()
+    });
+    let drawing = draw::Drawing {
+        topology: &topology,
+        header: &RunHeader::sim("", 0),
+        key: None,
+        betweenness: None,
+    };
+    let mut json = Vec::new();
+    drawing.node_link(&mut json).unwrap();
+    let peers = || (0..topology.peers().len() as u32).map(Peer);
+    let pairs = peers().flat_map(|from| peers().map(move |to| (from, to)));
+    let traffic = pairs.map(|(from, to)| topology.traffic(from, to));
+    (String::from_utf8(json).unwrap(), traffic.collect())
+}
+
+#[test]
+fn the_records_of_one_peer_give_the_walks_of_all_records() {
+    for (scenario, capture) in cases(2, 3) {
+        let simulated = OnDemand::simulate(&scenario, scenario.seed, capture, &mut |_| true, drop);
+        let (run, _) = simulated.unwrap().unwrap();
+        let peer = Peer(scenario.seed as u32 % 7);
+        let walks = |run| {
+            let run = Recorded::Run(run);
+            let operations = run.operations(None, Some(peer), None).unwrap();
+            let some = operations
+                .iter()
+                .step_by(operations.len() / sized(3, 100) + 1);
+            Vec::from_iter(some.map(|at| run.walk(at).unwrap().to_string()))
+        };
+        let expected = walks(run.open(u64::MAX, OnDemand::SEGMENT, || false));
+        assert_eq!(walks(run.open_peer(peer, u64::MAX, || false)), expected);
+    }
+}
+
 /// Compares views in each of the last `thirds` of the run. Returns the number of records.
 fn compare(scenario: &Scenario, capture: Capture, thirds: usize) -> usize {
     let folder = tempfile::tempdir().unwrap();
@@ -49,7 +119,7 @@ fn compare(scenario: &Scenario, capture: Capture, thirds: usize) -> usize {
     };
     let outcome = peerglass_runner::run(scenario.clone(), &options, |_| {}).unwrap();
     std::fs::remove_dir_all(plain.join("index")).unwrap();
-    let simulated = OnDemand::simulate(scenario, scenario.seed, capture, &mut |_| true);
+    let simulated = OnDemand::simulate(scenario, scenario.seed, capture, &mut |_| true, drop);
     let (on_demand, findings) = simulated.unwrap().unwrap();
     assert_same_findings(&findings, &outcome.summary);
     on_demand.record(&indexed, || false).unwrap();
@@ -111,7 +181,7 @@ impl Runs {
         let filter: Filter = text.parse().unwrap();
         let window = Selection::default().window(Some(start), Some(end));
         self.assert_same("topology", |run| {
-            run.topology(Some(Time::ZERO + start), Topology::new(), None)
+            run.topology(Some(Time::ZERO + start), Topology::with_traffic(), None)
                 .unwrap()
         });
         self.assert_same("why", |run| run.why(row.seq).unwrap().rows);

@@ -26,7 +26,7 @@ fn a_window_of_any_protocol_equals_the_full_recording() {
                 threads,
                 ..into(&dir)
             };
-            run_window(scenario.clone(), &options, window, |_| {}).unwrap();
+            run_window(scenario.clone().on_all_threads(), &options, window, |_| {}).unwrap();
             (
                 Recorded::open(&dir).unwrap(),
                 std::fs::read_to_string(dir.join("summary.json")).unwrap(),

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use peerglass_core::{Cx, Describe, Effect, Peer, Protocol, Rng};
-use peerglass_record::{Cause, What};
+use peerglass_record::{Cause, Focus};
 
 use crate::queue::Stamp;
 use crate::shard::{Input, Pending, Shard, Stage, source};
@@ -53,6 +53,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if let Some(is_detailed) = &self.world.detailed {
             effects.watch(self.log.watches_steps() && is_detailed(peer));
         }
+        effects.links = self.log.focus() == Focus::Topology;
         let slot = &mut slots[peer.index() >> *bits];
         let mut rng = Rng::for_step(self.world.seed, peer, slot.tick());
         let now = slot.clock(*now);
@@ -78,6 +79,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 self.apply(peer, cause);
                 if self.shard.effects.is_watched() {
                     self.show(peer, now, cause);
+                } else if self.shard.effects.links {
+                    self.show_role(peer);
                 }
             }
             Err(panic) => {
@@ -156,9 +159,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.shard.counts.ignored += 1;
             return;
         }
-        let cause = self.log.note_traffic(self.shard.now, peer, cause, |words| {
-            What::Timer(words.describe(&timer))
-        });
+        let cause = self.log.note_timer(self.shard.now, peer, cause, &timer);
         self.handle(peer, cause, |protocol, cx| protocol.on_timer(timer, cx));
     }
 
@@ -190,9 +191,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.shard.counts.ignored += 1;
             return;
         }
-        let cause = self.log.note(self.shard.now, peer, cause, |words| {
-            What::Command(words.describe(&command))
-        });
+        let cause = self.log.note_command(self.shard.now, peer, cause, &command);
         self.handle(peer, cause, |protocol, cx| protocol.on_command(command, cx));
     }
 
@@ -237,9 +236,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     fn emit(&mut self, peer: Peer, event: P::Event, cause: Cause) {
         self.shard.totals.event(event.name());
-        let cause = self.log.note(self.shard.now, peer, cause, |words| {
-            What::Event(words.describe(&event))
-        });
+        let cause = self.log.note_event(self.shard.now, peer, cause, &event);
         self.tell(peer, cause, |host, world| host.on_event(event, world));
     }
 

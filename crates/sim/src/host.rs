@@ -42,6 +42,12 @@ pub trait Host<P: Protocol> {
     /// the application's store.
     fn show(&self, _show: &mut Show<'_>) {}
 
+    /// Returns the first role that [`Host::show`] lists ([`Protocol::REPORTS_TOPOLOGY`]).
+    #[doc(hidden)]
+    fn shown_role(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The protocol told something.
     fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>);
 }

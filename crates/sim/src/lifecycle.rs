@@ -193,7 +193,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let message = said(panic).unwrap_or("no message").to_owned();
         let why = format!("{PANIC}{message}").into();
         if self.shard.panics.len() < MOST_PANICS {
-            let record = (!self.log.is_off()).then(|| self.log.records());
+            let record = self.log.is_whole().then(|| self.log.records());
             self.shard.panics.push(Panic {
                 time: self.shard.now,
                 peer,

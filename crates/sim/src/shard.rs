@@ -117,6 +117,8 @@ pub(crate) struct Effects<P: Protocol> {
     /// What is to be written before any of them takes hold.
     pub(crate) saves: Vec<Save>,
     watched: bool,
+    /// Whether the steps that change the topology are recorded although `watched` is false.
+    pub(crate) links: bool,
     /// Memory of earlier steps.
     #[allow(clippy::vec_box, reason = "it is the boxes that are used again")]
     spare: Vec<Box<Told>>,
@@ -133,6 +135,7 @@ impl<P: Protocol> Effects<P> {
             list: Vec::new(),
             saves: Vec::new(),
             watched,
+            links: false,
             spare: Vec::new(),
             lists: Vec::new(),
         }
@@ -164,6 +167,9 @@ impl<P: Protocol> Sink<P> for Effects<P> {
     }
     fn watched(&self) -> bool {
         self.watched
+    }
+    fn watches_links(&self) -> bool {
+        self.watched || self.links
     }
     fn spare(&mut self) -> Box<Told> {
         self.spare.pop().unwrap_or_default()
@@ -208,7 +214,8 @@ impl Counts {
 /// Events on their way from one shard to another.
 pub(crate) type Mail<P, H> = Vec<(Stamp, Pending<P, H>)>;
 
-/// A share of the peers.
+/// A share of the peers. It is aligned so that two threads never write to one cache line.
+#[repr(align(128))]
 pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) number: u32,
     /// There are `1 << bits` shards.

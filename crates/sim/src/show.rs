@@ -40,6 +40,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.panicked(peer, cause, &*panic);
         }
     }
+
+    /// Records only a change of the role of `peer` ([`Protocol::REPORTS_TOPOLOGY`]).
+    #[inline]
+    pub(crate) fn show_role(&mut self, peer: Peer) {
+        if self.is_up(peer) {
+            let slot = self.shard.own(peer);
+            let role = slot.protocol.shown_role(peer, &self.world.config);
+            let role = role.or_else(|| slot.host.shown_role());
+            self.log.note_role(self.shard.now, peer, role);
+        }
+    }
 }
 
 pub(crate) fn shown_at(all: &mut Vec<Shown>, at: usize) -> &mut Shown {

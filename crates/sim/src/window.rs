@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::{Capture, Cause, Record, Recorder};
+use peerglass_record::{Capture, Cause, Focus, Record, Recorder};
 
 use crate::shard::{Input, Parcel};
 use crate::{Host, Simulation};
@@ -41,6 +41,18 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         (self.world.detailed, self.world.sieve) = (Some(detailed), sieve);
         self.log.ask_again();
         self.deal(1);
+    }
+
+    /// Records from now on only what one view needs.
+    #[doc(hidden)]
+    pub fn focus(&mut self, focus: Focus) {
+        self.log.set_focus(focus);
+        if let Focus::Peer(peer) = focus {
+            self.world.detailed = Some(Arc::new(move |other| other == peer));
+        }
+        for shard in &mut self.shards {
+            shard.effects.watch(self.log.watches_steps());
+        }
     }
 
     /// Records each message in flight as sent at `start`, and forgets all other causes. Everything

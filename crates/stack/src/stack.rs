@@ -475,6 +475,8 @@ impl Protocol for Stack {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.with_kad(cx, |kad, cx| kad.start(cx));
     }

@@ -1,6 +1,6 @@
 //! The fields of a server that replays draw: those of the paper's figure 2, and the election timer.
 
-use peerglass_core::Show;
+use peerglass_core::{Peer, Show};
 
 use super::{Config, Raft, Role};
 
@@ -8,16 +8,20 @@ use super::{Config, Raft, Role};
 const LOG_CELLS: u64 = 64;
 
 impl Raft {
-    pub(super) fn show_fields(&self, config: &Config, show: &mut Show<'_>) {
-        if !config.servers.contains(&show.me()) {
-            return show.role("role", "client");
-        }
-        let role = match self.role {
+    pub(super) fn role_name(&self, me: Peer, config: &Config) -> &'static str {
+        match self.role {
+            _ if !config.servers.contains(&me) => "client",
             Role::Follower => "follower",
             Role::Candidate { .. } => "candidate",
             Role::Leader { .. } => "leader",
-        };
-        show.role("role", role);
+        }
+    }
+
+    pub(super) fn show_fields(&self, config: &Config, show: &mut Show<'_>) {
+        show.role("role", self.role_name(show.me(), config));
+        if !config.servers.contains(&show.me()) {
+            return;
+        }
         show.value("term", self.term);
         match self.vote {
             Some(peer) => show.value("vote", peer),

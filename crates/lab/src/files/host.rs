@@ -377,6 +377,10 @@ impl Host<Stack> for LabHost {
         show_blocks(&self.have, &self.catalogue, show);
     }
 
+    fn shown_role(&self) -> Option<&'static str> {
+        super::show::role(&self.have, &self.catalogue)
+    }
+
     fn on_event(&mut self, event: Event, world: &mut HostCx<'_, Stack>) {
         let (tag, answer) = match event {
             Event::Lookup { cid } => {

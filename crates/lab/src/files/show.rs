@@ -24,20 +24,30 @@ pub(super) fn show_blocks(have: &[(usize, Box<[u64]>)], of: &Catalogue, show: &m
         return;
     }
     show.when_changed("blocks", have, |show| {
-        let blocks = |number: usize| of.content(number).map_or(0, |dag| dag.len());
-        let is_whole = |(number, bits): &(usize, Box<[u64]>)| {
-            count(bits, 0..blocks(*number)) == blocks(*number)
-        };
-        let is_seeder = have.iter().all(is_whole);
-        show.role("role", if is_seeder { "seeder" } else { "leecher" });
+        show.optional_role("role", role(have, of));
         for (number, bits) in have {
             let name = match number {
                 0 => "blocks".to_owned(),
                 _ => format!("blocks {}", number + 1),
             };
-            show.cells(&name, 0, cells(bits, blocks(*number)));
+            show.cells(&name, 0, cells(bits, blocks(of, *number)));
         }
     });
+}
+
+/// Returns the role of a peer that has any block. It may be called after every handler.
+pub(super) fn role(have: &[(usize, Box<[u64]>)], of: &Catalogue) -> Option<&'static str> {
+    let is_whole = |(number, bits): &(usize, Box<[u64]>)| {
+        let blocks = blocks(of, *number);
+        bits[..blocks / 64].iter().all(|word| *word == u64::MAX)
+            && count(bits, blocks - blocks % 64..blocks) == blocks % 64
+    };
+    let is_seeder = have.iter().all(is_whole);
+    (!have.is_empty()).then_some(if is_seeder { "seeder" } else { "leecher" })
+}
+
+fn blocks(of: &Catalogue, number: usize) -> usize {
+    of.content(number).map_or(0, |dag| dag.len())
 }
 
 fn cells(bits: &[u64], blocks: usize) -> impl Iterator<Item = (String, bool)> {

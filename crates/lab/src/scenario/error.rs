@@ -71,6 +71,8 @@ pub struct Origin {
     pub(crate) traces: Vec<(PathBuf, Trace)>,
     /// Whether a caller advances its run, and may share content that the scenario does not have.
     pub(crate) is_stepped: bool,
+    /// Whether its run uses every thread that it is allowed, even where fewer are faster.
+    pub(crate) uses_all_threads: bool,
     /// The peers that such a caller has added. They follow `peers`, and belong to no group.
     pub(crate) newcomers: Vec<crate::plan::Join>,
 }

@@ -7,6 +7,7 @@ use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Time};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{Detailed, Frames, Intervention, Meddling, Sieve, Violation};
+use peerglass_trace::journal::Focus;
 
 use super::amendment::{self, Difference};
 use super::{
@@ -35,7 +36,7 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
         while self.is_recorded() {
             let pause = self.next_pause();
             let until = pause.map_or(limit, |pause| pause.min(limit));
-            self.simulation_mut().run_until_on(until, threads);
+            self.run_slice(until, threads);
             progress(until);
             if until == limit {
                 break;
@@ -45,6 +46,10 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
 
     fn refocus(&mut self, detailed: Detailed, sieve: Option<Sieve>) {
         self.simulation_mut().refocus(detailed, sieve);
+    }
+
+    fn focus(&mut self, focus: Focus) {
+        self.simulation_mut().focus(focus);
     }
 
     fn open_window(&mut self, start: Time) {

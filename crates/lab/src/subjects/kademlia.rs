@@ -91,6 +91,8 @@ impl Protocol for Kademlia {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.kad = Kad::new(&cx.config().kad);
         self.run(cx, Kad::start);

@@ -123,6 +123,7 @@ impl Observed {
     pub(super) fn new(keeps_records: bool) -> Self {
         Self {
             keeps_records,
+            topology: Topology::with_traffic(),
             ..Self::default()
         }
     }

@@ -9,6 +9,7 @@
 //! | transfers | blue arrows, wider for more blocks |
 //! | messages, if there are no other links | grey arrows with their number |
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use peerglass_core::Peer;
@@ -93,7 +94,7 @@ impl Drawing<'_> {
         if self.topology.has_links() {
             return Ok(());
         }
-        for ((from, to), traffic) in &self.topology.traffic {
+        for ((from, to), traffic) in BTreeMap::from_iter(&self.topology.traffic) {
             let style = format!("color=gray, fontsize=9, label={}", traffic.messages);
             self.put_link(*from, *to, style, out)?;
         }

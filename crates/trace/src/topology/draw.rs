@@ -44,7 +44,7 @@ pub struct Edge {
     pub from: Peer,
     pub to: Peer,
     pub since: Time,
-    traffic: Traffic,
+    pub traffic: Traffic,
     /// Of a transfer.
     pub blocks: u64,
 }

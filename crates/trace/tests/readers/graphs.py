@@ -18,7 +18,8 @@ run, graphml, gexf, node_link, dot = sys.argv[1:]
 known, asleep, up, blocks = {}, {}, {}, {}
 rows = duckdb.sql(
     f"select kind, peer, other, name from '{run}/records/*.parquet' "
-    "where kind in ('up', 'down', 'step') order by seq"
+    "where kind in ('up', 'down', 'step') "
+    """and not (kind = 'step' and name = 'block' and fields like '%"cid":"bafy%') order by seq"""
 ).fetchall()
 for kind, peer, other, name in rows:
     if kind == "up":

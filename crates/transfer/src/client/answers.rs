@@ -92,7 +92,7 @@ impl Client {
                 source.hit(true);
             }
             session.answered(from);
-            env.cx.step(session.operation(), |step| {
+            env.cx.link_step(session.operation(), |step| {
                 step.named("block")
                     .with("cid", cid.to_string())
                     .with("peer", from)

@@ -135,9 +135,12 @@ pub(super) fn show(
         None => Topology::new(),
     };
     let mut graph = contacts(recorded, overlay, SOURCES);
-    let window = match recorded {
-        Recorded::Kept(kept) => peerglass_runs::recorded_times(kept),
-        Recorded::Live(_) => None,
+    let (window, index_blocks) = match recorded {
+        Recorded::Kept(kept) => (
+            peerglass_runs::recorded_times(kept),
+            kept.index_blocks(&format!("seq >= 0{}", until(at)))?,
+        ),
+        Recorded::Live(_) => Default::default(),
     };
     let (mut next, mut shown) = (window.map(|[start, _]| start.as_nanos()), 0);
     let kinds = filter(&format!(
@@ -158,7 +161,9 @@ pub(super) fn show(
                 )));
             }
         }
-        if let Some(change) = topology.add(row) {
+        if !index_blocks.contains(&row.seq())
+            && let Some(change) = topology.add(row)
+        {
             graph.follow(change, &topology);
         }
         Ok(())

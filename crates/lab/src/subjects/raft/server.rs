@@ -111,6 +111,8 @@ impl Protocol for Server {
     type Command = Command;
     type Event = Event;
 
+    const REPORTS_TOPOLOGY: bool = true;
+
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.handle(cx, |raft, cx| raft.start(cx));
     }
@@ -141,6 +143,10 @@ impl Protocol for Server {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.raft.peers(visit);
+    }
+
+    fn shown_role(&self, me: Peer, config: &Config) -> Option<&'static str> {
+        self.raft.shown_role(me, &config.raft)
     }
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {

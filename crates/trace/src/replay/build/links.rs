@@ -13,6 +13,7 @@ use crate::Kind;
 use crate::filter::Look;
 use crate::replay::Cursor;
 use crate::replay::tables::{Fate, Link, LinkKind, Message, Row};
+use crate::topology::is_index;
 
 /// Blocks that arrive less than this many seconds apart count as one, or the rate would spike.
 pub(in crate::replay) const SHORTEST: f64 = 0.001;
@@ -94,7 +95,7 @@ impl Links {
         store: &mut Store,
     ) {
         let is_block = match (outcome.protocol(), message.r#type.as_str()) {
-            (Some("transfer"), "BLOCK") => true,
+            (Some("transfer"), "BLOCK") => !has_only_index_blocks(&message.fields),
             // That of `pg.Swarm`. Blockchains have blocks too.
             (None, "Block") => message.fields.starts_with("file="),
             _ => false,
@@ -178,6 +179,15 @@ impl Links {
             ended.for_each(|(_, row)| store.put(row.closed(up)));
         }
     }
+}
+
+/// Returns whether the contents of a Bitswap message list blocks, but none of data.
+fn has_only_index_blocks(contents: &str) -> bool {
+    let list = contents.split_once("blocks=[");
+    let list = list.and_then(|(_, rest)| rest.split_once(']'));
+    // A long list ends with "… 30 in all".
+    let cids = list.and_then(|(list, _)| list.split(" …").next());
+    cids.is_some_and(|cids| cids.split(' ').all(is_index))
 }
 
 /// Returns whether `bucket` shows `contact` in the routing table of `peer`. A bucket without a

@@ -151,7 +151,9 @@ impl Replay {
     fn tell_swarm(&self) -> Vec<(f64, String)> {
         let blocks = self.blocks();
         let Some(first) = blocks.first() else {
-            return Vec::new();
+            let unfinished = self.unfinished();
+            let tell = |(since, text)| (since, format!("No block arrives in this replay.{text}"));
+            return Vec::from_iter(unfinished.map(tell));
         };
         let text = format!("Blocks flow: p{} sends one to p{}.", first.from, first.to);
         let mut texts = vec![(first.start.max(self.start), text)];
@@ -164,10 +166,8 @@ impl Replay {
         let receivers = BTreeSet::from_iter(blocks.iter().map(|it| it.to));
         let text = "Receivers pass their blocks on to each other.".to_owned();
         texts.extend(passed_on.map(|it| (it.start, text)));
-        let has =
-            |state: &State, role: &str| matches!(&state.value, StateValue::Role(it) if it == role);
         let mut states = self.states.iter().filter(|it| it.start > first.start);
-        let done = states.find(|it| has(it, "seeder") && receivers.contains(&it.peer));
+        let done = states.find(|it| has_role(it, "seeder") && receivers.contains(&it.peer));
         texts.extend(done.map(|it| {
             (
                 it.start,
@@ -179,21 +179,21 @@ impl Replay {
             *sent.entry(link.from).or_insert(0.0) += bytes(link);
         }
         let part = 100.0 * sent.get(&first.from).unwrap_or(&0.0) / sent.values().sum::<f64>();
-        let finally = self
-            .states
-            .iter()
-            .filter(|it| it.is_active(Cursor::new(self.end, None)));
-        let outcome = match finally.filter(|it| has(it, "leecher")).count() {
-            0 => String::new(),
-            count => format!(
-                " It ends with {} without all blocks.",
-                counted(count, "peer")
-            ),
-        };
+        let outcome = self.unfinished().map(|(_, text)| text).unwrap_or_default();
         let sender = format!("p{} has sent {part:.0} % of the bytes", first.from);
         let text = format!("No later block arrives in this replay: {sender}.{outcome}");
         texts.extend(last.reduce(f64::max).map(|time| (time, text)));
         texts
+    }
+
+    /// Counts the peers that lack blocks at the end, and returns when the last began its download.
+    fn unfinished(&self) -> Option<(f64, String)> {
+        let end = Cursor::new(self.end, None);
+        let finally = self.states.iter().filter(|it| it.is_active(end));
+        let leechers = Vec::from_iter(finally.filter(|it| has_role(it, "leecher")));
+        let peers = counted(leechers.len(), "peer");
+        let text = format!(" It ends with {peers} without all blocks.");
+        Some((leechers.last()?.start, text))
     }
 
     /// Says what the asking peer sends at each instant, and how close it has come.
@@ -300,4 +300,8 @@ fn listed(peers: &[u32]) -> String {
         names[NAMED - 1] = counted(peers.len() + 1 - NAMED, "other");
     }
     joined(&names)
+}
+
+fn has_role(state: &State, role: &str) -> bool {
+    matches!(&state.value, StateValue::Role(it) if it == role)
 }

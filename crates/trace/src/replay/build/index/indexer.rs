@@ -21,6 +21,7 @@ use crate::json::{put_text, put_value};
 use crate::outline::LAST;
 use crate::replay::Cursor;
 use crate::replay::tables::NoteKind;
+use crate::topology::is_index_block;
 use crate::{Kind, sentence};
 
 /// The index ends where a run has more peers, or messages in flight and open operations.
@@ -255,7 +256,12 @@ impl Indexer {
         {
             return Keep::All;
         }
-        class.keep
+        match class.keep {
+            Keep::Columns if record.name() == Some("block") && is_index_block(record) => {
+                Keep::Nothing
+            }
+            keep => keep,
+        }
     }
 
     #[cold]

@@ -36,7 +36,7 @@ use crate::filter::Look;
 
 /// An index of another version is ignored. It must change with the encoding, and with the rules
 /// whose results are stored: attribution, the kinds of notes, and which records are kept.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// The parts of a segment, which are read separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

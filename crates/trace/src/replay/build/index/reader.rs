@@ -81,12 +81,9 @@ fn in_parallel<A: Send, B>(first: impl Fn() -> A + Sync, second: impl FnOnce() -
     })
 }
 
-/// Brings an empty topology to the last keyframe up to `at`, and returns it with the number of the
-/// next record. `None` if the index is of no use.
+/// Brings an empty topology to the last keyframe up to `at`, except for its traffic, and returns it
+/// with the number of the next record. `None` if the index is of no use.
 pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(Topology, u64)> {
-    if topology.counts_traffic() {
-        return None;
-    }
     let mut index = Reader::new(run);
     let segments = index.count(|head| head.time <= at.as_nanos())?;
     let head = index.heads[..segments].last()?;

@@ -1,0 +1,115 @@
+//! [`Threads`]: how many of the allowed threads compute the next slice of a run.
+//!
+//! Threads synchronize after every window of virtual time, which costs as much as a few events.
+//! They are therefore used only while windows hold enough events. The result is the same for any
+//! number of threads.
+
+use std::num::NonZero;
+use std::thread;
+use std::time::Duration;
+
+use peerglass_sim::Stats;
+
+use crate::Scenario;
+
+/// The events that a window must hold for each thread.
+const EVENTS_PER_THREAD: u64 = 16;
+
+impl Scenario {
+    /// Returns it for a run on every allowed thread, so that a small test exercises them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn on_all_threads(mut self) -> Self {
+        self.origin.uses_all_threads = true;
+        self
+    }
+}
+
+/// The number of threads that suits the slices so far.
+#[derive(Debug, Default)]
+pub(crate) struct Threads {
+    /// Zero before the first slice.
+    suitable: usize,
+    /// The events since another number became better.
+    unsuited: u64,
+    cores: Option<usize>,
+}
+
+/// What happened in a slice.
+pub(crate) struct Slice {
+    pub(crate) events: u64,
+    pub(crate) length: Duration,
+    /// The length of a window.
+    pub(crate) lookahead: Duration,
+}
+
+impl Threads {
+    /// Returns the number for the next slice.
+    pub(crate) fn next(&self, allowed: usize) -> usize {
+        self.suitable.min(allowed).max(1)
+    }
+
+    pub(crate) fn is_parallel(&self) -> bool {
+        self.suitable > 1
+    }
+
+    /// Takes a slice, and the counters at its end.
+    pub(crate) fn adapt(&mut self, allowed: usize, slice: &Slice, stats: &Stats) {
+        if allowed > 1 {
+            // With more threads than cores, every window waits for the scheduler.
+            let cores = || thread::available_parallelism().map_or(1, NonZero::get);
+            let most = allowed.min(*self.cores.get_or_insert_with(cores));
+            self.choose(most, slice, (stats.peers + stats.pending) as u64);
+        }
+    }
+
+    /// Another number moves every peer and pending event to a new shard, at about the cost of an
+    /// event each. So it is taken only once it would have been better for that many events.
+    fn choose(&mut self, most: usize, slice: &Slice, moved: u64) {
+        let windows = slice.length.as_nanos() / slice.lookahead.as_nanos().max(1);
+        let busy = u128::from(slice.events / EVENTS_PER_THREAD) / windows.max(1);
+        // Shards come in powers of two, so other numbers of threads get unequal shares.
+        let best = 1 << busy.clamp(1, most as u128).ilog2();
+        self.unsuited = match best == self.next(most) {
+            true => 0,
+            false => self.unsuited + slice.events,
+        };
+        if self.unsuited > moved {
+            (self.suitable, self.unsuited) = (best, 0);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the numbers of threads after slices of 100 windows with these events in each.
+    fn chosen(most: usize, moved: u64, densities: &[u64]) -> Vec<usize> {
+        let mut threads = Threads::default();
+        let after = densities.iter().map(|density| {
+            let slice = Slice {
+                events: 100 * density,
+                length: Duration::from_millis(200),
+                lookahead: Duration::from_millis(2),
+            };
+            threads.choose(most, &slice, moved);
+            threads.next(most)
+        });
+        after.collect()
+    }
+
+    #[test]
+    fn each_thread_needs_enough_events_in_a_window() {
+        assert_eq!(chosen(6, 0, &[31, 32, 63, 64, 999, 1]), [1, 2, 2, 4, 4, 1]);
+    }
+
+    #[test]
+    fn a_short_burst_or_lull_moves_no_peers() {
+        let densities = [50, 5, 50, 50, 50, 5, 50, 30, 30, 30, 30];
+        assert_eq!(
+            chosen(2, 10_000, &densities),
+            [1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 1]
+        );
+    }
+}

@@ -1,0 +1,221 @@
+//! [`TopologyLog`]: the records from which the topology of a run follows, in 16 bytes each.
+//!
+//! An edge says since when it exists and what it has carried, so a topology depends on the whole
+//! past, which a checkpoint of the simulation does not hold. The first run therefore appends those
+//! few facts to a log. That is all it does: updating a [`Topology`] would miss the cache for every
+//! message.
+
+use peerglass_core::{Peer, Time};
+use peerglass_trace::topology::{Topology, is_index_block};
+use peerglass_trace::{Kind, Record, View, What};
+
+/// Entries in a chunk. A growing vector would copy them, and touch twice the memory.
+const CHUNK: usize = 1 << 12;
+
+/// An entry's `what` is the size of a sent message below this, and a form of step from here on.
+const STEP: u32 = 1 << 31;
+/// The `what` of an entry that stands for the next whole record.
+const WHOLE: u32 = u32::MAX;
+
+/// Typical heap bytes of a whole record.
+const CONTENTS: usize = 64;
+
+/// The topology of a run at every instant, or at those before the log was full.
+#[derive(Debug, Default)]
+pub struct TopologyLog {
+    chunks: Vec<Vec<Entry>>,
+    /// The protocol and name of each form of step.
+    forms: Vec<(&'static str, &'static str)>,
+    /// The rare records, and those that do not fit into an entry.
+    whole: Vec<Record>,
+    /// The time of the last entry.
+    last: Time,
+    /// The maximum of [`TopologyLog::memory`], give or take a chunk.
+    limit: usize,
+    /// The time of the first record that found no room.
+    overflow: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    /// Nanoseconds since the previous entry.
+    delay: u32,
+    peer: Peer,
+    other: Peer,
+    what: u32,
+}
+
+impl TopologyLog {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self {
+            limit,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the topology with its traffic after all records up to and including `at`, unless the
+    /// log was full by then.
+    #[must_use]
+    pub fn at(&self, at: Time) -> Option<Topology> {
+        if self.overflow.is_some_and(|overflow| overflow <= at) {
+            return None;
+        }
+        let mut topology = Topology::with_traffic();
+        for view in self.views().take_while(|view| view.time <= at) {
+            topology.add(&view);
+        }
+        Some(topology)
+    }
+
+    /// Returns whether any peer ever admits a contact, unless the log is too short to tell.
+    #[must_use]
+    pub fn has_contacts(&self) -> Option<bool> {
+        let admits = self.forms.iter().any(|(_, name)| *name == "admit");
+        (admits || self.overflow.is_none()).then_some(admits)
+    }
+
+    /// Estimates the bytes that it holds.
+    #[must_use]
+    pub fn memory(&self) -> usize {
+        self.chunks.len() * CHUNK * size_of::<Entry>()
+            + self.whole.len() * (size_of::<Record>() + CONTENTS)
+    }
+
+    /// Takes the next record of a run that is focused on its topology.
+    #[inline]
+    pub(crate) fn add(&mut self, record: &Record) {
+        match &record.what {
+            What::Sent { to, bytes, .. } if *bytes < STEP.into() => {
+                self.push(record, *to, *bytes as u32);
+            }
+            What::Step { operation, step } if !record.is_state() => match step.fields.peer() {
+                Some(_) if step.name == "block" && is_index_block(&record.view()) => {}
+                Some(other) => {
+                    let form = self.form((operation.protocol, step.name));
+                    self.push(record, other, STEP + form);
+                }
+                None => self.push(record, record.peer, WHOLE),
+            },
+            What::Dropped { .. } | What::Unreachable { .. } => {}
+            _ => self.push(record, record.peer, WHOLE),
+        }
+    }
+
+    fn form(&mut self, form: (&'static str, &'static str)) -> u32 {
+        let known = self.forms.iter().position(|known| *known == form);
+        known.unwrap_or_else(|| {
+            self.forms.push(form);
+            self.forms.len() - 1
+        }) as u32
+    }
+
+    #[inline]
+    fn push(&mut self, record: &Record, other: Peer, what: u32) {
+        let delay = u32::try_from(record.time.as_nanos() - self.last.as_nanos());
+        let (delay, what) = delay.map_or((0, WHOLE), |delay| (delay, what));
+        let is_full = self.chunks.last().is_none_or(|chunk| chunk.len() == CHUNK);
+        if is_full && !self.grow(record.time) {
+            return;
+        }
+        if what == WHOLE {
+            self.whole.push(record.clone());
+        }
+        self.last = record.time;
+        if let Some(chunk) = self.chunks.last_mut() {
+            let peer = record.peer;
+            chunk.push(Entry {
+                delay,
+                peer,
+                other,
+                what,
+            });
+        }
+    }
+
+    /// Adds a chunk for a record at `time`, and returns whether the limit allows that.
+    fn grow(&mut self, time: Time) -> bool {
+        if self.memory() >= self.limit {
+            self.overflow.get_or_insert(time);
+            return false;
+        }
+        self.chunks.push(Vec::with_capacity(CHUNK));
+        true
+    }
+
+    /// Returns the records again, as far as a topology reads them.
+    fn views(&self) -> impl Iterator<Item = View<'_>> {
+        let (mut whole, mut time) = (self.whole.iter(), Time::ZERO);
+        self.chunks.iter().flatten().filter_map(move |entry| {
+            if entry.what == WHOLE {
+                let record = whole.next()?;
+                time = record.time;
+                return Some(record.view());
+            }
+            time = Time::from_nanos(time.as_nanos() + u64::from(entry.delay));
+            let form = entry.what.checked_sub(STEP);
+            let (protocol, name) = form.map(|form| self.forms[form as usize]).unzip();
+            Some(View {
+                seq: 0,
+                time,
+                peer: entry.peer,
+                cause: None,
+                kind: form.map_or(Kind::Sent, |_| Kind::Step).name(),
+                other: Some(entry.other),
+                protocol,
+                name,
+                bytes: form.is_none().then_some(entry.what.into()),
+                why: None,
+                operation: None,
+                fields: None,
+                wire: None,
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peerglass_trace::Described;
+
+    use super::*;
+
+    fn sent(nanos: u64, bytes: u64) -> Record {
+        let (to, message) = (Peer(1), Described::default());
+        Record {
+            seq: 0,
+            time: Time::from_nanos(nanos),
+            peer: Peer(0),
+            cause: None,
+            what: What::Sent { to, message, bytes },
+        }
+    }
+
+    fn bytes(log: &TopologyLog, nanos: u64) -> Option<u64> {
+        let topology = log.at(Time::from_nanos(nanos))?;
+        Some(topology.traffic(Peer(0), Peer(1)).bytes)
+    }
+
+    #[test]
+    fn sizes_and_delays_on_both_sides_of_what_fits_an_entry_are_exact() {
+        let (mut log, mut time, mut sum) = (TopologyLog::new(1 << 20), 0, 0);
+        for delay in [1, u32::MAX.into(), 1 << 32, 7] {
+            for size in [5, (1 << 31) - 1, 1 << 31, 1 << 40] {
+                time += delay;
+                log.add(&sent(time, size));
+                assert_eq!(bytes(&log, time - 1), Some(sum));
+                sum += size;
+                assert_eq!(bytes(&log, time), Some(sum));
+            }
+        }
+    }
+
+    #[test]
+    fn a_full_log_stops_growing_and_answers_only_for_earlier_instants() {
+        let (limit, fitting) = (2 * CHUNK * size_of::<Entry>(), 2 * CHUNK as u64);
+        let mut log = TopologyLog::new(limit);
+        (1..=2 * fitting).for_each(|time| log.add(&sent(time, 1)));
+        assert_eq!(log.memory(), limit);
+        assert_eq!(bytes(&log, fitting), Some(fitting));
+        assert_eq!(bytes(&log, fitting + 1), None);
+    }
+}
