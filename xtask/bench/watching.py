@@ -122,7 +122,7 @@ def on_demand(options: Options) -> None:
 
 
 def first(peers: int, view: View) -> Run:
-    """A first view simulates the run again as far as it needs, so each gets a new run."""
+    """A first view may simulate the run again, so each gets a new run."""
     return call(view, scenario(peers).simulate())
 
 

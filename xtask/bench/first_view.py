@@ -1,0 +1,46 @@
+"""Times `simulate()` and the first view of its run, with whichever package is on the path.
+
+`simulator.py` runs it once for each build and round. It prints one line of JSON.
+"""
+
+import json
+import sys
+import time
+from collections.abc import Callable
+from typing import cast
+
+import peerglass as pg
+from peerglass._on_demand import OnDemandRun
+
+
+def seconds(function: Callable[[], object]) -> float:
+    """Times a call, without the destruction of its result."""
+    began = time.perf_counter()
+    _result = function()
+    return time.perf_counter() - began
+
+
+def first(scenario: pg.Scenario, view: Callable[[pg.Run], object]) -> float:
+    run = scenario.simulate()
+    return seconds(lambda: view(run))
+
+
+def measure(scenario: pg.Scenario, busy: float) -> dict[str, float]:
+    # This run also warms the allocator for both of the next.
+    events = cast("OnDemandRun", scenario.simulate())._simulation.events
+    return {
+        "events": events,
+        "off": seconds(lambda: scenario.simulate(capture="off")),
+        "simulate()": seconds(scenario.simulate),
+        f"first topology at {busy:g} s": first(scenario, lambda it: it.topology(busy)),
+        "first topology at the end": first(scenario, lambda it: it.topology()),
+        f"first frame at {busy:g} s": first(
+            scenario, lambda it: it.replay(busy, busy + 0.1).at(busy).svg
+        ),
+        "first operation": first(scenario, lambda it: str(it.operation("p750:kad#1"))),
+    }
+
+
+if __name__ == "__main__":
+    lab = pg.Scenario.from_file(sys.argv[1]).but(peers=1000)
+    print(json.dumps(measure(lab, float(sys.argv[2]))))
