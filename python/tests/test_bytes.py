@@ -71,7 +71,7 @@ class Case:
         content = {"name": "f", "size": f"{self.size} B", "publishers": 1, "publish_at": 12}
         content |= {"publishers_from": {"peers": [0]}, "fetchers": 1, "fetch_at": START}
         keys = {
-            "pieces": {"protocol": Pieces, "asks": [pg.ask(0, self.size, at=START)]},
+            "pieces": {"protocol": Pieces, "graph": [(0, 1)], "asks": [pg.ask(0, self.size, at=START)]},
             "python swarm": {"protocol": pg.Swarm, "content": [content]},
             "rust swarm": {"content": [content]},
         }[self.protocol]
@@ -95,7 +95,8 @@ CASES = itertools.product(
 
 
 def uploaded(run, at):
-    return sum(int(edge["bytes"]) for edge in run.topology(at).edges if edge["source"] == "p0")
+    """Each kind of edge between two peers has all their traffic."""
+    return max(edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0")
 
 
 @pytest.mark.parametrize(

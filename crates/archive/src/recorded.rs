@@ -31,6 +31,7 @@ use peerglass_core::Peer;
 use peerglass_core::text::Decoder;
 use peerglass_trace::filter::Look;
 use peerglass_trace::follow::{self, Chain, Until};
+use peerglass_trace::internal::CORRECTIONS;
 use peerglass_trace::{Filter, Kind, Outline, Reader, Row, RunHeader, Walk, read};
 use thiserror::Error;
 
@@ -185,10 +186,24 @@ impl Recorded {
         mut see: impl FnMut(&dyn Look) -> Result<(), E>,
     ) -> Result<(), E> {
         match self {
-            Recorded::Run(run) => run.scan_columns(filter).try_for_each(|batch| {
-                let batch = batch.map_err(RecordedError::from)?;
-                batch.rows().try_for_each(|row| see(&row))
-            }),
+            Recorded::Run(run) => {
+                // A correction means nothing without its contents. They are read beside the
+                // columns, from the first correction on.
+                let mut corrections = None;
+                run.scan_columns(filter).try_for_each(|batch| {
+                    let batch = batch.map_err(RecordedError::from)?;
+                    batch.rows().try_for_each(|row| {
+                        if !row.is_correction() {
+                            return see(&row);
+                        }
+                        let rest = || format!("seq >= {} && {CORRECTIONS}", row.seq());
+                        let rest = corrections
+                            .get_or_insert_with(|| run.rows(own_filter(&rest()).as_ref()));
+                        let whole = rest.find(|it| !matches!(it, Ok(it) if it.seq < row.seq()));
+                        whole.map_or(Ok(()), |it| see(&it.map_err(RecordedError::from)?))
+                    })
+                })
+            }
             Recorded::Lines(_) => self.rows(filter)?.try_for_each(|row| see(&row?)),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use peerglass_core::Time;
+use peerglass_trace::internal::CORRECTIONS;
 use peerglass_trace::topology::draw::History;
 use peerglass_trace::topology::{Topology, is_index_block};
 
@@ -29,7 +30,9 @@ impl Recorded {
             _ => 0,
         };
         let rest = format!("seq >= {from} && time <= {}ns", at.as_nanos());
-        let changes = format!("{rest} && kind in {{step, up, down, link_up, link_down, fault}}");
+        let changes = format!(
+            "{rest} && kind in {{step, up, down, link_up, link_down, fault}} && !{CORRECTIONS}"
+        );
         let index_blocks = self.index_blocks(&rest)?;
         self.each(own_filter(&changes).as_ref(), |row| {
             if !index_blocks.contains(&row.seq())
@@ -40,7 +43,10 @@ impl Recorded {
             Ok::<_, RecordedError>(())
         })?;
         if topology.counts_traffic() {
-            let traffic = format!("time <= {}ns && {}", at.as_nanos(), Topology::TRAFFIC);
+            let traffic = format!(
+                "time <= {}ns && (kind == sent || {CORRECTIONS})",
+                at.as_nanos()
+            );
             self.each(own_filter(&traffic).as_ref(), |row| {
                 topology.add(row);
                 Ok::<_, RecordedError>(())

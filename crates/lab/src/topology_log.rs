@@ -6,15 +6,19 @@
 //! message.
 
 use peerglass_core::{Peer, Time};
+use peerglass_trace::internal::corrected;
 use peerglass_trace::topology::{Topology, is_index_block};
 use peerglass_trace::{Kind, Record, View, What};
 
 /// Entries in a chunk. A growing vector would copy them, and touch twice the memory.
 const CHUNK: usize = 1 << 12;
 
-/// An entry's `what` is the size of a sent message below this, and a form of step from here on.
+/// An entry's `what` is the size of a sent message below this.
+const CORRECTION: u32 = 1 << 30;
+/// From there to here, it is [`NO_CHANGE`] plus the signed bytes of a correction.
 const STEP: u32 = 1 << 31;
-/// The `what` of an entry that stands for the next whole record.
+const NO_CHANGE: i64 = (CORRECTION + STEP) as i64 / 2;
+/// From [`STEP`] on it is a form of step, except for this, which stands for the next whole record.
 const WHOLE: u32 = u32::MAX;
 
 /// Typical heap bytes of a whole record.
@@ -61,8 +65,20 @@ impl TopologyLog {
             return None;
         }
         let mut topology = Topology::with_traffic();
-        for view in self.views().take_while(|view| view.time <= at) {
-            topology.add(&view);
+        let (mut whole, mut time) = (self.whole.iter(), Time::ZERO);
+        for entry in self.chunks.iter().flatten() {
+            let record = (entry.what == WHOLE).then(|| whole.next()).flatten();
+            let later = Time::from_nanos(time.as_nanos() + u64::from(entry.delay));
+            time = record.map_or(later, |record| record.time);
+            match record {
+                _ if time > at => break,
+                Some(record) => _ = topology.add(&record.view()),
+                None if (CORRECTION..STEP).contains(&entry.what) => {
+                    let bytes = i64::from(entry.what) - NO_CHANGE;
+                    topology.count_traffic(entry.peer, entry.other, 0, bytes);
+                }
+                None => _ = topology.add(&self.view(entry, time)),
+            }
         }
         Some(topology)
     }
@@ -85,7 +101,7 @@ impl TopologyLog {
     #[inline]
     pub(crate) fn add(&mut self, record: &Record) {
         match &record.what {
-            What::Sent { to, bytes, .. } if *bytes < STEP.into() => {
+            What::Sent { to, bytes, .. } if *bytes < CORRECTION.into() => {
                 self.push(record, *to, *bytes as u32);
             }
             What::Step { operation, step } if !record.is_state() => match step.fields.peer() {
@@ -142,40 +158,32 @@ impl TopologyLog {
         true
     }
 
-    /// Returns the records again, as far as a topology reads them.
-    fn views(&self) -> impl Iterator<Item = View<'_>> {
-        let (mut whole, mut time) = (self.whole.iter(), Time::ZERO);
-        self.chunks.iter().flatten().filter_map(move |entry| {
-            if entry.what == WHOLE {
-                let record = whole.next()?;
-                time = record.time;
-                return Some(record.view());
-            }
-            time = Time::from_nanos(time.as_nanos() + u64::from(entry.delay));
-            let form = entry.what.checked_sub(STEP);
-            let (protocol, name) = form.map(|form| self.forms[form as usize]).unzip();
-            Some(View {
-                seq: 0,
-                time,
-                peer: entry.peer,
-                cause: None,
-                kind: form.map_or(Kind::Sent, |_| Kind::Step).name(),
-                other: Some(entry.other),
-                protocol,
-                name,
-                bytes: form.is_none().then_some(entry.what.into()),
-                why: None,
-                operation: None,
-                fields: None,
-                wire: None,
-            })
-        })
+    /// Returns the sent message or the step of an entry, as far as a topology reads it.
+    fn view(&self, entry: &Entry, time: Time) -> View<'_> {
+        let form = entry.what.checked_sub(STEP);
+        let (protocol, name) = form.map(|form| self.forms[form as usize]).unzip();
+        View {
+            seq: 0,
+            time,
+            peer: entry.peer,
+            cause: None,
+            kind: form.map_or(Kind::Sent, |_| Kind::Step).name(),
+            other: Some(entry.other),
+            protocol,
+            name,
+            bytes: form.is_none().then_some(entry.what.into()),
+            why: None,
+            operation: None,
+            fields: None,
+            wire: None,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use peerglass_trace::Described;
+    use peerglass_trace::internal::correction;
 
     use super::*;
 
@@ -199,13 +207,29 @@ mod tests {
     fn sizes_and_delays_on_both_sides_of_what_fits_an_entry_are_exact() {
         let (mut log, mut time, mut sum) = (TopologyLog::new(1 << 20), 0, 0);
         for delay in [1, u32::MAX.into(), 1 << 32, 7] {
-            for size in [5, (1 << 31) - 1, 1 << 31, 1 << 40] {
+            for size in [5, (1 << 30) - 1, 1 << 30, 1 << 40] {
                 time += delay;
                 log.add(&sent(time, size));
                 assert_eq!(bytes(&log, time - 1), Some(sum));
                 sum += size;
                 assert_eq!(bytes(&log, time), Some(sum));
             }
+        }
+    }
+
+    #[test]
+    fn corrections_on_both_sides_of_what_fits_an_entry_are_exact() {
+        let (mut log, mut sum) = (TopologyLog::new(1 << 20), 1_i64 << 40);
+        log.add(&sent(0, sum as u64));
+        let edge = 1 << 29;
+        for (time, change) in (1..).zip([-1, -edge, -edge - 1, 1, edge - 1, edge]) {
+            let what = correction(Peer(1), "", "", change);
+            log.add(&Record {
+                what,
+                ..sent(time, 0)
+            });
+            sum += change;
+            assert_eq!(bytes(&log, time), Some(sum as u64));
         }
     }
 

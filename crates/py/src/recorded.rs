@@ -10,10 +10,11 @@ use arrow_array::{
     ArrayRef, BooleanArray, Int64Array, StringArray, UInt32Array, UInt64Array,
     builder::StringBuilder,
 };
-use peerglass_archive::{Batch, Run};
+use peerglass_archive::{Batch, RecordedError, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::filter::Look;
+use peerglass_trace::internal::CORRECTIONS;
 use peerglass_trace::replay::ReplayError;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Filter, MessageTotal, json};
@@ -133,12 +134,12 @@ impl Recorded {
     fn peers(&self, py: Python<'_>) -> PyResult<Table> {
         py.detach(|| {
             let mut peers = Peers::default();
-            let filter = parse(Some(
-                "kind in {up, down, sent, received} || proto == state && type in {unsent, left}",
-            ))?;
-            for batch in self.run.scan_columns(filter.as_ref()) {
-                peers.add(&batch.map_err(|why| self.blame(&why))?);
-            }
+            let filter = format!("kind in {{up, down, sent, received}} || {CORRECTIONS}");
+            let counted = self.kept().each(parse(Some(&filter))?.as_ref(), |row| {
+                peers.add(row);
+                Ok::<_, RecordedError>(())
+            });
+            counted.map_err(|why| self.blame(&why))?;
             peers.table()
         })
     }
@@ -425,28 +426,26 @@ struct PeerRow {
 }
 
 impl Peers {
-    fn add(&mut self, batch: &Batch) {
-        for row in batch.rows() {
-            let at = row.peer().index();
-            if at >= self.0.len() {
-                self.0.resize(at + 1, PeerRow::default());
-            }
-            let peer = &mut self.0[at];
-            match row.kind() {
-                "up" => {
-                    peer.joined.get_or_insert(nanos(row.time()));
-                    peer.up = true;
-                }
-                "down" => {
-                    peer.up = false;
-                    peer.downs += 1;
-                }
-                "sent" => peer.sent += 1,
-                "received" => peer.received += 1,
-                _ => {}
-            }
-            peer.bytes_sent = peer.bytes_sent.saturating_add_signed(row.bytes_left());
+    fn add(&mut self, row: &dyn Look) {
+        let at = row.peer().index();
+        if at >= self.0.len() {
+            self.0.resize(at + 1, PeerRow::default());
         }
+        let peer = &mut self.0[at];
+        match row.kind() {
+            "up" => {
+                peer.joined.get_or_insert(nanos(row.time()));
+                peer.up = true;
+            }
+            "down" => {
+                peer.up = false;
+                peer.downs += 1;
+            }
+            "sent" => peer.sent += 1,
+            "received" => peer.received += 1,
+            _ => {}
+        }
+        peer.bytes_sent = peer.bytes_sent.saturating_add_signed(row.bytes_left());
     }
 
     fn table(self) -> PyResult<Table> {

@@ -18,6 +18,9 @@ const UNSENT: &str = "unsent";
 /// The name of a correction for bytes that were unsent, and have left since.
 const LEFT: &str = "left";
 
+/// A filter for corrections.
+pub const CORRECTIONS: &str = "(proto == state && type in {unsent, left})";
+
 /// The field with the protocol of the corrected messages.
 pub const PROTOCOL: &str = "of";
 /// The field with the name of the corrected messages.

@@ -265,6 +265,14 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.write(time, peer, cause, what)
     }
 
+    /// Records a [correction](crate::internal#corrections), which no operation needs.
+    #[doc(hidden)]
+    pub fn note_correction(&mut self, time: Time, peer: Peer, what: &dyn Fn() -> What) {
+        if !matches!(self.focus, Focus::Peer(_)) {
+            self.note_traffic(time, peer, Cause::NONE, |_| what());
+        }
+    }
+
     /// Records that a timer fires.
     #[doc(hidden)]
     #[inline]

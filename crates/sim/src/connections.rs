@@ -12,6 +12,7 @@ use core::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Rng, Time};
 use peerglass_record::Recorder;
+use rustc_hash::FxHashMap;
 
 use crate::network::transport::{
     HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
@@ -34,12 +35,10 @@ pub(crate) enum Lane {
     Stream,
 }
 
-/// The connections of one peer. Every message looks one up, so the sorted part is kept small.
+/// The connections of one peer.
 #[derive(Clone, Default)]
 pub(crate) struct Connections {
-    /// The other peers in order, each with its index in `all`.
-    index: Vec<(Peer, u32)>,
-    all: Vec<Connection>,
+    all: FxHashMap<Peer, Connection>,
     /// How many were left when the closed ones were last removed.
     kept: usize,
 }
@@ -92,25 +91,14 @@ impl Connections {
     /// Returns the connection to `peer`, which may be closed.
     fn to(&mut self, peer: Peer, now: Time) -> &mut Connection {
         if self.all.len() >= 2 * self.kept {
-            self.remove_closed(now);
+            #[allow(
+                clippy::disallowed_methods,
+                reason = "each is kept or removed by itself"
+            )]
+            self.all.retain(|_, it| now < it.closes);
+            self.kept = self.all.len() + 1;
         }
-        let found = self.index.binary_search_by_key(&peer, |it| it.0);
-        let at = found.unwrap_or_else(|at| {
-            self.index.insert(at, (peer, self.all.len() as u32));
-            self.all.push(Connection::default());
-            at
-        });
-        &mut self.all[self.index[at].1 as usize]
-    }
-
-    fn remove_closed(&mut self, now: Time) {
-        let before = core::mem::take(&mut self.all);
-        self.index.retain(|it| now < before[it.1 as usize].closes);
-        for (_, at) in &mut self.index {
-            self.all.push(before[*at as usize]);
-            *at = self.all.len() as u32 - 1;
-        }
-        self.kept = self.all.len() + 1;
+        self.all.entry(peer).or_default()
     }
 }
 

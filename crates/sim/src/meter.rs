@@ -18,7 +18,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Describe, Peer, Protocol, Time};
-use peerglass_record::Cause;
+use peerglass_record::What;
 use peerglass_record::internal::correction;
 
 use crate::Host;
@@ -55,7 +55,7 @@ impl Account {
     }
 
     /// Returns the record that adds `bytes` to this account.
-    pub(crate) fn correction(self, bytes: i64) -> peerglass_record::What {
+    pub(crate) fn correction(self, bytes: i64) -> What {
         correction(self.to, self.protocol, self.name, bytes)
     }
 }
@@ -159,8 +159,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         for (account, bytes) in self.links(from).meter.read() {
             let kind = self.shard.totals.kind(account.name);
             self.shard.totals.correct(kind, bytes);
-            let what = |_: &mut _| account.correction(bytes);
-            (self.log).note_traffic(self.shard.now, from, Cause::NONE, what);
+            (self.log).note_correction(self.shard.now, from, &|| account.correction(bytes));
         }
     }
 }

@@ -100,8 +100,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
         for (from, slot) in (0..).map(Peer).zip(&shard.slots) {
             for (account, bytes) in slot.links.iter().flat_map(|it| it.meter.uncounted()) {
-                let what = |_: &mut _| account.correction(bytes);
-                self.log.note_traffic(start, from, Cause::NONE, what);
+                (self.log).note_correction(start, from, &|| account.correction(bytes));
             }
         }
         for (stamp, pending) in queued {

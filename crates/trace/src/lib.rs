@@ -56,6 +56,8 @@ mod told;
 pub mod topology;
 pub mod walk;
 
+#[doc(hidden)]
+pub use peerglass_record::internal;
 pub use peerglass_record::{
     Capture, Cause, Counting, Csv, Described, DropCause, Journal, JsonLines, Kind, MessageKind,
     MessageTotal, Off, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source, Tee,

@@ -145,15 +145,15 @@ impl Tallies {
     ///
     /// When it would be in a group beyond [`MAX_GROUPS`].
     pub fn add<L: Look + ?Sized>(&mut self, row: &L) -> Result<(), TooManyGroups> {
-        if let Some(bytes) = row.correction() {
+        if row.is_correction() {
             let group = match self.by {
                 By::Kind => Some(Group::Word(Kind::Sent.name().to_owned())),
-                By::Type => row.corrected_type().map(Group::Word),
+                By::Type => Some(Group::Word(row.corrected_type())),
                 By::Pair => row.other().map(|to| Group::Pair(row.peer(), to)),
                 By::Peer | By::Time(_) => self.group(row),
             };
             if let Some(tally) = group.map(|group| self.tally(group)).transpose()? {
-                tally.bytes = tally.bytes.saturating_add_signed(bytes);
+                tally.bytes = tally.bytes.saturating_add_signed(row.bytes_left());
             }
         }
         let Some(group) = self.group(row) else {

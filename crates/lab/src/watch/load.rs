@@ -11,7 +11,7 @@
 use std::fmt;
 
 use peerglass_core::Peer;
-use peerglass_trace::filter::Look;
+use peerglass_trace::internal::corrected;
 use peerglass_trace::{Record, What};
 use serde::Serialize;
 
@@ -89,11 +89,12 @@ impl Load {
                 carried.received += 1;
                 carried.bytes_received += bytes;
             }
-            What::Step { .. } if record.is_state() => {
-                let sent = &mut self.of(record.peer).bytes_sent;
-                *sent = sent.saturating_add_signed(record.view().bytes_left());
+            _ => {
+                if let Some((_, bytes)) = corrected(&record.what) {
+                    let sent = &mut self.of(record.peer).bytes_sent;
+                    *sent = sent.saturating_add_signed(bytes);
+                }
             }
-            _ => {}
         }
     }
 

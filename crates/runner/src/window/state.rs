@@ -17,7 +17,7 @@ pub(super) fn is_state(record: &Record) -> bool {
             matches!(
                 step.name,
                 "admit" | "replace" | "evict" | "resume" | "block"
-            ) || record.is_state() && record.view().correction().is_none()
+            ) || record.is_state() && !record.view().is_correction()
                 || stated_key(record).is_some()
         }
         _ => false,

@@ -261,11 +261,10 @@ impl Counts {
             }
             Some(Kind::Received) => self.count(name(), Counted::Received, 1),
             Some(Kind::Dropped) => self.count(name(), Counted::Dropped, 1),
-            Some(Kind::Step) if row.is_state() => {
-                if let Some(name) = row.corrected_type() {
-                    self.count(name, Counted::Bytes, row.bytes_left());
-                }
+            Some(Kind::Step) if row.is_correction() => {
+                self.count(row.corrected_type(), Counted::Bytes, row.bytes_left());
             }
+            Some(Kind::Step) if row.is_state() => {}
             Some(Kind::Step) => self.count(name(), Counted::Steps, 1),
             _ if row.name.is_some() => {
                 self.count(format!("{} {}", row.kind, name()), Counted::Happened, 1)

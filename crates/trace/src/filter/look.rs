@@ -55,12 +55,10 @@ pub trait Look {
     fn is_state(&self) -> bool {
         self.protocol() == Some(STATE.protocol) && self.operation_number() == Some(STATE.number)
     }
-    /// The bytes that it adds to its peer's count, if it is a
-    /// [correction](peerglass_record::internal#corrections).
+    /// Whether it is a [correction](peerglass_record::internal#corrections). This needs no contents.
     #[doc(hidden)]
-    fn correction(&self) -> Option<i64> {
-        let name = self.name().filter(|name| sign(name).is_some())?;
-        signed(name, &*self.field(AMOUNT).filter(|_| self.is_state())?)
+    fn is_correction(&self) -> bool {
+        self.name().and_then(sign).is_some() && self.is_state()
     }
     /// The bytes that it adds to those that have left its peer. Every view counts with this.
     #[doc(hidden)]
@@ -69,20 +67,24 @@ pub trait Look {
             Some(Kind::Sent) => self
                 .bytes()
                 .map_or(0, |it| it.try_into().unwrap_or(i64::MAX)),
-            Some(Kind::Step) => self.correction().unwrap_or(0),
+            Some(Kind::Step) if self.is_correction() => {
+                let amount = self.name().zip(self.field(AMOUNT));
+                amount
+                    .and_then(|(name, amount)| signed(name, &amount))
+                    .unwrap_or(0)
+            }
             _ => 0,
         }
     }
     /// The protocol and the name of the messages that a correction is about, as one text.
     #[doc(hidden)]
-    fn corrected_type(&self) -> Option<String> {
-        self.correction()?;
+    fn corrected_type(&self) -> String {
         let [protocol, name] =
             [PROTOCOL, MESSAGE].map(|field| match self.field(field).as_deref() {
                 Some(Value::Text(text)) => text.clone(),
                 _ => String::new(),
             });
-        Some(format!("{protocol} {name}").trim_start().to_owned())
+        format!("{protocol} {name}").trim_start().to_owned()
     }
     /// Its fields as JSON text, if that is how it holds them.
     #[doc(hidden)]

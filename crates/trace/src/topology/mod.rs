@@ -132,14 +132,6 @@ pub struct Traffic {
     pub bytes: u64,
 }
 
-impl Traffic {
-    /// Counts a record that passes [`Topology::TRAFFIC`].
-    fn count<L: Look + ?Sized>(&mut self, row: &L) {
-        self.messages += 1;
-        self.bytes += row.bytes().unwrap_or_default();
-    }
-}
-
 /// Kinds of links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Link {
@@ -172,9 +164,15 @@ impl Topology {
     pub const ROLES: &'static str =
         "((kind == event && type == mode) || (kind == step && proto == state && type == role))";
 
-    /// A filter for the records that count as traffic.
+    /// Adds to the traffic from one peer to another, if it counts that.
     #[doc(hidden)]
-    pub const TRAFFIC: &'static str = "kind == sent";
+    pub fn count_traffic(&mut self, from: Peer, to: Peer, messages: u64, bytes: i64) {
+        if self.counts_traffic {
+            let traffic = self.traffic.entry((from, to)).or_default();
+            traffic.messages += messages;
+            traffic.bytes = traffic.bytes.saturating_add_signed(bytes);
+        }
+    }
 
     /// Nobody is there yet.
     #[must_use]
@@ -307,6 +305,10 @@ impl Topology {
     /// Looks at the next record.
     pub fn add<L: Look + ?Sized>(&mut self, row: &L) -> Option<Change> {
         let (now, peer) = (row.time(), row.peer());
+        if row.is_correction() {
+            self.count_traffic(peer, row.other()?, 0, row.bytes_left());
+            return None;
+        }
         self.now = self.now.max(now);
         if peer.index() >= MAX_PEERS {
             return None;
@@ -336,9 +338,8 @@ impl Topology {
                 }
                 None
             }
-            Some(Kind::Sent) if self.counts_traffic => {
-                let traffic = self.traffic.entry((peer, row.other()?)).or_default();
-                traffic.count(row);
+            Some(Kind::Sent) => {
+                self.count_traffic(peer, row.other()?, 1, row.bytes_left());
                 None
             }
             Some(Kind::Fault) if row.name() == Some("cut") => {

@@ -2,16 +2,15 @@
 //!
 //! Rates are computed for thousands of flows at each change, so neither search nor hash: flows and
 //! links sit in numbered places, freed places are taken again, and each knows the places of its
-//! others. Only what comes from outside, an id or a peer, is searched.
-
-use std::collections::BTreeMap;
+//! others. Only what comes from outside, an id or a peer, is hashed.
 
 use core::time::Duration;
 
 use peerglass_core::{Peer, Time};
+use rustc_hash::FxHashMap;
 
 /// A direction of a peer's access.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Direction {
     Up,
     Down,
@@ -24,8 +23,8 @@ pub(super) type LinkId = (Peer, Direction);
 pub(super) struct Table {
     pub(super) flows: Vec<Active>,
     pub(super) links: Vec<Shared>,
-    by_id: BTreeMap<u64, u32>,
-    by_link: BTreeMap<LinkId, u32>,
+    by_id: FxHashMap<u64, u32>,
+    by_link: FxHashMap<LinkId, u32>,
     free_flows: Vec<u32>,
     free_links: Vec<u32>,
 }

@@ -207,7 +207,7 @@ impl Builder {
             Kind::Received | Kind::Dropped => self.arrived(record),
             Kind::Timer => self.timer(record),
             Kind::Unreachable => {}
-            Kind::Step if record.correction().is_some() => {}
+            Kind::Step if record.is_correction() => {}
             Kind::Step if record.is_state() => self.state(record),
             _ => self.other(kind, record),
         }

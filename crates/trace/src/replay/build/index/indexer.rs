@@ -152,7 +152,7 @@ impl Indexer {
                 }
             }
             Kind::Timer | Kind::Unreachable => {}
-            Kind::Step if is_state && record.correction().is_some() => keep = Keep::Nothing,
+            Kind::Step if is_state && record.is_correction() => keep = Keep::Nothing,
             Kind::Step if is_state => keep = self.state(record, class)?,
             _ => keep = self.other(record, class, is_new),
         }

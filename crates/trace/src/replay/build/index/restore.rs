@@ -216,7 +216,7 @@ impl Builder {
             Kind::Received | Kind::Dropped if record.cause().is_some() => {}
             Kind::Sent | Kind::Received | Kind::Dropped => self.see_message(record),
             Kind::Timer | Kind::Unreachable => {}
-            Kind::Step if record.correction().is_some() => {}
+            Kind::Step if record.is_correction() => {}
             Kind::Step if record.is_state() => self.recall_shown(record),
             _ => {
                 self.narration.see(kind, record);
