@@ -104,6 +104,12 @@ impl TopologyLog {
             What::Sent { to, bytes, .. } if *bytes < CORRECTION.into() => {
                 self.push(record, *to, *bytes as u32);
             }
+            What::Step { step, .. } if let Some((_, bytes)) = corrected(&record.what) => {
+                let what = u32::try_from(NO_CHANGE + bytes).ok();
+                let what = what.filter(|it| (CORRECTION..STEP).contains(it));
+                let other = step.fields.peer().unwrap_or(record.peer);
+                self.push(record, other, what.unwrap_or(WHOLE));
+            }
             What::Step { operation, step } if !record.is_state() => match step.fields.peer() {
                 Some(_) if step.name == "block" && is_index_block(&record.view()) => {}
                 Some(other) => {
