@@ -307,7 +307,8 @@ class Kademlia(Protocol):
             self.rejoin_delay = 0.0
         if lookup.job == "join":
             cx.emit("joined", contacts=len(self.keys))
-            for bits in range(max(self.buckets, default=0)):  # those beyond the closest contact
+            # Refreshes the buckets beyond the closest contact.
+            for bits in range(max(self.buckets, default=0) if closest else 0):
                 self.look_up("refresh", self.key ^ (1 << (BITS - 1 - bits)), None, cx)
         elif lookup.ask is not None:
             value = lookup.value or (None if closest else UNANSWERED)

@@ -72,8 +72,9 @@ class Request(Generic[T]):
         """Advances the simulation until the operation has ended, and returns its result.
 
         Raises `PeerglassError` if it fails, its peer goes down, or the scenario ends first. The
-        download of a content with `resume` waits for its peer to restart. A lookup, put or share
-        that no peer has answered returns its result with a warning.
+        download of a content with `resume` waits for its peer to restart; its steps and cost are
+        those of the first attempt. A lookup, put or share that no peer has answered returns its
+        result with a warning.
         """
         simulation = self._simulation
         simulation._run_while(lambda: not self.done, "change")

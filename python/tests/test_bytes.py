@@ -71,7 +71,11 @@ class Case:
         content = {"name": "f", "size": f"{self.size} B", "publishers": 1, "publish_at": 12}
         content |= {"publishers_from": {"peers": [0]}, "fetchers": 1, "fetch_at": START}
         keys = {
-            "pieces": {"protocol": Pieces, "graph": [(0, 1)], "asks": [pg.ask(0, self.size, at=START)]},
+            "pieces": {
+                "protocol": Pieces,
+                "graph": [(0, 1)],
+                "asks": [pg.ask(0, self.size, at=START)],
+            },
             "python swarm": {"protocol": pg.Swarm, "content": [content]},
             "rust swarm": {"content": [content]},
         }[self.protocol]
@@ -132,7 +136,7 @@ def test_faults_and_counts_agree_with_arithmetic(case):
 def test_the_command_counts_the_same_bytes_in_every_group(size, tmp_path):
     case = Case("crash", size, 0, "queue", "pieces")
     folder = case.simulate().save(tmp_path / "run")
-    for by in ("kind", "type", "peer", "pair", "500ms"):
+    for by in ("kind", "type", "peer", "pair", "70ms", "500ms"):
         command = [sys.executable, "-m", "peerglass", "inspect", folder, "--by", by, "--json"]
         output = subprocess.run(command, capture_output=True, check=True).stdout
         groups = [group["bytes"] for group in json.loads(output)["groups"].values()]
@@ -154,3 +158,17 @@ def test_a_message_that_waits_in_a_link_can_be_dropped_delayed_copied_and_delive
     run = sim.finish()
     arrivals = [round(int(row["t_ns"]) / 1e9, 1) for row in run.rows("kind == received")]
     assert arrivals == [0.5, 2.5, 2.5, *(second + 0.5 for second in range(3, 15)), 21.5]
+
+
+@pytest.mark.parametrize("link", ["up", "down"])
+def test_on_a_fifo_link_only_the_first_waiting_message_can_be_delivered(link):
+    network = {link: "8000 bit/s", "latency": "5 ms"}
+    lab = pg.Scenario(Pieces, peers=2, duration=60, network=network, model={"fifo": True})
+    sim = lab.start(seed=1)
+    sim.ask(0, 1000)
+    sim.run_for(0.5)
+    first, second, *_ = sorted(sim.in_flight, key=lambda it: it.message)
+    with pytest.raises(pg.PeerglassError):
+        sim.deliver(second)
+    sim.deliver(first)
+    assert sorted(it.message for it in sim.in_flight) == list(range(1, PIECES))

@@ -27,7 +27,8 @@ const HALVINGS: u32 = 7;
 pub(crate) struct Isolation {
     /// The number of joins that were scheduled.
     attempts: u32,
-    /// The contacts that were evicted last. The first peer of a network has no bootstrap peers.
+    /// The first contacts that were evicted once none responded. The first peer of a network has
+    /// no bootstrap peers.
     lost: Vec<Peer>,
 }
 

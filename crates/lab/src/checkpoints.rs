@@ -50,6 +50,7 @@ pub(crate) fn memory(stats: &Stats, totals: &Totals, bytes_per_event: Option<u64
     let events: u64 = totals.events().iter().map(|(_, count)| count).sum();
     stats.memory as u64
         + stats.peers as u64 * PEER
-        + stats.pending as u64 * PENDING
+        // Packets in links are no pending events.
+        + (stats.pending as u64).max(stats.in_flight) * PENDING
         + events * bytes_per_event.unwrap_or(EVENT)
 }

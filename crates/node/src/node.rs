@@ -298,7 +298,7 @@ impl Node {
         }
     }
 
-    /// Finds the best valid value under `key`.
+    /// Finds the best valid value under `key`. Returns `None` also if no peer has answered.
     pub async fn get_value(&self, key: Vec<u8>) -> Result<Option<Arc<[u8]>>, AskError> {
         match self.ask(Ask::GetValue { key }).await?.next().await? {
             Answer::Value { value } => Ok(value),

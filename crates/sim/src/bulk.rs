@@ -172,7 +172,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         // A packet that a link is serving already has taken no capacity from this stream.
         let busy = |peer, direction| self.shard.slot(peer)?.links.as_ref()?.busy_until(direction);
         let busy = busy(from, Direction::Up).max(busy(to, Direction::Down));
-        let ready = busy.map_or(connected, |busy| busy.max(connected));
+        let ready = [connected, busy.unwrap_or(now)];
         let path = (self.world.transport, self.path((from, to)));
         if let Some(bulk) = &mut self.shard.bulk {
             if bulk.len() == 0 {

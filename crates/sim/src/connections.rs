@@ -14,6 +14,7 @@ use peerglass_core::{Peer, Protocol, Rng, Time};
 use peerglass_record::Recorder;
 use rustc_hash::FxHashMap;
 
+use crate::links::Queued;
 use crate::network::transport::{
     HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
 };
@@ -33,6 +34,15 @@ pub(crate) const RETRANSMISSIONS: u64 = 0x7265_7365_6e64_2121;
 pub(crate) enum Lane {
     Packets,
     Stream,
+}
+
+/// A packet's connection at the time of sending.
+#[derive(Clone, Copy)]
+pub(crate) struct Handshake {
+    /// How long it takes to become ready.
+    wait: Duration,
+    /// How often it has measured the round trip.
+    samples: u8,
 }
 
 /// The connections of one peer.
@@ -166,15 +176,24 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         heard.is_some_and(|at| now < at + self.world.transport.detection(false))
     }
 
-    /// Returns how long a message outside streams waits for handshakes and retransmissions, or
-    /// `None` if its connection times out.
-    pub(crate) fn connection_delay(&mut self, packet: &Packet, bytes: u64) -> Option<Duration> {
+    /// Returns what a message outside streams needs of its connection.
+    pub(crate) fn handshake(&mut self, packet: &Packet) -> Handshake {
         let (ready, samples) = self.dial(packet, Lane::Packets);
+        let wait = ready.since(self.shard.now);
+        Handshake { wait, samples }
+    }
+
+    /// Returns how long a message that has passed its uplink waits for handshakes and
+    /// retransmissions, or `None` if its connection times out.
+    pub(crate) fn connection_delay(&mut self, queued: &Queued<P>) -> Option<Duration> {
+        let (packet, bytes) = (&queued.packet, queued.parcel.bytes.into());
+        let Handshake { wait, samples } =
+            queued.handshake.unwrap_or_else(|| self.handshake(packet));
         let world = self.world;
         let loss = world.loss(packet.from, packet.to);
         let timeout = || probe_timeout(world.route(packet.from, packet.to).round_trip, samples);
         let rng = &mut Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, packet.order);
         let lost = retransmission_after(packets(bytes), loss, &timeout, rng)?;
-        Some(ready.since(self.shard.now) + lost)
+        Some(wait + lost)
     }
 }

@@ -222,6 +222,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.launch(stamp_of(packet, arrives), queued.parcel, cause);
         } else if self.must_queue(from, Direction::Up) {
             self.reserve_copy(&mut queued);
+            queued.handshake = self.connects(&queued).then(|| self.handshake(&packet));
             self.queue(from, Direction::Up, queued);
         } else {
             self.leave_uplink(queued);
@@ -254,14 +255,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// A packet has passed its sender's uplink. On a connection it may wait for a handshake or a
     /// retransmission.
     pub(crate) fn leave_uplink(&mut self, queued: Queued<P>) {
-        if self.world.transport == Transport::Ideal || self.faults_of(&queued, 0).cut {
+        if !self.connects(&queued) {
             return self.transmit(queued);
         }
-        match self.connection_delay(&queued.packet, queued.parcel.bytes.into()) {
+        match self.connection_delay(&queued) {
             None => self.discard(queued, DropCause::Loss),
             Some(Duration::ZERO) => self.transmit(queued),
             Some(delay) => self.hold_for_connection(self.shard.now + delay, queued),
         }
+    }
+
+    /// Returns whether a packet needs a connection, and no partition keeps it from dialling.
+    fn connects(&self, queued: &Queued<P>) -> bool {
+        self.world.transport != Transport::Ideal && !self.faults_of(queued, 0).cut
     }
 
     /// A packet leaves its sender, and the network decides its outcome.

@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, VecDeque};
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
 
+use crate::deliver::packet_of;
+use crate::network::Packet;
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Stage};
 use crate::slab::Slab;
@@ -95,7 +97,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             let input = Input::Packet(parcel);
             return self.shard.push(stamp, Pending { cause, input });
         }
-        let (from, to) = link(stamp);
+        let Packet { from, to, .. } = packet_of(stamp);
         let key = self.shard.fifo.parcels.insert(parcel);
         let end = self.shard.fifo.end(from, to);
         end.hold(stamp.order, Some((stamp, key, cause)));
@@ -106,6 +108,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     pub(crate) fn vacate(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
             self.shard.fifo.end(from, to).vacate(order);
+            // What it held up must not reach another thread within the lookahead.
+            let earliest = self.shard.now + self.world.network.min_latency();
+            self.shard.fifo.block(from, to, earliest);
             self.release(from, to);
         }
     }
@@ -136,11 +141,6 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 }
 
-/// Returns the sender and the receiver of a packet.
-fn link(stamp: Stamp) -> (Peer, Peer) {
-    (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest))
-}
-
 impl<P: Protocol> Fifo<P> {
     pub(crate) const fn new() -> Self {
         Self {
@@ -163,9 +163,16 @@ impl<P: Protocol> Fifo<P> {
     pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
         let packets = self.outbound.values_mut().flat_map(Outbound::departures);
         packets.map(|(stamp, key, sent)| {
-            let (from, to) = link(*stamp);
+            let Packet { from, to, .. } = packet_of(*stamp);
             (from, stamp.order, to, &self.parcels[*key], sent)
         })
+    }
+
+    /// Returns whether an earlier message of a packet's link has not been launched.
+    pub(crate) fn holds_before(&self, Packet { from, to, order }: Packet) -> bool {
+        let end = self.outbound.get(&(from, to));
+        let first = end.and_then(|end| end.held.front());
+        first.is_some_and(|(first, _)| *first < order)
     }
 
     /// Lets no packet that leaves on a link from now on arrive before `time`.

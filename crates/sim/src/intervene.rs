@@ -79,13 +79,17 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     fn deliver_now(&mut self, stamp: Stamp) -> bool {
-        let (packet, mut overtakes) = (packet_of(stamp), false);
+        let packet = packet_of(stamp);
+        let mut overtakes = self.shard_of(packet.from).fifo.holds_before(packet);
         self.in_flight(&mut |it| {
             overtakes |= (it.from, it.to) == (packet.from, packet.to)
                 && it.due.is_some_and(|due| due.order < stamp.order);
         });
         if self.world.fifo && overtakes {
             return false;
+        }
+        if self.is_cut_off(stamp) {
+            return self.impair_waiting(stamp, LinkFault::Cut);
         }
         let Some(pending) = self.take_packet(stamp).or_else(|| self.take_waiting(stamp)) else {
             return false;
@@ -107,6 +111,16 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             let (key, place, _) = links.departures().find(|(key, ..)| is_it(*key))?;
             Some((peer, place, key))
         })
+    }
+
+    /// Returns whether a packet waits at its sender, and would be dropped if it left now.
+    fn is_cut_off(&self, stamp: Stamp) -> bool {
+        let is_cut = |(peer, place, key): (Peer, Place, usize)| {
+            let queued = self.slot(peer)?.links.as_ref()?.packet(key);
+            let faults = (self.world.link_rules).faults_for(peer, queued.packet.to, queued.faults);
+            Some(place != Place::Link(Direction::Down) && faults.cut)
+        };
+        self.find_waiting(stamp).and_then(is_cut) == Some(true)
     }
 
     /// Takes a packet from a link, as if the link had no limit.

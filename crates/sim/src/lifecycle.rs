@@ -5,9 +5,9 @@
 //!   Waiting ──join──▶ Up ──crash, panic──▶ Down ──restart──▶ Up …
 //! ```
 //!
-//! A crash takes nothing with it but the peer's future: its protocol and host stay to be looked at,
-//! its messages that have left still arrive, those in its links are lost, and its timers, being of a
-//! life that is over, fire no more. A restart makes the protocol anew from what it had saved ([`crate::disk`]).
+//! After a crash, a peer's protocol and host stay to be looked at. Its messages that have left still
+//! arrive, those in its links are lost, and its timers never fire. A restart makes the protocol anew
+//! from what it had saved ([`crate::disk`]).
 
 use core::any::Any;
 use std::borrow::Cow;

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause};
 
+use crate::connections::Handshake;
 use crate::link_rules::LinkFaults;
 use crate::meter::{Account, Meter, Movement, next_reading};
 use crate::network::flow::Direction;
@@ -39,6 +40,9 @@ pub(crate) struct Queued<P: Protocol> {
     pub(crate) faults: LinkFaults,
     /// The sender's counter for a duplicate, if that must precede the sender's later messages.
     pub(crate) copy_order: Option<u64>,
+    /// Its connection when it entered the uplink. All packets of a burst then wait equally long for
+    /// the handshake, and keep the spacing that the link gave them.
+    pub(crate) handshake: Option<Handshake>,
 }
 
 /// Where a packet waits.
@@ -137,15 +141,15 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Makes a message of a stream wait for the packets of its sender in the receiver's downlink.
+    /// Makes a message of a stream wait for earlier packets of its sender in the receiver's downlink.
     /// Gives it back if there are none.
     pub(crate) fn follow_packets(&mut self, queued: Queued<P>) -> Option<Queued<P>> {
-        let Packet { from, to, .. } = queued.packet;
+        let Packet { from, to, order } = queued.packet;
         let Links {
             packets, backlogs, ..
         } = self.links(to);
         let key = packets.insert(queued);
-        let is_ahead = |key| packets[key].packet.from == from;
+        let is_ahead = |key| packets[key].packet.from == from && packets[key].packet.order < order;
         let waits = backlogs[Direction::Down as usize].follow(key, &is_ahead);
         (!waits).then(|| packets.remove(key))
     }
@@ -189,7 +193,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Some((key, _)) = first.filter(|(_, leaves)| *leaves <= now) else {
             self.meter_progress(peer);
             self.read_meter(peer);
-            return self.wake_link(peer, direction);
+            // The count stays exact while the link is paused.
+            return self.wake_link(peer, direction, resumes);
         };
         let queued = self.take_queued(peer, place, key, Movement::Left);
         match direction {
@@ -241,7 +246,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             let rate = self.link_of(peer, direction).rate;
             let links = self.shard.own(peer).links.as_mut();
             if links.is_some_and(|it| it.backlogs[direction as usize].retime(now, rate, resumes)) {
-                self.wake_link(peer, direction);
+                self.wake_link(peer, direction, Time::ZERO);
             }
         }
     }
@@ -282,13 +287,14 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if let Some((_, bytes)) = self.links(peer).backlogs[direction as usize].first() {
             self.overtake_streams((peer, direction), bytes);
         }
-        self.wake_link(peer, direction);
+        self.wake_link(peer, direction, Time::ZERO);
     }
 
-    /// Schedules the departure of a link's first packet, or an earlier reading of the meter.
-    fn wake_link(&mut self, peer: Peer, direction: Direction) {
+    /// Schedules the departure of a link's first packet, or an earlier reading of the meter that is
+    /// not before `earliest`.
+    fn wake_link(&mut self, peer: Peer, direction: Direction, earliest: Time) {
         let reading = match direction {
-            Direction::Up => next_reading(self.shard.now),
+            Direction::Up => next_reading(self.shard.now.max(earliest)),
             Direction::Down => Time::MAX,
         };
         let links = self.links(peer);
@@ -341,6 +347,7 @@ impl<P: Protocol> Queued<P> {
             sent,
             faults: LinkFaults::default(),
             copy_order: None,
+            handshake: None,
         }
     }
 

@@ -290,6 +290,42 @@ fn uplink(buffer: u64) -> Sim {
 }
 
 #[test]
+fn a_burst_on_a_new_connection_keeps_the_rate_of_its_uplink() {
+    let mut sim = uplink(Link::BUFFER);
+    sim.use_transport(Transport::Quic);
+    (sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), 100, 1_000))).unwrap();
+    sim.run_until_idle(1_000);
+    assert_eq!(arrivals(&sim, 1), Vec::from_iter((251..=350).map(ms)));
+}
+
+#[test]
+fn a_stream_behind_a_packet_goes_on_when_a_throttle_ends() {
+    let network = Network {
+        bulk: Some(16 << 10),
+        ..Network::default()
+    };
+    let mut sim = world(1, 2, network);
+    let throttle = PeerFault::Access(Some(Access::of(8_000, 8_000)));
+    sim.fault_at(Time::ZERO, Peer(0), throttle).unwrap();
+    for bytes in [10_000, 20_000] {
+        (sim.command_at(ms(1), Peer(0), send_many(Peer(1), 1, bytes))).unwrap();
+    }
+    (sim.fault_at(ms(1000), Peer(0), PeerFault::Access(None))).unwrap();
+    sim.run_until_idle(100);
+    assert_eq!(arrivals(&sim, 1), [ms(1050); 2]);
+}
+
+#[test]
+fn a_long_freeze_takes_few_events() {
+    let mut sim = uplink(Link::BUFFER);
+    (sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), 1, 100_000))).unwrap();
+    let lasting = Duration::from_secs(1_000_000);
+    (sim.fault_at(ms(10), Peer(0), PeerFault::Freeze { lasting })).unwrap();
+    assert_eq!(sim.run_until_idle(20), Stop::Idle);
+    assert_eq!(arrivals(&sim, 1), [ms(150) + lasting]);
+}
+
+#[test]
 fn packets_that_find_the_buffer_full_do_not_count() {
     let mut sim = uplink(3_500);
     (sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), 10, 1_000))).unwrap();

@@ -11,7 +11,8 @@ pub type Tag = u64;
 #[derive(Clone, Debug)]
 pub enum Command {
     /// Join the network through these contacts. Answered by
-    /// [`Event::Joined`](crate::Event::Joined).
+    /// [`Event::Joined`](crate::Event::Joined). If no peer responds, the join is repeated, and so
+    /// is that event.
     Join {
         /// Peers to start from.
         contacts: Vec<Peer>,

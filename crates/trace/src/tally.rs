@@ -146,15 +146,7 @@ impl Tallies {
     /// When it would be in a group beyond [`MAX_GROUPS`].
     pub fn add<L: Look + ?Sized>(&mut self, row: &L) -> Result<(), TooManyGroups> {
         if row.is_correction() {
-            let group = match self.by {
-                By::Kind => Some(Group::Word(Kind::Sent.name().to_owned())),
-                By::Type => Some(Group::Word(row.corrected_type())),
-                By::Pair => row.other().map(|to| Group::Pair(row.peer(), to)),
-                By::Peer | By::Time(_) => self.group(row),
-            };
-            if let Some(tally) = group.map(|group| self.tally(group)).transpose()? {
-                tally.bytes = tally.bytes.saturating_add_signed(row.bytes_left());
-            }
+            self.correct(row)?;
         }
         let Some(group) = self.group(row) else {
             return Ok(());
@@ -169,6 +161,38 @@ impl Tallies {
             Some(Kind::Received) => tally.received += 1,
             Some(Kind::Dropped) => tally.dropped += 1,
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// Applies a correction to the group of the messages that it is about.
+    fn correct<L: Look + ?Sized>(&mut self, row: &L) -> Result<(), TooManyGroups> {
+        let group = match self.by {
+            By::Kind => Some(Group::Word(Kind::Sent.name().to_owned())),
+            By::Type => Some(Group::Word(row.corrected_type())),
+            By::Pair => row.other().map(|to| Group::Pair(row.peer(), to)),
+            By::Peer | By::Time(_) => self.group(row),
+        };
+        let Some(group) = group else {
+            return Ok(());
+        };
+        let bytes = row.bytes_left();
+        let tally = self.tally(group.clone())?;
+        tally.bytes = tally.bytes.saturating_add(bytes.max(0).unsigned_abs());
+        // Unsent bytes may have been counted in earlier intervals.
+        let groups = if matches!(self.by, By::Time(_)) {
+            usize::MAX
+        } else {
+            1
+        };
+        let mut unsent = bytes.min(0).unsigned_abs();
+        for (_, tally) in self.groups.range_mut(..=group).rev().take(groups) {
+            let taken = unsent.min(tally.bytes);
+            tally.bytes -= taken;
+            unsent -= taken;
+            if unsent == 0 {
+                break;
+            }
         }
         Ok(())
     }

@@ -83,6 +83,8 @@ pub(super) async fn announce(
             // Kubo drops a record without addresses. On a LAN, receivers ask their neighbours.
             if record.is_due(&addresses, stored)
                 && !(is_public && addresses.is_empty())
+                // Without contacts, each attempt would dial the public entry peers.
+                && !(is_public && node()?.status().await.ok()?.contacts == 0)
                 && matches!(node()?.provide(Ask::JoinPlace(root)).await, Ok(1..))
             {
                 record = Record { addresses, stored };

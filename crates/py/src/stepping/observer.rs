@@ -211,6 +211,7 @@ impl Observed {
                 let event = Named::of(record, event.name, &event.fields);
                 self.events.push((record.peer, event));
             }
+            // A correction is no field of its peer.
             What::Step { .. } if corrected(&record.what).is_some() => return,
             What::Step { step, .. } if record.is_state() => self.show(record, step),
             _ => return,

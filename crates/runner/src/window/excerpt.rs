@@ -6,6 +6,8 @@ use peerglass_core::{KeySeed, Peer, Time};
 use peerglass_record::{Capture, Record, Recorder, View, What};
 use peerglass_trace::partial::PARTIAL;
 
+use peerglass_trace::filter::Look;
+
 use super::Phases;
 use super::state::{State, is_state, stated_key};
 
@@ -65,6 +67,7 @@ impl Excerpt {
         };
         filter.matches(&view)
             || matches!(record.what, What::Sent { to, .. } if filter.matches(&receipt(to)))
+            || view.is_correction() && view.other.is_some_and(|to| filter.matches(&receipt(to)))
     }
 
     fn hold(&mut self, record: &Record) {

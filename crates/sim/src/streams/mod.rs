@@ -116,13 +116,14 @@ impl Streams {
         }
     }
 
-    /// Appends a message to a stream, which sends nothing before `ready`.
+    /// Appends a message to a stream, which sends nothing before its handshakes are complete and
+    /// its links are free. `ready` has these two times.
     pub(crate) fn push(
         &mut self,
         now: Time,
         pair: Pair,
         (transport, path): (Transport, Path),
-        ready: Time,
+        ready: [Time; 2],
         item: Item,
     ) {
         self.run(now);

@@ -42,7 +42,9 @@ pub(super) struct Stream {
     /// The offset at which slow start began.
     origin: u64,
     /// The end of the handshakes, before which nothing is sent.
-    ready: Time,
+    connected: Time,
+    /// The end of the packets that its links were serving when it began.
+    links_free: Time,
     /// When an outage began to hold up a message, unless the stream has resumed since.
     stalled: Option<Time>,
     /// When the first message of the queue began to leave, and when its progress was last reported.
@@ -70,7 +72,8 @@ impl Stream {
             offset: 0,
             segment: None,
             origin: 0,
-            ready: Time::ZERO,
+            connected: Time::ZERO,
+            links_free: Time::ZERO,
             stalled: None,
             began: Time::ZERO,
             reported: Time::ZERO,
@@ -79,13 +82,14 @@ impl Stream {
         }
     }
 
-    pub(super) fn push(&mut self, now: Time, ready: Time, item: Item) {
+    pub(super) fn push(&mut self, now: Time, [connected, links_free]: [Time; 2], item: Item) {
         if self.has_expired(now) {
             self.origin = self.offset;
         }
         if self.queue.is_empty() {
-            self.ready = self.ready.max(ready);
-            self.began = self.ready.max(now);
+            self.connected = self.connected.max(connected);
+            self.links_free = links_free;
+            self.began = self.ready().max(now);
             self.reported = self.began;
         }
         let start = self.queue.back().map_or(self.offset, |(end, _)| *end);
@@ -95,6 +99,12 @@ impl Stream {
     pub(super) fn set_path(&mut self, now: Time, path: Path, wires: &mut Wires) {
         if path != self.path {
             self.interrupt(now, wires);
+            if (path.up, path.down) != (self.path.up, self.path.down) {
+                // That estimate was for other rates.
+                self.links_free = now;
+                self.began = self.began.min(self.ready().max(now));
+                self.reported = self.reported.min(self.ready().max(now));
+            }
             self.path = path;
         }
     }
@@ -124,8 +134,8 @@ impl Stream {
             }
         }
         self.stalled = None;
-        if now < self.ready {
-            return Ok(Some(self.ready));
+        if now < self.ready() {
+            return Ok(Some(self.ready()));
         }
         self.fill_buffer(wires);
         self.release(now, wires);
@@ -293,6 +303,10 @@ impl Stream {
 
     pub(super) fn is_empty(&self) -> bool {
         self.queue.is_empty() && self.lingering.is_empty()
+    }
+
+    fn ready(&self) -> Time {
+        self.connected.max(self.links_free)
     }
 
     fn id(&self) -> u64 {
