@@ -10,11 +10,12 @@ import subprocess
 import sys
 import warnings
 from dataclasses import dataclass
-
-import pytest
-from sizes import sampled
+from pathlib import Path
+from typing import Any
 
 import peerglass as pg
+import pytest
+from sizes import sampled
 
 START, AT, END = 20, 21.53, 23
 LATENCY = 0.005
@@ -37,16 +38,16 @@ FAULTS = {
 SILENCING = {"crash", "freeze", "partition", "total loss"}
 
 
-def on_links(peer):
+def on_links(peer: int) -> Any:
     return {"senders": [0]} if peer == 0 else {"receivers": [1]}
 
 
 class Pieces(pg.Protocol):
-    def on_command(self, size, cx):
+    def on_command(self, size: int, cx: pg.Context) -> None:
         for piece in range(PIECES):
             cx.send(1, piece, size=size)
 
-    def on_message(self, sender, message, cx):
+    def on_message(self, sender: pg.Peer, message: int, cx: pg.Context) -> None:
         pass
 
 
@@ -60,14 +61,14 @@ class Case:
     protocol: str
 
     @property
-    def rate(self):
+    def rate(self) -> int:
         """In bytes a second. A download is one file, and needs room for its lookups."""
         return self.size * PIECES // 4 if self.protocol == "pieces" else max(self.size // 4, 4000)
 
-    def link(self, rate):
+    def link(self, rate: int) -> dict[str, str]:
         return {("up", "down")[self.peer]: f"{8 * rate} bit/s"}
 
-    def simulate(self):
+    def simulate(self) -> pg.Run:
         content = {"name": "f", "size": f"{self.size} B", "publishers": 1, "publish_at": 12}
         content |= {"publishers_from": {"peers": [0]}, "fetchers": 1, "fetch_at": START}
         keys = {
@@ -87,7 +88,7 @@ class Case:
             keys |= {"peers": 2, "duration": END, "network": network, "watch": True}
             return pg.Scenario(faults=faults, **keys).simulate(1)
 
-    def capacity(self, until):
+    def capacity(self, until: float) -> float:
         """The bytes that the limited link can carry between START and `until`."""
         share = {"throttle": 0.25, "crash": 0, "freeze": 0}.get(self.fault, 1)
         return self.rate * (min(until, AT) - START + share * max(until - AT, 0))
@@ -98,7 +99,7 @@ CASES = itertools.product(
 )
 
 
-def uploaded(run, at):
+def uploaded(run: pg.Run, at: float) -> int:
     """Each kind of edge between two peers has all their traffic."""
     return max(edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0")
 
@@ -108,7 +109,7 @@ def uploaded(run, at):
     sampled(itertools.starmap(Case, CASES), 3, per=lambda case: (case.fault, case.protocol)),
     ids=str,
 )
-def test_faults_and_counts_agree_with_arithmetic(case):
+def test_faults_and_counts_agree_with_arithmetic(case: Case) -> None:
     run = case.simulate()
     messages = [row for row in run.messages if row["from"] == 0 and row["t_ns"] >= START * 1e9]
     arrived = [row for row in messages if row["arrived_ns"] is not None]
@@ -133,7 +134,7 @@ def test_faults_and_counts_agree_with_arithmetic(case):
 
 
 @pytest.mark.parametrize("size", [16_384, 1 << 20])
-def test_the_command_counts_the_same_bytes_in_every_group(size, tmp_path):
+def test_the_command_counts_the_same_bytes_in_every_group(size: int, tmp_path: Path) -> None:
     case = Case("crash", size, 0, "queue", "pieces")
     folder = case.simulate().save(tmp_path / "run")
     for by in ("kind", "type", "peer", "pair", "70ms", "500ms"):
@@ -145,7 +146,9 @@ def test_the_command_counts_the_same_bytes_in_every_group(size, tmp_path):
 
 
 @pytest.mark.parametrize("link", ["up", "down"])
-def test_a_message_that_waits_in_a_link_can_be_dropped_delayed_copied_and_delivered(link):
+def test_a_message_that_waits_in_a_link_can_be_dropped_delayed_copied_and_delivered(
+    link: str,
+) -> None:
     network = {link: "8000 bit/s", "latency": "5 ms"}
     sim = pg.Scenario(Pieces, peers=2, duration=60, network=network).start(seed=1)
     sim.ask(0, 1000)
@@ -161,7 +164,7 @@ def test_a_message_that_waits_in_a_link_can_be_dropped_delayed_copied_and_delive
 
 
 @pytest.mark.parametrize("link", ["up", "down"])
-def test_on_a_fifo_link_only_the_first_waiting_message_can_be_delivered(link):
+def test_on_a_fifo_link_only_the_first_waiting_message_can_be_delivered(link: str) -> None:
     network = {link: "8000 bit/s", "latency": "5 ms"}
     lab = pg.Scenario(Pieces, peers=2, duration=60, network=network, model={"fifo": True})
     sim = lab.start(seed=1)

@@ -133,3 +133,14 @@ pub fn unguard(cell: &str) -> &str {
         .filter(|rest| needs_guard(rest))
         .unwrap_or(cell)
 }
+
+/// Guards a text against formulas. Version 0.1.3 of `peerglass-archive` calls this, and accepts
+/// this version.
+#[doc(hidden)]
+#[must_use]
+pub fn guard(text: &str) -> std::borrow::Cow<'_, str> {
+    match needs_guard(text) {
+        true => format!("'{text}").into(),
+        false => text.into(),
+    }
+}
