@@ -25,7 +25,7 @@ PIECES = 16
 FAULTS = {
     "none": lambda peer, link: [],
     "crash": lambda peer, link: [pg.crash(peer, at=AT)],
-    "freeze": lambda peer, link: [pg.freeze(peer, at=AT, until=END + 1)],
+    "freeze": lambda peer, link: [pg.freeze(peer, at=AT, until=END)],
     "partition": lambda peer, link: [pg.partition([peer], at=AT)],
     "total loss": lambda peer, link: [pg.loss(1.0, at=AT, **on_links(peer))],
     "loss": lambda peer, link: [pg.loss(0.3, at=AT, **on_links(peer))],
@@ -99,9 +99,9 @@ CASES = itertools.product(
 )
 
 
-def uploaded(run: pg.Run, at: float) -> int:
-    """Each kind of edge between two peers has all their traffic."""
-    return max(edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0")
+def uploaded(run: pg.Run, at: float) -> set[int]:
+    """Each kind of edge from p0 has all its traffic. A peer that is down has no contacts."""
+    return {edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0"}
 
 
 @pytest.mark.parametrize(
@@ -123,12 +123,16 @@ def test_faults_and_counts_agree_with_arithmetic(case: Case) -> None:
     by_peer = [row["bytes_sent"] for row in run.peers]
     assert sum(by_peer) == sum(it["bytes"] for it in run.summary["messages"].values())
     assert max(by_peer) == run.summary["watched"]["bytes_sent"]["max"]
-    assert by_peer[0] == uploaded(run, END)
+    if case.fault == "crash":
+        assert uploaded(run, END) <= {by_peer[0]}
+    else:
+        assert uploaded(run, END) == {by_peer[0]}
 
     if case.peer == 0:
-        before = uploaded(run, START - 0.5)
-        for time in (START + 0.5, AT, 22, END):
-            assert uploaded(run, time) - before <= case.capacity(time) + case.rate * 0.05
+        [before] = uploaded(run, START - 0.5)
+        for time in (START + 0.5, AT - 0.01, 22, END):
+            most = before + case.capacity(time) + case.rate * 0.05
+            assert all(count <= most for count in uploaded(run, time))
         if case.protocol == "pieces" and case.fault in {"none", "crash", "freeze", "throttle"}:
             assert by_peer[0] == pytest.approx(case.capacity(END), abs=2)
 

@@ -91,7 +91,9 @@ pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(
         for copy in each::<Copied<'_>>(&index.part(segment, Part::History)?) {
             let entry = copy.entry(&index.forms)?;
             let kind = entry.form.kind;
-            if OF_TOPOLOGY.contains(&kind) || (kind, entry.name()) == (Kind::Event, Some("mode")) {
+            // The index has only examples of corrections. Traffic is counted from the records.
+            let is_change = OF_TOPOLOGY.contains(&kind) && !entry.is_correction();
+            if is_change || (kind, entry.name()) == (Kind::Event, Some("mode")) {
                 topology.add(&entry);
             }
         }
