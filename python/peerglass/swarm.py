@@ -73,6 +73,8 @@ class File:
     asks: list[int] = field(default_factory=list)
     operation: int = 0
     progress: float = 0
+    corrupt: set[Peer] = field(default_factory=set)
+    """The neighbours whose last block was corrupt, and that have offered none since."""
 
     def copies(self, block: int) -> int:
         """Returns how many neighbours have a block."""
@@ -181,6 +183,7 @@ class Swarm(Kademlia):
                 self.on_block(file, sender, block, cx)
             case Block():  # It is corrupt: discard it, and decline for now.
                 self.on_offer(file, sender, (), cx)
+                file.corrupt.add(sender)
         self.serve(file, cx)
 
     def on_timer(self, timer: Any, cx: Context) -> None:
@@ -190,6 +193,8 @@ class Swarm(Kademlia):
         if file.asks and cx.now - file.progress > self.patience:
             self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
         elif file.asks and not file.coming:
+            for peer in sorted(file.corrupt):  # Its slot stays taken if our answer was lost.
+                cx.send(peer, Request(file.key, None))
             self.search(file, cx)
             self.tell(file, list(file.neighbours), cx, greeting=True)
         # An offer, its answer or an acknowledgement may be lost, or its receiver stalled.
@@ -275,6 +280,7 @@ class Swarm(Kademlia):
 
     def on_offer(self, file: File, sender: Peer, blocks: tuple[int, ...], cx: Context) -> None:
         file.coming.pop(sender, None)
+        file.corrupt.discard(sender)
         recent = cx.now - self.patience / 4
         taken = file.have | {block for block, since in file.coming.values() if since > recent}
         offered = [block for block in blocks if file.asks and block not in taken]
