@@ -124,7 +124,13 @@ class Graph:
 
     def _latency(self, ends: tuple[Any, Any], data: Any) -> int | None:
         if isinstance(data, Mapping):
-            if data and all(isinstance(it, Mapping) for it in data.values()):  # of a multigraph
+            if "kind" in data and data.keys() & {"mean", "min", "median"}:
+                data = {"latency": data}  # a model, as in `network`: refused below
+            elif (
+                data
+                and "latency" not in data
+                and all(isinstance(it, Mapping) for it in data.values())
+            ):  # of a multigraph
                 return _least(self._latency(ends, it) for it in data.values())
             others = (str(name) for name in data if name != "latency")
             self._ignored.update(f"`{name}`" for name in others if _LIKE_A_SETTING.search(name))

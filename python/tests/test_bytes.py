@@ -179,3 +179,17 @@ def test_on_a_fifo_link_only_the_first_waiting_message_can_be_delivered(link: st
         sim.deliver(second)
     sim.deliver(first)
     assert sorted(it.message for it in sim.in_flight) == list(range(1, PIECES))
+
+
+@pytest.mark.parametrize("size", [60_000, 10**7])
+@pytest.mark.parametrize("end", [1.003, 1.49, 1.5, 1.501])
+def test_the_count_is_exact_at_the_end_of_a_run(size: int, end: float) -> None:
+    keys: Any = {"network": {"up": "8 Mbit/s"}, "asks": [pg.ask(0, size, at=1)]}
+    run = pg.Scenario(Pieces, peers=2, duration=end, **keys).simulate()
+    assert run.summary["messages"]["value"]["bytes"] == pytest.approx(1e6 * (end - 1), abs=2)
+
+
+def test_throttles_of_two_directions_both_apply() -> None:
+    faults = [pg.throttle(0, up="8000 bit/s", at=0.5), pg.throttle(0, down="8 Mbit/s", at=0.6)]
+    lab = pg.Scenario(Pieces, peers=2, duration=3, asks=[pg.ask(0, 1000, at=1)], faults=faults)
+    assert lab.simulate().summary["messages"]["value"]["bytes"] == pytest.approx(2000, abs=2)

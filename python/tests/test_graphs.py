@@ -169,6 +169,12 @@ def test_what_is_no_graph_is_refused(graph: Any, remedy: str) -> None:
         pg.Scenario(Flood, graph=graph).simulate()
 
 
+@pytest.mark.parametrize("wrap", [lambda it: it, lambda it: {"latency": it}])
+def test_a_latency_model_on_an_edge_is_refused(wrap: Callable[[Any], Any]) -> None:
+    with pytest.raises(pg.PeerglassError, match='write "5 ms"'):
+        pg.Scenario(graph=[(0, 1, wrap({"kind": "constant", "mean": "5 ms"}))])
+
+
 def test_a_wrong_label_names_the_remedy() -> None:
     with pytest.raises(pg.PeerglassError, match="no node 'c'"):
         pg.Scenario(Flood, graph=[("a", "b")]).peer("c")

@@ -113,6 +113,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
             recorder,
         })?;
         simulation.use_transport(scenario.transport());
+        simulation.count_bytes_at(Time::ZERO + scenario.duration.0);
         if scenario.model().fifo {
             simulation.use_fifo_links();
         }

@@ -32,6 +32,8 @@ pub const AMOUNT: &str = "amount";
 #[must_use]
 pub fn correction(to: Peer, protocol: &str, message: &str, bytes: i64) -> What {
     let step = Step::new(if bytes < 0 { UNSENT } else { LEFT })
+        // Every step of that operation names a field.
+        .with("field", "traffic")
         .with("peer", to)
         .with(PROTOCOL, protocol)
         .with(MESSAGE, message)

@@ -22,7 +22,7 @@ use crate::connections::Lane;
 use crate::deliver::{Passage, stamp_of};
 use crate::link_rules::LinkFaults;
 use crate::links::Queued;
-use crate::meter::{Account, Movement, next_reading};
+use crate::meter::{Account, Movement};
 use crate::network::flow::Direction;
 use crate::network::transport::IDLE_TIMEOUT;
 use crate::network::{Detection, Packet};
@@ -176,7 +176,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let path = (self.world.transport, self.path((from, to)));
         if let Some(bulk) = &mut self.shard.bulk {
             if bulk.len() == 0 {
-                bulk.reading = next_reading(now);
+                bulk.reading = self.world.next_reading(now);
             }
             let key = bulk.parcels.insert(parcel);
             (bulk.streams).push(now, (from, to), path, ready, Item { key, ..item });
@@ -191,7 +191,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if let Some(bulk) = &mut self.shard.bulk {
             bulk.streams.run(now);
             if now >= bulk.reading {
-                bulk.reading = next_reading(now);
+                bulk.reading = self.world.next_reading(now);
                 senders = bulk.streams.measure(now);
             }
         }
@@ -326,7 +326,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             timeout,
             cause,
         };
-        let down = |cause| lasting(self.crash_timeout(route.round_trip), cause);
+        // No refusal crosses a partition.
+        let timeout = match route.is_cut {
+            true => IDLE_TIMEOUT,
+            false => self.crash_timeout(route.round_trip),
+        };
+        let down = |cause| lasting(timeout, cause);
         let thawed = self.frozen_until(from).max(self.frozen_until(to));
         let outage = if self.shard.slot(to).is_none() {
             Some(down(DropCause::NoSuchPeer))

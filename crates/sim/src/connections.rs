@@ -16,7 +16,7 @@ use rustc_hash::FxHashMap;
 
 use crate::links::Queued;
 use crate::network::transport::{
-    HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
+    Attempts, HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
 };
 use crate::network::{Packet, Transport};
 use crate::shard::Stage;
@@ -36,13 +36,16 @@ pub(crate) enum Lane {
     Stream,
 }
 
-/// A packet's connection at the time of sending.
-#[derive(Clone, Copy)]
-pub(crate) struct Handshake {
-    /// How long it takes to become ready.
-    wait: Duration,
-    /// How often it has measured the round trip.
+/// The progress of a message outside streams on its connection.
+#[derive(Clone)]
+pub(crate) struct Transmission {
+    /// How long the connection took to become ready when the message was sent, until it has waited
+    /// for that.
+    handshake: Duration,
+    /// How often the connection has measured the round trip.
     samples: u8,
+    attempts: Attempts,
+    rng: Rng,
 }
 
 /// The connections of one peer.
@@ -176,24 +179,32 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         heard.is_some_and(|at| now < at + self.world.transport.detection(false))
     }
 
-    /// Returns what a message outside streams needs of its connection.
-    pub(crate) fn handshake(&mut self, packet: &Packet) -> Handshake {
+    /// Connects for a message outside streams.
+    pub(crate) fn begin_transmission(&mut self, queued: &Queued<P>) -> Transmission {
+        let (packet, seed) = (&queued.packet, self.world.seed);
         let (ready, samples) = self.dial(packet, Lane::Packets);
-        let wait = ready.since(self.shard.now);
-        Handshake { wait, samples }
+        Transmission {
+            handshake: ready.since(self.shard.now),
+            samples,
+            attempts: Attempts::new(packets(queued.parcel.bytes.into())),
+            rng: Rng::for_step(seed ^ RETRANSMISSIONS, packet.from, packet.order),
+        }
     }
 
-    /// Returns how long a message that has passed its uplink waits for handshakes and
-    /// retransmissions, or `None` if its connection times out.
-    pub(crate) fn connection_delay(&mut self, queued: &Queued<P>) -> Option<Duration> {
-        let (packet, bytes) = (&queued.packet, queued.parcel.bytes.into());
-        let Handshake { wait, samples } =
-            queued.handshake.unwrap_or_else(|| self.handshake(packet));
-        let world = self.world;
-        let loss = world.loss(packet.from, packet.to);
-        let timeout = || probe_timeout(world.route(packet.from, packet.to).round_trip, samples);
-        let rng = &mut Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, packet.order);
-        let lost = retransmission_after(packets(bytes), loss, &timeout, rng)?;
-        Some(wait + lost)
+    /// Returns how long a message that has passed its uplink waits for handshakes or for its next
+    /// retransmission, or `None` if it is lost. Each attempt meets the loss of its own time.
+    pub(crate) fn connection_delay(&mut self, queued: &mut Queued<P>) -> Option<Duration> {
+        let it = match queued.transmission.take() {
+            Some(transmission) => transmission,
+            None => self.begin_transmission(queued),
+        };
+        let it = queued.transmission.insert(it);
+        let (world, Packet { from, to, .. }) = (self.world, queued.packet);
+        let loss = Some(world.loss(from, to)).filter(|loss| *loss < 1.0)?;
+        if !it.handshake.is_zero() {
+            return Some(core::mem::take(&mut it.handshake));
+        }
+        let timeout = || probe_timeout(world.route(from, to).round_trip, it.samples);
+        it.attempts.next(loss, &timeout, &mut it.rng)
     }
 }

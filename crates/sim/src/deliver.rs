@@ -222,7 +222,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.launch(stamp_of(packet, arrives), queued.parcel, cause);
         } else if self.must_queue(from, Direction::Up) {
             self.reserve_copy(&mut queued);
-            queued.handshake = self.connects(&queued).then(|| self.handshake(&packet));
+            queued.transmission = self
+                .connects(&queued)
+                .then(|| self.begin_transmission(&queued));
             self.queue(from, Direction::Up, queued);
         } else {
             self.leave_uplink(queued);
@@ -254,11 +256,11 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     /// A packet has passed its sender's uplink. On a connection it may wait for a handshake or a
     /// retransmission.
-    pub(crate) fn leave_uplink(&mut self, queued: Queued<P>) {
+    pub(crate) fn leave_uplink(&mut self, mut queued: Queued<P>) {
         if !self.connects(&queued) {
             return self.transmit(queued);
         }
-        match self.connection_delay(&queued) {
+        match self.connection_delay(&mut queued) {
             None => self.discard(queued, DropCause::Loss),
             Some(Duration::ZERO) => self.transmit(queued),
             Some(delay) => self.hold_for_connection(self.shard.now + delay, queued),
@@ -271,7 +273,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 
     /// A packet leaves its sender, and the network decides its outcome.
-    pub(crate) fn transmit(&mut self, mut queued: Queued<P>) {
+    fn transmit(&mut self, mut queued: Queued<P>) {
         let packet = queued.packet;
         let passage = match self.passage(&packet, self.faults_of(&queued, 0)) {
             Ok(passage) => passage,
@@ -594,17 +596,10 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             why,
             cause,
         );
-        if from == to {
-            return;
-        }
-        if let Some(delay) =
-            self.world
-                .network
-                .refuse(self.world.curve.as_deref(), self.world.seed, &packet)
-        {
+        if let Some(delay) = self.world.refusal(&packet).filter(|_| from != to) {
             // The packet's own place in the order is free again, and now at its sender.
             let stamp = Stamp {
-                time: self.shard.now + delay.max(self.world.transport.detection(false)),
+                time: self.shard.now + delay,
                 dest: from.0,
                 source: source(from),
                 order,

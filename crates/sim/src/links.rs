@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause};
 
-use crate::connections::Handshake;
+use crate::connections::Transmission;
 use crate::link_rules::LinkFaults;
-use crate::meter::{Account, Meter, Movement, next_reading};
+use crate::meter::{Account, Meter, Movement};
 use crate::network::flow::Direction;
 use crate::network::{Backlog, Packet};
 use crate::queue::Stamp;
@@ -40,9 +40,9 @@ pub(crate) struct Queued<P: Protocol> {
     pub(crate) faults: LinkFaults,
     /// The sender's counter for a duplicate, if that must precede the sender's later messages.
     pub(crate) copy_order: Option<u64>,
-    /// Its connection when it entered the uplink. All packets of a burst then wait equally long for
-    /// the handshake, and keep the spacing that the link gave them.
-    pub(crate) handshake: Option<Handshake>,
+    /// Begins when it enters the uplink. All packets of a burst then wait equally long for the
+    /// handshake, and keep the spacing that the link gave them.
+    pub(crate) transmission: Option<Transmission>,
 }
 
 /// Where a packet waits.
@@ -181,7 +181,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             let key = links.held.remove(&(stamp.time, stamp.order));
             return match key.map(|key| links.packets.remove(key)) {
                 Some(queued) if now < resumes => self.hold_for_connection(resumes, queued),
-                Some(queued) => self.transmit(queued),
+                Some(queued) => self.leave_uplink(queued),
                 None => {}
             };
         };
@@ -294,7 +294,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// not before `earliest`.
     fn wake_link(&mut self, peer: Peer, direction: Direction, earliest: Time) {
         let reading = match direction {
-            Direction::Up => next_reading(self.shard.now.max(earliest)),
+            Direction::Up => self.world.next_reading(self.shard.now.max(earliest)),
             Direction::Down => Time::MAX,
         };
         let links = self.links(peer);
@@ -347,7 +347,7 @@ impl<P: Protocol> Queued<P> {
             sent,
             faults: LinkFaults::default(),
             copy_order: None,
-            handshake: None,
+            transmission: None,
         }
     }
 
@@ -386,6 +386,7 @@ impl<P: Protocol> Clone for Queued<P> {
     fn clone(&self) -> Self {
         Self {
             parcel: self.parcel.clone(),
+            transmission: self.transmission.clone(),
             ..*self
         }
     }

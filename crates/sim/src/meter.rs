@@ -8,30 +8,49 @@
 //! |---|---|
 //! | it is off by more than the link carries in [`TOLERANCE`] | exact |
 //! | nothing waits any more | exact |
-//! | just before each multiple of [`INTERVAL`] | exact, also for a message that has partly left |
+//! | just before each multiple of [`INTERVAL`], and at the planned end | exact, also for a message that has partly left |
 //!
 //! A record for every departure would be simpler, but would add half as many records again to every
-//! run with limited links. Readings do not depend on when a run pauses or ends, so they are part
-//! of its deterministic history.
+//! run with limited links. Readings do not depend on when a run pauses, so they are part of
+//! its deterministic history.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Describe, Peer, Protocol, Time};
-use peerglass_record::What;
 use peerglass_record::internal::correction;
+use peerglass_record::{Recorder, What};
 
-use crate::Host;
 use crate::shard::Stage;
+use crate::world::World;
+use crate::{Host, Simulation};
 
 /// The count may be ahead of a link by the bytes that it carries in this time.
 const TOLERANCE: Duration = Duration::from_millis(50);
-/// The interval between readings. Runs end, and charts divide time, at multiples of it.
+/// The interval between readings. Views mostly divide time at multiples of it.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Returns the first reading after `now`. A reading is the last instant of the interval whose bytes
-/// it reports.
-pub(crate) fn next_reading(now: Time) -> Time {
+impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
+    /// Makes the count of bytes exact at `end` too. Call it before the first message is sent.
+    #[doc(hidden)]
+    pub fn count_bytes_at(&mut self, end: Time) {
+        self.world.last_reading = end;
+    }
+}
+
+impl<P: Protocol> World<P> {
+    /// Returns the first reading after `now`.
+    pub(crate) fn next_reading(&self, now: Time) -> Time {
+        let regular = regular_reading(now);
+        match now < self.last_reading {
+            true => regular.min(self.last_reading),
+            false => regular,
+        }
+    }
+}
+
+/// Returns the next time after `now` that is the last instant of an interval.
+fn regular_reading(now: Time) -> Time {
     let interval = INTERVAL.as_nanos() as u64;
     let next = (now.as_nanos().saturating_add(1) / interval + 1).saturating_mul(interval);
     Time::from_nanos(next - 1)
@@ -170,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_reading_is_the_last_instant_of_its_interval() {
-        let next = |nanos| next_reading(Time::from_nanos(nanos)).as_nanos();
+        let next = |nanos| regular_reading(Time::from_nanos(nanos)).as_nanos();
         let times = [0, 499_999_998, 499_999_999, 500_000_000];
         let readings = [499_999_999, 499_999_999, 999_999_999, 999_999_999];
         assert_eq!(times.map(next), readings);

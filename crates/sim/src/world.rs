@@ -5,12 +5,12 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use peerglass_core::codec::{Codec, PacketView};
-use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol};
+use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol, Time};
 
 use crate::coalition::Coalition;
 use crate::link_rules::{LinkFaults, LinkRules};
-use crate::network::Curve;
-use crate::{Access, Detailed, LinkFault, Network, Sieve, Transport};
+use crate::network::{Curve, Packet};
+use crate::{Access, Detailed, Detection, LinkFault, Network, Sieve, Transport};
 
 /// Looks at every packet that a peer sends, and meddles with it: not at all, in one way, or in
 /// several.
@@ -110,6 +110,8 @@ pub(crate) struct World<P: Protocol> {
     /// Whether links are FIFO ([`crate::fifo`]).
     pub(crate) fifo: bool,
     pub(crate) transport: Transport,
+    /// The planned end of the run, at which [meters](crate::meter) are read once more.
+    pub(crate) last_reading: Time,
     pub(crate) placed: Arc<Placed>,
     pub(crate) coalition: Arc<Coalition>,
     /// The peers whose steps are recorded, unless all are ([`crate::window`]).
@@ -147,6 +149,18 @@ impl<P: Protocol> World<P> {
             loss: self.loss(from, to),
             is_cut,
         }
+    }
+
+    /// Returns how long after a packet has arrived in vain its sender hears of it, if at all. A
+    /// refusal takes the way back, and a timeout needs none.
+    pub(crate) fn refusal(&self, packet: &Packet) -> Option<Duration> {
+        let delay = (self.network).refuse(self.curve.as_deref(), self.seed, packet)?;
+        let timeout = self.transport.detection(false);
+        if !timeout.is_zero() || self.network.detection != Detection::RoundTrip {
+            return Some(delay.max(timeout));
+        }
+        let back = (self.link_rules).faults_for(packet.to, packet.from, LinkFaults::default());
+        (!back.cut && back.loss < 1.0).then(|| delay.saturating_add(back.delay))
     }
 
     /// Returns the fraction of packets that are lost from one peer to another.
@@ -259,6 +273,7 @@ impl<P: Protocol> Clone for World<P> {
             records_taps: self.records_taps,
             fifo: self.fifo,
             transport: self.transport,
+            last_reading: self.last_reading,
             detailed: self.detailed.clone(),
             sieve: self.sieve,
             placed: Arc::clone(&self.placed),

@@ -316,6 +316,51 @@ fn a_stream_behind_a_packet_goes_on_when_a_throttle_ends() {
 }
 
 #[test]
+fn a_retransmission_meets_the_loss_of_its_own_time() {
+    let mut sim = world(1, 2, Network::default());
+    sim.use_transport(Transport::Quic);
+    let (from, to, what) = (PeerSet::All, PeerSet::All, LinkFault::Loss(0.9));
+    let rule = sim.rule_at(ms(4990), LinkRule { from, to, what }).unwrap();
+    sim.lift_at(ms(5010), rule);
+    for (at, count) in [(1000, 1), (5000, 100)] {
+        (sim.command_at(ms(at), Peer(0), send_many(Peer(1), count, 20_000))).unwrap();
+    }
+    sim.run_until_idle(1_000);
+    let arrivals = arrivals(&sim, 1);
+    assert!(
+        arrivals.len() == 101 && arrivals[100] < ms(5400),
+        "{arrivals:?}"
+    );
+}
+
+#[test]
+fn the_refusal_of_a_crashed_peer_takes_the_way_back() {
+    let delay = LinkFault::Delay(Duration::from_secs(2));
+    for (what, bulk, notice) in [
+        (delay, None, vec![3100]),
+        (delay, Some(1), vec![3100]),
+        (LinkFault::Cut, None, vec![]),
+        (LinkFault::Cut, Some(1), vec![11_000]),
+    ] {
+        let mut sim = world(
+            1,
+            2,
+            Network {
+                bulk,
+                ..Network::default()
+            },
+        );
+        let (from, to) = (PeerSet::of([Peer(1)]), PeerSet::All);
+        sim.rule_at(ms(1), LinkRule { from, to, what }).unwrap();
+        sim.crash_at(ms(1), Peer(1)).unwrap();
+        (sim.command_at(ms(1000), Peer(0), send_many(Peer(1), 1, 100))).unwrap();
+        sim.run_until_idle(100);
+        let lost = sim.peer(Peer(0)).unwrap().lost.iter().map(|(at, _)| *at);
+        assert!(lost.eq(notice.into_iter().map(ms)), "{what:?}, {bulk:?}");
+    }
+}
+
+#[test]
 fn a_long_freeze_takes_few_events() {
     let mut sim = uplink(Link::BUFFER);
     (sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), 1, 100_000))).unwrap();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use peerglass_core::wire::take_frame;
 use peerglass_core::{Key, Peer, Time, Value};
 use peerglass_kad::wire::WireMessage;
+use peerglass_trace::internal::corrected;
 use peerglass_trace::{Described, Record, What};
 
 use super::told::{Told, key, mean, most, number};
@@ -112,17 +113,21 @@ fn check_peers(told: &Told) {
 
 fn check_messages(told: &Told) {
     let mut counted: BTreeMap<String, f64> = BTreeMap::new();
-    let mut count = |name: String, by: u64| *counted.entry(name).or_default() += by as f64;
+    let mut count = |name: String, by: i64| *counted.entry(name).or_default() += by as f64;
     for record in &told.records {
         match &record.what {
             What::Sent { message, bytes, .. } => {
                 count(format!("messages.{}.sent", message.name), 1);
-                count(format!("messages.{}.bytes", message.name), *bytes);
+                count(format!("messages.{}.bytes", message.name), *bytes as i64);
             }
             What::Received { message, .. } => {
                 count(format!("messages.{}.delivered", message.name), 1);
             }
             What::Dropped { why, .. } => count(format!("dropped.{}", why.name()), 1),
+            What::Step { step, .. } if let Some((_, bytes)) = corrected(&record.what) => {
+                let name = step.fields.get("message").expect("a correction has a type");
+                count(format!("messages.{name}.bytes"), bytes);
+            }
             _ => {}
         }
     }

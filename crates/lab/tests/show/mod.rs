@@ -13,6 +13,7 @@ use std::path::Path;
 use peerglass_core::describe::Step;
 use peerglass_core::{Acquaintances, Peer, Show, Shown, Time, Value};
 use peerglass_lab::Scenario;
+use peerglass_trace::internal::corrected;
 use peerglass_trace::{Capture, Record, What};
 
 use crate::keep::Keep;
@@ -40,7 +41,9 @@ impl State {
     }
 
     fn add(&mut self, record: &Record) {
-        if let (What::Step { step, .. }, true) = (&record.what, record.is_state()) {
+        if let (What::Step { step, .. }, true) = (&record.what, record.is_state())
+            && corrected(&record.what).is_none()
+        {
             self.apply(step);
         }
     }

@@ -303,7 +303,17 @@ impl Network {
             Detection::After(delay) => Some(delay),
             Detection::RoundTrip => {
                 let mut rng = Rng::for_step(seed ^ RETURNS, packet.from, packet.order);
-                Some(self.transit(curve, seed, packet, &mut rng))
+                let (from, to) = (packet.to, packet.from);
+                Some(self.transit(
+                    curve,
+                    seed,
+                    &Packet {
+                        from,
+                        to,
+                        ..*packet
+                    },
+                    &mut rng,
+                ))
             }
         }
     }

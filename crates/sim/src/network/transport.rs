@@ -112,18 +112,52 @@ pub(crate) fn retransmission(
 /// probability `loss`. Returns `None` if the connection times out first. Most messages lose
 /// nothing, and save computing the first `timeout`.
 pub(crate) fn retransmission_after(
-    mut packets: f64,
+    packets: f64,
     loss: f64,
     timeout: &dyn Fn() -> Duration,
     rng: &mut Rng,
 ) -> Option<Duration> {
-    let (mut delay, mut interval) = (Duration::ZERO, Duration::ZERO);
-    while loss > 0.0 && !rng.chance(libm::pow(1.0 - loss, packets.max(1.0))) {
-        interval = timeout().max(2 * interval);
-        delay = Some(delay + interval).filter(|it| *it < IDLE_TIMEOUT)?;
-        packets *= loss;
+    let mut attempts = Attempts::new(packets);
+    while !attempts.next(loss, timeout, rng)?.is_zero() {}
+    Some(attempts.delay)
+}
+
+/// The transmissions of one message.
+#[derive(Clone, Copy)]
+pub(crate) struct Attempts {
+    /// The expected number of its packets that are still missing.
+    packets: f64,
+    /// The last timeout, and the sum of all.
+    interval: Duration,
+    delay: Duration,
+}
+
+impl Attempts {
+    pub(crate) fn new(packets: f64) -> Self {
+        let (interval, delay) = Default::default();
+        Self {
+            packets,
+            interval,
+            delay,
+        }
     }
-    Some(delay)
+
+    /// Draws one transmission. Returns the time until the next, zero if none is needed, and `None`
+    /// if the connection times out first.
+    pub(crate) fn next(
+        &mut self,
+        loss: f64,
+        timeout: &dyn Fn() -> Duration,
+        rng: &mut Rng,
+    ) -> Option<Duration> {
+        if loss == 0.0 || rng.chance(libm::pow(1.0 - loss, self.packets.max(1.0))) {
+            return Some(Duration::ZERO);
+        }
+        self.interval = timeout().max(2 * self.interval);
+        self.delay += self.interval;
+        self.packets *= loss;
+        (self.delay < IDLE_TIMEOUT).then_some(self.interval)
+    }
 }
 
 /// Returns the time until an unacknowledged packet is sent again, after this many `samples` of the
