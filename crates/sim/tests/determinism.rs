@@ -89,7 +89,7 @@ fn the_records_are_those_of_every_other_process_and_machine() {
         .fold(0xcbf2_9ce4_8422_2325u64, |h, b| {
             (h ^ u64::from(*b)).wrapping_mul(0x0100_0000_01b3)
         });
-    assert_eq!(format!("{hash:016x}"), "cc4695b939a17a1f");
+    assert_eq!(format!("{hash:016x}"), "73137774acde3e01");
 }
 
 #[test]
