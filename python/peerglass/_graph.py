@@ -21,6 +21,7 @@ _FORMS = "pass a networkx graph, a list of edges such as [(0, 1)], or a dict suc
 _MOST_PEERS = 10_000_000
 _MOST_UNUSED = 100_000
 """The most numbers below the highest node that become peers without edges."""
+_MODELS = ("constant", "uniform", "normal", "log-normal", "plane", "cities", "matrix")
 _LONGEST = 2**63
 _LIKE_A_SETTING = re.compile(r"latenc|delay|rtt|jitter|loss|bandwidth", re.IGNORECASE)
 
@@ -124,7 +125,9 @@ class Graph:
 
     def _latency(self, ends: tuple[Any, Any], data: Any) -> int | None:
         if isinstance(data, Mapping):
-            if "kind" in data and data.keys() & {"mean", "min", "median"}:
+            if "latency" not in data and (
+                data.get("kind") in _MODELS or data.keys() & {"mean", "median", "min"}
+            ):
                 data = {"latency": data}  # a model, as in `network`: refused below
             elif (
                 data

@@ -208,6 +208,7 @@ class Swarm(Kademlia):
         for file in self.files.values():
             for table in (file.neighbours, file.coming, file.serving):
                 table.pop(peer, None)
+            file.corrupt.discard(peer)
             self.serve(file, cx)
 
     # Meeting.

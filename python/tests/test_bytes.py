@@ -181,8 +181,8 @@ def test_on_a_fifo_link_only_the_first_waiting_message_can_be_delivered(link: st
     assert sorted(it.message for it in sim.in_flight) == list(range(1, PIECES))
 
 
-@pytest.mark.parametrize("size", [60_000, 10**7])
-@pytest.mark.parametrize("end", [1.003, 1.49, 1.5, 1.501])
+@pytest.mark.parametrize("size", [49_997, 60_000, 10**7])  # the first has 50,000 on the wire
+@pytest.mark.parametrize("end", [1, 1.003, 1.05, 1.49, 1.5, 1.501])
 def test_the_count_is_exact_at_the_end_of_a_run(size: int, end: float) -> None:
     keys: Any = {"network": {"up": "8 Mbit/s"}, "asks": [pg.ask(0, size, at=1)]}
     run = pg.Scenario(Pieces, peers=2, duration=end, **keys).simulate()

@@ -2,7 +2,7 @@
 //!
 //! A peer is *isolated* once a join gets no response, or its last responsive contact is evicted. It
 //! cannot tell whether the others are gone or its own link is down, so it keeps trying its
-//! bootstrap peers and the contacts that it lost last:
+//! bootstrap peers and the contacts that it lost:
 //!
 //! | when | it |
 //! |---|---|

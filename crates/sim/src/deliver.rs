@@ -254,8 +254,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.shard.push(stamp, Pending { cause, input });
     }
 
-    /// A packet has passed its sender's uplink. On a connection it may wait for a handshake or a
-    /// retransmission.
+    /// A packet has passed its sender's uplink, or has waited for its connection. It may have to
+    /// wait for a handshake or another retransmission.
     pub(crate) fn leave_uplink(&mut self, mut queued: Queued<P>) {
         if !self.connects(&queued) {
             return self.transmit(queued);

@@ -87,7 +87,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             records_taps: false,
             fifo: false,
             transport: Transport::Ideal,
-            last_reading: Time::ZERO,
+            last_reading: Time::MAX,
             detailed: None,
             sieve: None,
             placed: Arc::new(Placed::new(start.seed)),

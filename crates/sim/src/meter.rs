@@ -168,7 +168,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     /// Corrects the count of `from` if it is too far off for a link of `rate` bits a second.
     pub(crate) fn check_meter(&mut self, from: Peer, rate: Option<u64>) {
-        if self.links(from).meter.is_due(rate) {
+        // A departure at the last instant takes the place of the reading.
+        if self.shard.now == self.world.last_reading || self.links(from).meter.is_due(rate) {
             self.read_meter(from);
         }
     }

@@ -1,8 +1,9 @@
 //! Faults that overlap on one peer: which of them is in force, and when that changes.
 //!
-//! A peer has one speed, one uplink, one downlink, one disk and one behaviour. While several faults of one kind
-//! last, the one that began last is in force; when it ends, the one before it is again. Clocks are
-//! different: jumps and drifts add up, and a fault that ends takes back exactly what it did.
+//! A peer has one speed, one uplink, one downlink, one disk and one behaviour. While several faults
+//! of one of these last, the one that began last is in force; when it ends, the one before it is
+//! again. Clocks are different: jumps and drifts add up, and a fault that ends takes back exactly
+//! what it did.
 
 use peerglass_core::{Peer, Time};
 
@@ -52,7 +53,7 @@ pub(super) fn strikes(mut spells: Vec<Spell>, end: Time, out: &mut Vec<(Time, St
     }
 }
 
-/// Troubles of one kind are in force one at a time.
+/// Troubles of one kind are in force one at a time, throttles for each direction.
 fn kind(what: &PeerTrouble) -> u8 {
     match what {
         PeerTrouble::Crash { .. } | PeerTrouble::Restart { .. } | PeerTrouble::Freeze => 0,

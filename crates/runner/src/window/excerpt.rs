@@ -4,9 +4,8 @@ use std::io;
 
 use peerglass_core::{KeySeed, Peer, Time};
 use peerglass_record::{Capture, Record, Recorder, View, What};
-use peerglass_trace::partial::PARTIAL;
-
 use peerglass_trace::filter::Look;
+use peerglass_trace::partial::PARTIAL;
 
 use super::Phases;
 use super::state::{State, is_state, stated_key};
