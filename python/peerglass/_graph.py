@@ -125,28 +125,38 @@ class Graph:
 
     def _latency(self, ends: tuple[Any, Any], data: Any) -> int | None:
         if isinstance(data, Mapping):
-            if "latency" not in data and (
-                data.get("kind") in _MODELS or data.keys() & {"mean", "median", "min"}
-            ):
-                data = {"latency": data}  # a model, as in `network`: refused below
-            elif (
-                data
-                and "latency" not in data
-                and all(isinstance(it, Mapping) for it in data.values())
-            ):  # of a multigraph
-                return _least(self._latency(ends, it) for it in data.values())
-            others = (str(name) for name in data if name != "latency")
-            self._ignored.update(f"`{name}`" for name in others if _LIKE_A_SETTING.search(name))
-            data = data.get("latency")
-        if data is None:
-            return None
-        with suppress(PeerglassError):
-            if not isinstance(data, bool) and 0 <= (time := nanoseconds(data)) < _LONGEST:
-                return time
+            return self._latency_attribute(ends, data)
+        if (time := _time(data)) is not None or data is None:
+            return time
         raise PeerglassError(
             f'the edge {ends!r} of `graph` has the latency {data!r}: write "5 ms", or a number of '
             "seconds from 0"
         )
+
+    def _latency_attribute(self, ends: tuple[Any, Any], data: Mapping[Any, Any]) -> int | None:
+        """Attributes may be meant for other programs, so one that is unusable is only warned of."""
+        is_nested = all(isinstance(it, Mapping) for it in data.values())
+        if data and is_nested and "latency" not in data:  # of a multigraph
+            return _least(self._latency_attribute(ends, it) for it in data.values())
+        others = (str(name) for name in data if name != "latency")
+        self._ignored.update(f"`{name}`" for name in others if _LIKE_A_SETTING.search(name))
+        time = _time(given := data.get("latency"))
+        if time is None and given is not None:
+            self._ignored.add("each `latency` that is not a time")
+        elif time is None and (data.get("kind") in _MODELS or "mean" in data):
+            self._ignored.add("the latency models")
+        return time
+
+
+def _time(data: Any) -> int | None:
+    """Returns a latency in nanoseconds, or `None` if `data` is none."""
+    with suppress(PeerglassError):
+        if (
+            not isinstance(data, bool | Mapping | None)
+            and 0 <= (time := nanoseconds(data)) < _LONGEST
+        ):
+            return time
+    return None
 
 
 class Numbered:

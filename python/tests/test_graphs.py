@@ -139,6 +139,9 @@ def test_a_tuple_among_other_labels_warns(graph: Any) -> None:
     "graph",
     [
         [(0, 1, {"delay": 3})],
+        [(0, 1, {"kind": "constant", "mean": "5 ms"})],
+        nx.Graph([(0, 1, {"latency": {"kind": "constant", "mean": "5 ms"}})]),
+        nx.Graph([(0, 1, {"latency": "soon"})]),
         {0: {1: 3}},
         {0: {1: "road"}},
         nx.Graph([(0, 1, {"weight": 7})]).edges(data="weight"),
@@ -167,12 +170,6 @@ def test_a_setting_that_an_edge_cannot_have_warns(graph: Any) -> None:
 def test_what_is_no_graph_is_refused(graph: Any, remedy: str) -> None:
     with pytest.raises(pg.PeerglassError, match=remedy):
         pg.Scenario(Flood, graph=graph).simulate()
-
-
-@pytest.mark.parametrize("wrap", [lambda it: it, lambda it: {"latency": it}])
-def test_a_latency_model_on_an_edge_is_refused(wrap: Callable[[Any], Any]) -> None:
-    with pytest.raises(pg.PeerglassError, match='write "5 ms"'):
-        pg.Scenario(graph=[(0, 1, wrap({"kind": "constant", "mean": "5 ms"}))])
 
 
 def test_a_wrong_label_names_the_remedy() -> None:
