@@ -34,6 +34,7 @@ impl Cause {
 /// a whole recording.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Focus {
     /// Every view.
     #[default]

@@ -39,6 +39,7 @@ pub struct Drawing<'a> {
 /// A link, as all formats tell it.
 #[doc(hidden)]
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Edge {
     pub kind: Link,
     pub from: Peer,
