@@ -189,7 +189,11 @@ def test_the_count_is_exact_at_the_end_of_a_run(size: int, end: float) -> None:
     assert run.summary["messages"]["value"]["bytes"] == pytest.approx(1e6 * (end - 1), abs=2)
 
 
-def test_throttles_of_two_directions_both_apply() -> None:
+def test_a_later_throttle_replaces_an_earlier_one_in_both_directions() -> None:
     faults = [pg.throttle(0, up="8000 bit/s", at=0.5), pg.throttle(0, down="8 Mbit/s", at=0.6)]
-    lab = pg.Scenario(Pieces, peers=2, duration=3, asks=[pg.ask(0, 1000, at=1)], faults=faults)
-    assert lab.simulate().summary["messages"]["value"]["bytes"] == pytest.approx(2000, abs=2)
+    lab = pg.Scenario(Pieces, peers=2, duration=3, asks=[pg.ask(0, 1000, at=1)])
+    unlimited, first, both = (
+        lab.simulate(faults=faults[:count]).summary["messages"]["value"]["bytes"]
+        for count in range(3)
+    )
+    assert first == pytest.approx(2000, abs=2) and both == unlimited > first

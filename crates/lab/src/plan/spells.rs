@@ -1,9 +1,8 @@
 //! Faults that overlap on one peer: which of them is in force, and when that changes.
 //!
-//! A peer has one speed, one uplink, one downlink, one disk and one behaviour. While several faults
-//! of one of these last, the one that began last is in force; when it ends, the one before it is
-//! again. Clocks are different: jumps and drifts add up, and a fault that ends takes back exactly
-//! what it did.
+//! A peer has one speed, one access, one disk and one behaviour. While several faults of one kind
+//! last, the one that began last is in force; when it ends, the one before it is again. Clocks are
+//! different: jumps and drifts add up, and a fault that ends takes back exactly what it did.
 
 use peerglass_core::{Peer, Time};
 
@@ -53,7 +52,7 @@ pub(super) fn strikes(mut spells: Vec<Spell>, end: Time, out: &mut Vec<(Time, St
     }
 }
 
-/// Troubles of one kind are in force one at a time, throttles for each direction.
+/// Troubles of one kind are in force one at a time.
 fn kind(what: &PeerTrouble) -> u8 {
     match what {
         PeerTrouble::Crash { .. } | PeerTrouble::Restart { .. } | PeerTrouble::Freeze => 0,
@@ -67,19 +66,14 @@ fn kind(what: &PeerTrouble) -> u8 {
 
 /// What holds at `at` of spells of one kind that are sorted by their beginnings.
 fn in_force(spells: &[Spell], at: Time) -> PeerStrike {
-    let latest_first = spells.iter().rev();
-    let mut lasting = latest_first.filter(|spell| spell.from <= at && at < spell.until);
-    match (spells[0].what, lasting.next().map(|spell| spell.what)) {
+    let lasting = spells
+        .iter()
+        .rev()
+        .find(|spell| spell.from <= at && at < spell.until);
+    match (spells[0].what, lasting.map(|spell| spell.what)) {
         (_, Some(PeerTrouble::Slow { each })) => PeerStrike::Slow(each.0),
         (_, Some(PeerTrouble::Throttle { up, down })) => {
-            let throttle = lasting.fold(Throttle { up, down }, |later, spell| match spell.what {
-                PeerTrouble::Throttle { up, down } => Throttle {
-                    up: later.up.or(up),
-                    down: later.down.or(down),
-                },
-                _ => later,
-            });
-            PeerStrike::Access(Some(Box::new(throttle)))
+            PeerStrike::Access(Some(Box::new(Throttle { up, down })))
         }
         (_, Some(PeerTrouble::Disk { state })) => PeerStrike::Disk(Some(state)),
         (_, Some(PeerTrouble::Byzantine { behaviour })) => PeerStrike::Bend(Some(behaviour)),
