@@ -48,7 +48,6 @@ class Graph:
             nodes = [*map(_label, self._read(getattr(graph, "adj", graph)))]
         except (TypeError, ValueError):
             raise PeerglassError(f"`graph` is {graph!r:.200}: {_FORMS}") from None
-        self._lists_nodes = bool(nodes)
         ends = [node for edge in self._edges for node in edge]
         self._nodes = _sorted([*dict.fromkeys(nodes + ends)])
         if not _view(graph):
@@ -72,8 +71,8 @@ class Graph:
     def peers(self, before: int) -> int:
         """Returns the number of peers of a scenario that had `before` with another graph."""
         labels = self.numbered(None).labels
-        # Bare edges cannot name a peer that has lost its last edge.
-        keeps_peers = not self._lists_nodes and labels == tuple(range(len(labels)))
+        # Asks and faults may still name a number that the new graph lacks.
+        keeps_peers = labels == tuple(range(len(labels)))
         return max(len(labels), before if keeps_peers else 0)
 
     def _read(self, graph: Any) -> Iterable[Any]:

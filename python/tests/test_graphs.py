@@ -120,10 +120,10 @@ def test_another_graph_sets_the_peers_unless_they_were_given() -> None:
     assert (lab.but(graph=ring)["peers"], lab.but(peers=9).but(graph=ring)["peers"]) == (5, 9)
 
 
-def test_a_peer_outlasts_its_last_edge_but_not_its_node() -> None:
+def test_a_smaller_graph_keeps_the_peers_unless_its_nodes_have_labels() -> None:
     lab = pg.Scenario(Flood, graph=[(0, 1), (1, 2)])
     graphs: list[Any] = [[(0, 1)], nx.path_graph(2), [("a", "b")]]
-    assert [lab.but(graph=graph)["peers"] for graph in graphs] == [3, 2, 2]
+    assert [lab.but(graph=graph)["peers"] for graph in graphs] == [3, 3, 2]
 
 
 @pytest.mark.parametrize(
