@@ -66,6 +66,10 @@ impl Source<'_> {
 }
 
 impl Indexed for Source<'_> {
+    fn version(&self) -> u32 {
+        self.stored.as_ref().map_or(index::VERSION, |it| it.version)
+    }
+
     fn has(&self, segment: usize) -> Option<bool> {
         Some(match &self.run.computed {
             Some(computed) => self.ok(computed.index(segment))?.is_some(),

@@ -13,7 +13,7 @@ use peerglass_lab::Scenario;
 use peerglass_lab::repeat::Repeatable;
 use peerglass_record::Focus;
 use peerglass_trace::replay::{Selection, index};
-use peerglass_trace::topology::Topology;
+use peerglass_trace::topology::{Topology, is_index_block};
 use peerglass_trace::{Capture, Described, Record, Recorder, RunHeader, What};
 use test_support::sized;
 
@@ -61,6 +61,33 @@ fn the_same_records_have_the_same_index_until_its_version_changes() {
     let bytes = fs::read(dir.path().join("index/000001.index")).unwrap();
     let found = (index::VERSION, Key::of(&bytes).high());
     assert_eq!(found, (4, 747_047_794_941_572_877), "raise the version");
+}
+
+#[test]
+fn the_index_of_a_release_is_used_and_reads_the_same() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../released");
+    let mut index_blocks = 0;
+    for name in [
+        "9b733a4d/runs/amnesia-violation",
+        "9b733a4d/runs/drawn",
+        "9b733a4d/runs/window",
+        "9b4473cb/runs/driven",
+        "9b4473cb/runs/overlay",
+        "9b4473cb/runs/streams",
+    ] {
+        let run = Run::open(&released.join(name)).unwrap();
+        let indexed = run.with_index(|it| index::topology(it, Time::MAX, Topology::new()));
+        let (indexed, next) = indexed.unwrap().expect(name);
+        let mut expected = Topology::new();
+        for row in run.rows(None).map(Result::unwrap) {
+            assert!(row.seq < next, "{name}");
+            index_blocks += usize::from(row.kind == "step" && is_index_block(&row));
+            expected.add(&row);
+        }
+        let links = |it: &Topology| format!("{:?}", (it.peers(), Vec::from_iter(it.transfers())));
+        assert_eq!(links(&indexed), links(&expected), "{name}");
+    }
+    assert!(index_blocks > 0);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use parquet::file::metadata::ParquetMetaDataReader;
-use peerglass_trace::replay::index::{Part, VERSION};
+use peerglass_trace::replay::index::{Part, READABLE, VERSION};
 
 use super::Indexer;
 use crate::Run;
@@ -88,6 +88,7 @@ impl IndexWriter {
 
 /// The index of a stored run, all of whose files have their seals.
 pub(super) struct Stored {
+    pub(super) version: u32,
     dir: PathBuf,
     parts: Vec<Place>,
     /// The file that was read last, with its number.
@@ -103,9 +104,15 @@ struct Place {
 
 impl Stored {
     pub(super) fn open(run: &Run) -> Option<Self> {
+        READABLE
+            .into_iter()
+            .find_map(|it| Self::of_version(run, it))
+    }
+
+    fn of_version(run: &Run, version: u32) -> Option<Self> {
         let (dir, mut parts, mut expected) = (run.dir(), Vec::new(), 0);
         for file in 0..run.file_count() as u32 {
-            let directory = footer(&path(dir, file), VERSION.to_le_bytes())?;
+            let directory = footer(&path(dir, file), version.to_le_bytes())?;
             expected = seal(expected, &directory, &whole(dir, RECORDS, file))?;
             stored_seal(&whole(dir, OPERATIONS, file)).filter(|found| *found == expected)?;
             let mut start = 0;
@@ -122,6 +129,7 @@ impl Stored {
             }
         }
         Some(Self {
+            version,
             dir: dir.to_owned(),
             parts,
             open: Cell::new(None),

@@ -34,9 +34,13 @@ pub use reader::{replay, topology};
 use crate::Filter;
 use crate::filter::Look;
 
-/// An index of another version is ignored. It must change with the encoding, and with the rules
-/// whose results are stored: attribution, the kinds of notes, and which records are kept.
+/// The version that is written. It must change with the encoding, and with the rules whose results
+/// are stored: attribution, the kinds of notes, and which records are kept.
 pub const VERSION: u32 = 4;
+
+/// The versions that are read; any other is ignored. The history of version 3 also has the steps of
+/// root and index blocks, and does not tell them from those of data.
+pub const READABLE: [u32; 2] = [VERSION, 3];
 
 /// The parts of a segment, which are read separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +93,11 @@ impl Segment {
 
 /// A run with an index. Each method returns `None` if something cannot be read.
 pub trait Indexed {
+    /// Returns the version of the index, which is [`READABLE`].
+    fn version(&self) -> u32 {
+        VERSION
+    }
+
     /// Returns whether the run has a segment of this number.
     fn has(&self, segment: usize) -> Option<bool>;
 

@@ -1,5 +1,6 @@
 //! Reading a run from a keyframe on: which keyframe, and what its replay or topology is.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::{panic, thread};
 
@@ -17,8 +18,8 @@ use super::states::InEffect;
 use super::{Head, Indexed, OF_TOPOLOGY, Part};
 use crate::filter::Look;
 use crate::replay::{Cursor, Replay};
-use crate::topology::Topology;
-use crate::{Kind, Row, RunHeader};
+use crate::topology::{Topology, is_index_block};
+use crate::{Filter, Kind, Row, RunHeader};
 
 /// Returns what a [`Builder`] makes of all records of `run`. `None` if the index is of no use.
 pub fn replay(
@@ -87,12 +88,15 @@ pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(
     let mut index = Reader::new(run);
     let segments = index.count(|head| head.time <= at.as_nanos())?;
     let head = index.heads[..segments].last()?;
+    let index_blocks = index.listed_index_blocks(head.last)?;
     for segment in 0..segments {
         for copy in each::<Copied<'_>>(&index.part(segment, Part::History)?) {
             let entry = copy.entry(&index.forms)?;
             let kind = entry.form.kind;
             // The index has only examples of corrections. Traffic is counted from the records.
-            let is_change = OF_TOPOLOGY.contains(&kind) && !entry.is_correction();
+            let is_change = OF_TOPOLOGY.contains(&kind)
+                && !entry.is_correction()
+                && !index_blocks.contains(&copy.seq);
             if is_change || (kind, entry.name()) == (Kind::Event, Some("mode")) {
                 topology.add(&entry);
             }
@@ -132,6 +136,21 @@ impl<'a> Reader<'a> {
         let mut bytes = Vec::new();
         segments.try_for_each(|segment| self.run.read(segment, part, &mut bytes))?;
         Some(bytes)
+    }
+
+    /// Returns the steps of root and index blocks that the history has, up to the record `last`.
+    fn listed_index_blocks(&self, last: u64) -> Option<BTreeSet<u64>> {
+        let mut found = BTreeSet::new();
+        let is_block =
+            |form: &Form| (form.kind, form.name.as_deref()) == (Kind::Step, Some("block"));
+        if self.run.version() == 3 && self.forms.iter().any(is_block) {
+            let blocks: Filter = "kind == step && type == block".parse().ok()?;
+            self.run.scan(0..=last, Some(&blocks), &mut |step| {
+                found.extend(is_index_block(step).then(|| step.seq()));
+                true
+            })?;
+        }
+        Some(found)
     }
 
     /// The segment that holds `record`.
