@@ -15,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from contextlib import suppress
@@ -110,6 +111,18 @@ def spell_out(stream: object) -> None:
 def temporary_folder(prefix: str = "peerglass-") -> tempfile.TemporaryDirectory[str]:
     """Returns a temporary folder. On Windows, a file in it that is still open stays behind."""
     return tempfile.TemporaryDirectory(prefix=prefix, ignore_cleanup_errors=WINDOWS)
+
+
+class HeldFolder:
+    """A temporary folder that lasts until `cleanup()`, or until nothing refers to it.
+
+    Nobody closes a run, so the latter is no mistake and issues no `ResourceWarning`.
+    """
+
+    def __init__(self) -> None:
+        folder = temporary_folder()
+        self.name = folder.name
+        self.cleanup = weakref.finalize(self, folder.cleanup)
 
 
 def when_unused(change: Callable[[], T]) -> T:

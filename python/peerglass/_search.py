@@ -121,14 +121,17 @@ def run(
     keys = tomllib.loads(text)
     network = keys.get("network", {})
     # It decides which messages travel on streams.
-    request.is_max_min = network.pop("bandwidth", None) == "max-min"
-    unused = scenario._keys | {"network": network}
-    _arguments.warn_of_unused(unused, _arguments.NOT_CHECKED, why, stacklevel=4)
+    request.is_max_min = network.get("bandwidth") == "max-min"
+    given, unused = dict(scenario._keys), [*_arguments.NOT_CHECKED]
+    if "bandwidth" in network:
+        others = {f"network.{key}": True for key in network if key != "bandwidth"}
+        given, unused = given | {"network": None} | others, [*unused, *others]
+    _arguments.warn_of_unused(given, unused, why, stacklevel=4)
     assumed = {"fifo": False, "permanent_crashes": False} | keys.get("model", {}) | {**model}
     request.fifo, request.permanent_crashes = assumed["fifo"], assumed["permanent_crashes"]
     order = sorted(enumerate(scenario._asks), key=lambda ask: units.nanoseconds(ask[1].at))
     asks = [(ask.peer, index) for index, ask in order]
-    holder = _platform.temporary_folder()
+    holder = _platform.HeldFolder()
     request._start = monotonic()
     with (
         shown("searching", progress) as request._tell,

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass._warn import warn
 from peerglass.protocol import Protocol, contacts, message
 from peerglass.show import Show, shows
 
@@ -172,7 +173,8 @@ class Kademlia(Protocol):
             case ("share" | "fetch", _, _):
                 cx.done(cx.ask, "a Kademlia has no files: use pg.Swarm, or a subclass of it")
             case _:
-                cx.done(cx.ask, f"unknown command {command!r}: handle it in `on_command`")
+                warn(failure := f"unknown command {command!r}: handle it in `on_command`")
+                cx.done(cx.ask, failure)
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         self.heard_from(sender, cx)

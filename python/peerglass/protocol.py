@@ -293,7 +293,7 @@ class LawBroken(AssertionError, PeerglassError):
         # The folder may be on another machine, and raising here would hang a process pool.
         with suppress(OSError, PeerglassError):
             if isinstance(records, dict):
-                holder = _platform.temporary_folder()
+                holder = _platform.HeldFolder()
                 for name, content in records.items():
                     file = holder.name / name
                     file.parent.mkdir(parents=True, exist_ok=True)

@@ -7,7 +7,6 @@ import json
 import math
 import re
 import shutil
-import tempfile
 from collections.abc import Iterator
 from difflib import get_close_matches
 from functools import cached_property
@@ -51,7 +50,7 @@ class Run:
     def __init__(
         self,
         folder: Path,
-        _holder: tempfile.TemporaryDirectory[str] | None = None,
+        _holder: _platform.HeldFolder | None = None,
         _outcome: Outcome | None = None,
     ) -> None:
         self._folder = Folder(folder)

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar
+from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, get_args
 
 from peerglass import _arguments, _gaps, _native, _platform
 from peerglass._interrupt import DeferredInterrupt
@@ -20,6 +20,7 @@ from peerglass._warn import warn
 from peerglass.discovery import is_discovery
 from peerglass.faults import Fault, as_table
 from peerglass.interception import Action, InFlight, Intercepted, Interceptor, Timer, _delay_ns
+from peerglass.keys import _FileOperation
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Law, LawBroken
 from peerglass.replay import Replay
@@ -37,7 +38,7 @@ Hook = Callable[[int, "_native.Packet", int], tuple[str, Any] | None]
 
 _NOT_IN_FLIGHT = "it is no longer in flight, or its arrival has changed: take it from sim.in_flight"
 _CALLS = "for a key of your own, call sim.peers[0].put(key, value), get(key) or lookup(key)"
-_KINDS_OF_FILE_SHARING = ("lookup", "publish", "fetch", "put", "get", "join", "leave")
+_MEMBERSHIP = ("join", "leave")
 _INTERVENTIONS = {
     "heal": "cannot heal: there is no partition now",
     "fire": "cannot fire the timer: it is no longer pending: take it from sim.timers",
@@ -74,7 +75,7 @@ class Simulation:
     ) -> None:
         _arguments.refuse_lazy_laws(laws)
         actions = _checked(actions, intercept)
-        holder = None if folder else _platform.temporary_folder()
+        holder = None if folder else _platform.HeldFolder()
         self._folder = Path(folder or (holder.name if holder else "."))
         text, file, setup = scenario._for_engine(seed)
         self._native = _native.Stepper(
@@ -316,7 +317,7 @@ class Simulation:
         """
         if is_discovery(self._scenario.protocol):
             raise PeerglassError("cannot ask a Discovery: its commands come from its `workload`")
-        is_kind = isinstance(command, str) and command in _KINDS_OF_FILE_SHARING
+        is_kind = isinstance(command, str) and command in get_args(_FileOperation) + _MEMBERSHIP
         is_python = self._takes_commands or (self._scenario._handles_own_commands and not is_kind)
         if extra := sorted(keys.keys() - (() if is_python else ("content", "popularity"))):
             remedy = f"; {_CALLS}" if extra[0] in ("key", "value") else ""
@@ -325,7 +326,7 @@ class Simulation:
             raise PeerglassError(
                 f"cannot ask for {command!r}: name the kind of a workload; {_CALLS}"
             )
-        if not is_python and command in ("join", "leave"):
+        if not is_python and command in _MEMBERSHIP:
             raise PeerglassError(f"cannot ask for `{command}`: call sim.add_peer() or peer.leave()")
         workload = keys | {
             "kind": "ask" if is_python else command,

@@ -44,6 +44,9 @@ def test_what_cannot_have_an_effect_is_refused(call: Callable[[], object], says:
     ("call", "key"),
     [
         (lambda: PINGS.but(faults=pg.loss(0.5)).check(0), "fault"),
+        (lambda: PINGS.but(network={"loss": 0.1}).check(0), "network"),
+        # `bandwidth` decides which messages travel on streams.
+        (lambda: PINGS.but(network={"bandwidth": "max-min", "loss": 0.1}).check(0), "network.loss"),
         (lambda: PINGS.but({"join.contacts": 1}).simulate(), "contacts"),
         (lambda: PINGS.simulate(faults={"kind": "disk", "at": 1, "state": "full"}), "state"),
         (lambda: FILES.but(sweep={"peers": [2, 3]}).simulate(), "sweep"),

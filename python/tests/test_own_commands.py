@@ -37,16 +37,25 @@ def test_own_commands_and_built_in_calls_each_get_their_result() -> None:
     sim.inject(pg.slow(4, each="1 ms"))
     sim.ask(1, "lookup")
     sim.ask(2, "count", at=40)
-    sim.ask(2, "cuont", at=41)
     assert sim.peers[1].get("k").wait() == b"v"
     for run in (sim.fork().finish(), sim.finish()):
         assert [(call.peer, call.call, call.result) for call in run.history] == [
             (3, "count", 0),
             (2, ("echo", "first"), "first"),
             (2, "count", 1),
-            (2, "cuont", "unknown command 'cuont': handle it in `on_command`"),
             (3, ("echo", "late"), "late"),
         ]
+
+
+def test_a_mistyped_command_warns_and_fails() -> None:
+    failure = "unknown command 'cuont': handle it in `on_command`"
+    with pytest.warns(UserWarning, match=failure):
+        run = LAB.but(asks=[pg.ask(2, "cuont", at=41)]).simulate()
+    assert [call.result for call in run.history] == [failure]
+    sim = LAB.start()
+    sim.run_for(20)
+    with pytest.warns(UserWarning, match=failure):
+        sim.ask(2, "cuont")
 
 
 def test_asks_leave_the_workloads_as_they_are() -> None:

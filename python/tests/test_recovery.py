@@ -191,3 +191,11 @@ def test_the_key_is_checked_and_kept_in_files(tmp_path: Path) -> None:
         lab.but(content=[film, film | {"resume": False}]).simulate()
     with pytest.warns(UserWarning, match="`resume` has no effect"):
         BUILT_IN.but(duration=10, content=[FILM]).simulate()
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_stepped_run_may_fetch_a_content_that_has_no_fetchers() -> None:
+    film: Any = FILM | {"swarm": True, "reshare": True, "order": "rarest-first"}
+    BUILT_IN.but(duration=10, content=[film]).start()
+    with pytest.warns(UserWarning, match="`fetch_at` has no effect"):
+        BUILT_IN.but(duration=10, content=[film | {"fetch_at": 9}]).start()

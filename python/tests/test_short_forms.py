@@ -133,7 +133,7 @@ def test_python_and_the_engine_round_seconds_alike() -> None:
         ("fault", loss(until="soon"), "`until` of the loss fault"),
         ("fault", loss(untill=5), "did you mean `until`"),
         # It could be peer 3, or three peers.
-        ("fault", loss(to=3), "the name of a group"),
+        ("fault", loss(to=3), r"the name of a group, a list of peers such as \[3\]"),
         ("fault", [CUT | {"sides": [0, 1]}], "the name of a group"),
         ("fault", loss(to=[6]), "there is no peer"),
     ],

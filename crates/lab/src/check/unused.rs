@@ -120,7 +120,9 @@ impl<'a> Unused<'a> {
                 continue;
             }
             let fetch = Operation::Fetch(Item::Content(content.name.clone()));
-            let is_fetched = scenario.workload.iter().any(|it| it.what == fetch);
+            // The caller of a stepped run may fetch it later.
+            let is_fetched =
+                scenario.origin.is_stepped || scenario.workload.iter().any(|it| it.what == fetch);
             let is_rarest_first = content.order == BlockOrder::RarestFirst;
             let keys = [
                 ("fetchers_from", !content.fetchers_from.is_all()),

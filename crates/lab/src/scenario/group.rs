@@ -253,8 +253,9 @@ impl<'de> Deserialize<'de> for Scope {
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str(
-                    "the name of a group, or one of { peers = [0, 3] }, { range \
-                             = \"0..100\" }, { fraction = 0.2 }, { count = 20 }",
+                    "the name of a group, a list of peers such as [3], or one of \
+                     { peers = [0, 3] }, { range = \"0..100\" }, { fraction = 0.2 }, \
+                     { count = 20 }",
                 )
             }
 
