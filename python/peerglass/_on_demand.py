@@ -3,7 +3,8 @@
 The run that was viewed last has one memory budget, and all others share a second. The previous run
 always keeps its cache. A run that loses it stays usable, and computes its records again.
 
-The latest runs also keep the log of their topology. Without it, the records give the topology.
+The latest runs also keep the log of their first run: its topology, the times of its operations and
+its checkpoints. Without it, those views repeat the simulation from the start.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from peerglass.run import Run
 COUNTED_EVENTS = 50_000
 """Up to this many events, `repr` counts the records, which takes about a tenth of a second."""
 
-LOG_BYTES = 256 << 20
-"""The maximum size of the topology logs of all runs together."""
+LOG_BYTES = 384 << 20
+"""The maximum size of the logs of all runs together."""
 
-_logs: dict[object, _native.TopologyLog] = {}
+_logs: dict[object, _native.FirstRunLog] = {}
 """By the key of the run; the oldest is first."""
 
 _caches: dict[object, _native.Recorded] = {}
@@ -44,7 +45,7 @@ class OnDemandRun(Run):
     """A run that is written to disk only by `save` and `folder`."""
 
     def __init__(
-        self, simulation: _native.OnDemand, log: _native.TopologyLog | None, capture: str
+        self, simulation: _native.OnDemand, log: _native.FirstRunLog | None, capture: str
     ) -> None:
         self._simulation, self._capture = simulation, capture
         self._holder, self._outcome = None, Outcome()
@@ -53,11 +54,11 @@ class OnDemandRun(Run):
         weakref.finalize(self, _caches.pop, self._key, None)
         self._summary = json.loads(simulation.summary)
         self.header = json.loads(simulation.open(0).header())
-        self._has_walked = False
+        self._walked_events, self._process = 0, os.getpid()
         if log is not None:
             self._keep(log)
 
-    def _keep(self, log: _native.TopologyLog) -> None:
+    def _keep(self, log: _native.FirstRunLog) -> None:
         _logs[self._key], room = log, LOG_BYTES
         weakref.finalize(self, _logs.pop, self._key, None)
         for key, kept in reversed(_logs.copy().items()):
@@ -73,11 +74,14 @@ class OnDemandRun(Run):
         return super()._has_contacts() if known is None else known
 
     def _walk(self, peer: int, operation: str) -> str:
-        # Recording one peer is several times faster than recording all, but serves no later view.
-        if self._has_walked or self._is_counted():
+        # Recording one operation is far faster than recording all, but serves no later view.
+        if self._walked_events >= self._simulation.events or self._is_counted():
             return super()._walk(peer, operation)
-        walk = self._simulation.open_peer(peer, _memory.budget()).walk(peer, operation)
-        self._has_walked = True
+        # After a fork, a thread that no longer exists may hold the lock of a checkpoint.
+        log = _logs.get(self._key) if os.getpid() == self._process else None
+        records, events = self._simulation.open_operation(log, peer, operation, _memory.budget())
+        walk = records.walk(peer, operation)
+        self._walked_events += events
         return walk
 
     def _is_counted(self) -> bool:
@@ -92,7 +96,7 @@ class OnDemandRun(Run):
         return self._stored[0].folder
 
     def _store(self) -> None:
-        holder = _platform.temporary_folder()
+        holder = _platform.HeldFolder()
         try:
             self._simulation.record(holder.name)
         except BaseException:

@@ -360,9 +360,9 @@ class Scenario:
                     observe="operations" if self._native_laws else "off",
                     force=force,
                 )._simulate(progress)
-        holder = None if folder else _platform.temporary_folder()
+        holder = None if folder else _platform.HeldFolder()
         where = Path(folder) if folder else Path(holder.name if holder else ".")
-        unrecorded: list[tuple[_native.OnDemand, _native.TopologyLog | None]] = []
+        unrecorded: list[tuple[_native.OnDemand, _native.FirstRunLog | None]] = []
 
         def result(outcome: Outcome) -> Run:
             if holder and unrecorded:

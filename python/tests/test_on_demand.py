@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import signal
 import subprocess
 import sys
+import warnings
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -101,6 +103,15 @@ def test_a_topology_and_the_first_walk_compute_no_records(eager: pg.Run) -> None
     assert run._native.memory() == raft._native.memory() == 0
 
 
+def test_walks_record_the_run_once_they_have_cost_as_much_as_repeating_it(eager: pg.Run) -> None:
+    run = SCENARIO.simulate(7)
+    for name in ("p20:kad#1", "p30:kad#1", "p40:kad#1", "p7:kad#0"):
+        assert str(run.operation(name)) == str(eager.operation(name))
+    assert run._native.memory() == 0
+    assert str(run.operation("p150:kad#1")) == str(eager.operation("p150:kad#1"))
+    assert run._native.memory() > 0
+
+
 def test_a_run_that_loses_its_log_keeps_its_topology(monkeypatch: pytest.MonkeyPatch) -> None:
     old = SMALL.simulate()
     expected = vars(old.topology())
@@ -146,6 +157,15 @@ def test_saved_files_are_those_of_a_recording(eager: pg.Run, tmp_path: Path) -> 
     for folder in (run.save(tmp_path / "a/b"), run.folder, run.save(tmp_path / "c")):
         assert files(folder) == files(eager.folder)
     assert len(run) == len(eager)
+
+
+def test_a_discarded_run_removes_its_folder_without_a_warning() -> None:
+    own = pg.Scenario(pg.Kademlia, peers=2, duration=12)
+    with warnings.catch_warnings(record=True, action="always", category=ResourceWarning) as caught:
+        folders = [it.folder for it in (SMALL.simulate(), own.simulate(), own.start().finish())]
+        own.start()
+        gc.collect()
+    assert not caught and not any(folder.exists() for folder in folders)
 
 
 def test_an_interrupted_save_leaves_no_folder(tmp_path: Path) -> None:

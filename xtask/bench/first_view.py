@@ -27,7 +27,12 @@ def first(scenario: pg.Scenario, view: Callable[[pg.Run], object]) -> float:
 
 def measure(scenario: pg.Scenario, busy: float) -> dict[str, float]:
     # This run also warms the allocator for both of the next.
-    events = cast("OnDemandRun", scenario.simulate())._simulation.events
+    run = scenario.simulate()
+    events = cast("OnDemandRun", run)._simulation.events
+    # A lookup or a download that is under way then.
+    step = next(run.rows(f"time >= {busy}s && kind == step && type in {{begin, block}}", 1))
+    name = f"p{step['peer']}:{step['operation']}"
+    del run
     return {
         "events": events,
         "off": seconds(lambda: scenario.simulate(capture="off")),
@@ -37,7 +42,8 @@ def measure(scenario: pg.Scenario, busy: float) -> dict[str, float]:
         f"first frame at {busy:g} s": first(
             scenario, lambda it: it.replay(busy, busy + 0.1).at(busy).svg
         ),
-        "first operation": first(scenario, lambda it: str(it.operation("p750:kad#1"))),
+        "first operation, a join": first(scenario, lambda it: str(it.operation("p750:kad#1"))),
+        f"first operation at {busy:g} s": first(scenario, lambda it: str(it.operation(name))),
     }
 
 

@@ -58,6 +58,13 @@ pub trait Source: Send {
 
     /// Estimates the bytes that it holds.
     fn memory(&self) -> u64;
+
+    /// For a source that serves the walk of one operation, once that has taken its last step:
+    /// returns the first record that can still cause anything but a timer. The walk then does not
+    /// need the rest of the run.
+    fn first_pending_cause(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Returns a source at its start.
@@ -76,6 +83,8 @@ pub(crate) struct Computed {
 struct Known {
     segments: Vec<Statistics>,
     is_complete: bool,
+    /// That of the source after the last of `segments`.
+    first_pending_cause: Option<u64>,
     operations: Merged,
     indexer: Indexer,
     index: Vec<Arc<index::Segment>>,
@@ -89,6 +98,7 @@ struct Place {
     is_last: bool,
     /// The size of the source at the segment's end.
     source_memory: u64,
+    first_pending_cause: Option<u64>,
 }
 
 impl Computed {
@@ -130,11 +140,14 @@ impl Computed {
         Ok(None)
     }
 
-    /// Continues the first pass until no later record can be within `bounds`.
-    fn cover(&self, bounds: &Bounds) -> Result<MutexGuard<'_, Known>, ReadError> {
+    /// Continues the first pass until it is complete, or has gone far enough.
+    fn pass_until(
+        &self,
+        is_enough: impl Fn(&Known) -> bool,
+    ) -> Result<MutexGuard<'_, Known>, ReadError> {
         loop {
             let known = self.known()?;
-            if known.covers(bounds) {
+            if known.is_complete || is_enough(&known) {
                 return Ok(known);
             }
             let next = known.segments.len();
@@ -144,30 +157,24 @@ impl Computed {
     }
 
     pub(crate) fn operations(&self, wanted: &Wanted<'_>) -> Result<Vec<OperationAt>, ReadError> {
-        Ok(self.cover(&Bounds::all())?.operations.find(wanted))
+        let known = self.pass_until(|known| known.first_pending_cause.is_some())?;
+        Ok(known.operations.find(wanted))
     }
 
     pub(crate) fn last_effect(&self, seq: u64) -> Result<u64, ReadError> {
-        let known = self.cover(&Bounds::all())?;
+        let known = self.pass_until(|known| known.first_pending_cause > Some(seq))?;
         Ok(groups::last_effect(known.groups(), seq))
     }
 
     /// Continues the first pass as far as a segment of the index. `None` beyond the last.
     pub(crate) fn index(&self, number: usize) -> Result<Option<Arc<index::Segment>>, ReadError> {
-        loop {
-            let known = self.known()?;
-            if known.is_complete || number < known.index.len() {
-                return Ok(known.index.get(number).cloned());
-            }
-            let next = known.segments.len();
-            drop(known);
-            self.file(next)?;
-        }
+        let known = self.pass_until(|known| number < known.index.len())?;
+        Ok(known.index.get(number).cloned())
     }
 
     /// Completes the first pass, and returns the number of records.
     pub(crate) fn count(&self) -> Result<u64, ReadError> {
-        Ok(self.cover(&Bounds::all())?.rows())
+        Ok(self.pass_until(|_| false)?.rows())
     }
 
     /// Returns the number of records if the first pass is complete.
@@ -214,6 +221,7 @@ impl Computed {
             number: cursor.next - 1,
             is_last: cursor.source.is_over(),
             source_memory: cursor.memory,
+            first_pending_cause: cursor.source.first_pending_cause(),
         };
         let mut known = self.known()?;
         if place.number == known.segments.len() {
@@ -225,7 +233,8 @@ impl Computed {
             let file = encoded.file.clone();
             self.known()?.add(encoded, place).map(|()| file)
         };
-        if place.is_last {
+        // A walk rarely needs another segment once its operation has ended.
+        if place.is_last || place.first_pending_cause.is_some() {
             return add();
         }
         beside(add, || {
@@ -265,6 +274,7 @@ impl Known {
             None => {
                 self.segments.push(encoded.statistics);
                 self.is_complete = place.is_last;
+                self.first_pending_cause = place.first_pending_cause;
                 self.operations.add(&encoded.chunks);
                 if encoded.chunks.iter().any(|chunk| !chunk.is_empty()) {
                     encoded.chunks.iter().for_each(|it| self.indexer.add(it));

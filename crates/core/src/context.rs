@@ -154,16 +154,22 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// Records a step of `operation`. `tell` receives an empty step, names it and adds its fields;
     /// it is called only if steps are recorded.
     pub fn step(&mut self, operation: Operation, tell: impl FnOnce(Step) -> Step) {
-        if self.sink.watched() {
+        if self.watches_step(operation) {
             self.push_step(operation, tell);
         }
+    }
+
+    /// Forwards [`Sink::watches_step`], for a sink that wraps this context.
+    #[doc(hidden)]
+    pub fn watches_step(&mut self, operation: Operation) -> bool {
+        self.sink.watches_step(operation)
     }
 
     /// Like [`Cx::step`], for a step that changes the topology: `admit`, `replace`, `evict`,
     /// `resume` or `block`. See [`Protocol::REPORTS_TOPOLOGY`].
     #[doc(hidden)]
     pub fn link_step(&mut self, operation: Operation, tell: impl FnOnce(Step) -> Step) {
-        if self.sink.watches_links() {
+        if self.watches_step(operation) || self.sink.watches_links() {
             self.push_step(operation, tell);
         }
     }
@@ -265,6 +271,10 @@ impl<C: Protocol, P: Compose<C>> Sink<C> for Lift<'_, P, C> {
 
     fn watched(&self) -> bool {
         self.parent.watched()
+    }
+
+    fn watches_step(&mut self, operation: Operation) -> bool {
+        self.parent.watches_step(operation)
     }
 
     fn watches_links(&self) -> bool {

@@ -95,6 +95,13 @@ pub trait Sink<P: Protocol> {
         false
     }
 
+    /// Returns whether the step that `operation` is taking is recorded. A driver that builds no
+    /// steps learns from this call when each operation runs.
+    #[doc(hidden)]
+    fn watches_step(&mut self, _operation: Operation) -> bool {
+        self.watched()
+    }
+
     /// Returns whether the steps that change a topology are recorded, even if no others are.
     #[doc(hidden)]
     fn watches_links(&self) -> bool {

@@ -102,7 +102,8 @@ pub trait Protocol: Sized {
 
     /// Whether the topology can be followed without building other steps and without calling
     /// [`Protocol::show`]: every step that changes it is a [`Cx::link_step`], and
-    /// [`Protocol::shown_role`] returns the role. The same must hold for its host.
+    /// [`Protocol::shown_role`] returns the role. The same must hold for its host. Also, an
+    /// operation other than number 0 calls [`Cx::step`] whether or not it is [`Cx::watched`].
     #[doc(hidden)]
     const REPORTS_TOPOLOGY: bool = false;
 

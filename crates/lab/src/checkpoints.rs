@@ -1,18 +1,22 @@
 //! [`Checkpoints`]: how the runs of a protocol are copied, and how large a copy is.
 
 use peerglass_core::Protocol;
-use peerglass_sim::{Simulation, Stats};
-use peerglass_trace::{Off, Totals};
+use peerglass_sim::{Simulation, Stats, Watch};
+use peerglass_trace::{Off, Recorder, Totals};
 
 use crate::heard::Heard;
 
 /// A simulation between two events. It has no recorder, so it can move between threads.
 pub(crate) type Paused<P, H> = Simulation<P, H, Off>;
 
+/// A simulation with the recorder type of all runs, for which the event loop is compiled.
+pub(crate) type Running<P, H> = Simulation<P, H, Watch<P, H, Box<dyn Recorder>>>;
+
 /// How runs of the protocol `P` are copied
 /// ([`Subject::checkpoints`](crate::subject::Subject::checkpoints)).
 pub struct Checkpoints<P: Protocol, H = Heard<P>> {
     pub(crate) copy: fn(&Paused<P, H>) -> Paused<P, H>,
+    pub(crate) copy_running: fn(&Running<P, H>) -> Paused<P, H>,
     pub(crate) bytes_per_event: u64,
 }
 
@@ -24,6 +28,10 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Checkpoints<P, H> {
     pub fn by_cloning() -> Self {
         Self {
             copy: |simulation| simulation.fork(Off),
+            copy_running: |simulation| {
+                let unwatched = Watch::under_no_law(Box::new(Off) as Box<dyn Recorder>);
+                simulation.fork(unwatched).with_recorder(Off)
+            },
             bytes_per_event: EVENT,
         }
     }

@@ -1,20 +1,24 @@
 //! Runs that are repeated to compute their records, instead of storing them.
 //!
 //! ```text
-//!   Scenario ──▶ Repeatable ──first_run──▶ FirstRun ──▶ Findings, TopologyLog
-//!                files are read  └──start──▶ Repetition ──advance──▶ records
+//!   Scenario ──▶ Repeatable ──first_run──▶ FirstRun ──▶ Findings, TopologyLog, OperationTimes
+//!                files are read  │           │ checkpoint
+//!                                │           ▼
+//!                                └──start──▶ Repetition ──advance──▶ records
 //!                                              └──checkpoint──▶ Repetition
 //! ```
 //!
 //! A repetition gives the records of [`Scenario::start`] without laws, however it is sliced and
-//! copied. This is the interface of `peerglass-runner`, and not a stable one.
+//! copied. One that continues a first run gives the same records under other numbers, except for
+//! the state that peers show. This is the interface of `peerglass-runner`, and not a stable one.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use peerglass_core::{Protocol, Time};
+use peerglass_core::{Peer, Protocol, Time};
 use peerglass_sim::{Stats, Watch};
+use peerglass_trace::internal::OperationTimes;
 use peerglass_trace::journal::Focus;
 use peerglass_trace::{Capture, Off, Record, Recorder, Totals};
 
@@ -62,7 +66,7 @@ impl Repeatable {
     }
 
     /// Sets up the run that gives the findings. If its protocol allows, it logs its topology in up
-    /// to `limit` bytes; it records nothing else.
+    /// to `limit` bytes, and the times of its operations; it records nothing else.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up.
@@ -81,7 +85,13 @@ impl Repeatable {
         if let Some(controls) = runner.controls().filter(|_| has_log) {
             controls.focus(Focus::Topology);
         }
-        Ok(FirstRun { runner, log })
+        Ok(FirstRun {
+            runner,
+            log,
+            bytes_per_event: self.prepared.bytes_per_event(),
+            capture: self.capture,
+            end: self.end(),
+        })
     }
 
     /// Sets up a repetition at time zero, which records what `focus` needs.
@@ -89,11 +99,18 @@ impl Repeatable {
     /// # Errors
     /// Fails if the scenario cannot be set up.
     pub fn start(&self, focus: Focus) -> Result<Repetition, RunError> {
+        let mut engine = Arc::clone(&self.prepared).engine(self.scenario.clone(), self.seed)?;
+        engine.focus(focus);
         Ok(Repetition {
-            engine: Arc::clone(&self.prepared).engine(self.scenario.clone(), self.seed, focus)?,
+            engine,
+            bytes_per_event: self.prepared.bytes_per_event(),
             capture: self.capture,
-            end: Time::ZERO + self.scenario.duration.0,
+            end: self.end(),
         })
+    }
+
+    fn end(&self) -> Time {
+        Time::ZERO + self.scenario.duration.0
     }
 }
 
@@ -102,13 +119,36 @@ pub struct FirstRun {
     /// The run itself.
     pub runner: Box<dyn Runner>,
     log: Option<Rc<RefCell<TopologyLog>>>,
+    bytes_per_event: Option<u64>,
+    capture: Capture,
+    end: Time,
 }
 
 impl FirstRun {
-    /// Ends the run, and returns its log if it has one.
+    /// Estimates the bytes of a checkpoint, like [`Repetition::memory`]. Returns `None` if the
+    /// protocol has no checkpoints, or the run has no logs that tell which one a view needs.
     #[must_use]
-    pub fn into_log(self) -> Option<TopologyLog> {
-        self.log.map(|log| log.take())
+    pub fn checkpoint_memory(&self) -> Option<u64> {
+        let run = &self.runner;
+        let is_useful = self.log.is_some() && self.bytes_per_event.is_some();
+        is_useful.then(|| checkpoints::memory(&run.stats(), &run.totals(), self.bytes_per_event))
+    }
+
+    /// Returns a repetition from here on, which needs [`Repetition::follow`] before it advances.
+    pub fn checkpoint(&mut self) -> Option<Repetition> {
+        Some(Repetition {
+            engine: self.runner.controls()?.checkpoint()?,
+            bytes_per_event: self.bytes_per_event,
+            capture: self.capture,
+            end: self.end,
+        })
+    }
+
+    /// Ends the run, and returns its logs if it has any.
+    #[must_use]
+    pub fn into_logs(mut self) -> Option<(TopologyLog, OperationTimes)> {
+        let topology = self.log?.take();
+        Some((topology, self.runner.controls()?.take_operation_times()))
     }
 }
 
@@ -128,6 +168,7 @@ impl Recorder for Logging {
 /// A recorded run, paused between two events.
 pub struct Repetition {
     engine: Box<dyn Engine>,
+    bytes_per_event: Option<u64>,
     capture: Capture,
     end: Time,
 }
@@ -147,6 +188,18 @@ impl Repetition {
         recorder.into_inner()
     }
 
+    /// Records from now on only what the walks of the operations of `peer` need.
+    pub fn follow(&mut self, peer: Peer) {
+        self.engine.focus(Focus::Peer(peer));
+    }
+
+    /// Returns the first record from number `from` on that can still cause anything but a timer,
+    /// or else the number of the next record.
+    #[must_use]
+    pub fn first_pending_cause(&self, from: u64) -> u64 {
+        self.engine.first_pending_cause(from)
+    }
+
     /// Returns an independent copy, or `None` if the protocol has no checkpoints.
     #[must_use]
     pub fn checkpoint(&self) -> Option<Self> {
@@ -155,10 +208,10 @@ impl Repetition {
     }
 
     /// Estimates the memory of a checkpoint, in bytes. This is not a bound: expect an error of
-    /// up to a factor of four.
+    /// a factor of four, and up to ten with large routing tables.
     #[must_use]
     pub fn memory(&self) -> u64 {
-        checkpoints::memory(&self.stats(), &self.totals(), self.engine.bytes_per_event())
+        checkpoints::memory(&self.stats(), &self.totals(), self.bytes_per_event)
     }
 
     /// Returns the number of the next record.
@@ -199,51 +252,52 @@ impl Recorder for Lent {
 /// A protocol that is ready for repetitions.
 pub trait Repeater: Prepared {
     /// Sets up the simulation of `scenario`.
-    fn engine(
-        self: Arc<Self>,
-        scenario: Scenario,
-        seed: u64,
-        focus: Focus,
-    ) -> Result<Box<dyn Engine>, RunError>;
+    fn engine(self: Arc<Self>, scenario: Scenario, seed: u64) -> Result<Box<dyn Engine>, RunError>;
 
     /// Returns [`Protocol::REPORTS_TOPOLOGY`].
     fn reports_topology(&self) -> bool;
+
+    /// Returns how much a peer grows with each event, or `None` if the protocol has no checkpoints.
+    fn bytes_per_event(&self) -> Option<u64>;
 }
 
 /// The part of a [`Repetition`] that is compiled for each protocol.
 pub trait Engine: Send {
     fn advance(&mut self, recorder: Box<dyn Recorder>, records: u64, until: Time);
     fn copy(&self) -> Option<Box<dyn Engine>>;
-    fn bytes_per_event(&self) -> Option<u64>;
+    fn focus(&mut self, focus: Focus);
+    fn first_pending_cause(&self, from: u64) -> u64;
     fn stats(&self) -> Stats;
     fn totals(&self) -> Totals;
 }
 
 impl<S: Study> Repeater for S {
-    fn engine(
-        self: Arc<Self>,
-        scenario: Scenario,
-        seed: u64,
-        focus: Focus,
-    ) -> Result<Box<dyn Engine>, RunError> {
+    fn engine(self: Arc<Self>, scenario: Scenario, seed: u64) -> Result<Box<dyn Engine>, RunError> {
         // The setup only schedules events, so it makes no records.
         let watch: WatchOf<S> = Watch::under_no_law(Box::new(Off));
-        let mut simulation = Run::of(self, scenario, seed, watch)?.into_simulation();
-        simulation.focus(focus);
-        Ok(Box::new(EngineOf::<S>(Some(simulation.with_recorder(Off)))))
+        let simulation = Run::of(self, scenario, seed, watch)?.into_simulation();
+        Ok(EngineOf::<S>::boxed(simulation.with_recorder(Off)))
     }
 
     fn reports_topology(&self) -> bool {
         S::Protocol::REPORTS_TOPOLOGY
     }
+
+    fn bytes_per_event(&self) -> Option<u64> {
+        Some(S::checkpoints()?.bytes_per_event)
+    }
 }
 
 /// Empty only during [`Engine::advance`].
-struct EngineOf<S: Study>(Option<Paused<S::Protocol, S::Host>>);
+pub(crate) struct EngineOf<S: Study>(Option<Paused<S::Protocol, S::Host>>);
 
 const POISONED: &str = "a repetition is not used after its recorder has panicked";
 
 impl<S: Study> EngineOf<S> {
+    pub(crate) fn boxed(simulation: Paused<S::Protocol, S::Host>) -> Box<dyn Engine> {
+        Box::new(Self(Some(simulation)))
+    }
+
     fn paused(&self) -> &Paused<S::Protocol, S::Host> {
         self.0.as_ref().expect(POISONED)
     }
@@ -259,12 +313,15 @@ impl<S: Study> Engine for EngineOf<S> {
     }
 
     fn copy(&self) -> Option<Box<dyn Engine>> {
-        let copy = (S::checkpoints()?.copy)(self.paused());
-        Some(Box::new(Self(Some(copy))))
+        Some(Self::boxed((S::checkpoints()?.copy)(self.paused())))
     }
 
-    fn bytes_per_event(&self) -> Option<u64> {
-        Some(S::checkpoints()?.bytes_per_event)
+    fn focus(&mut self, focus: Focus) {
+        self.0.as_mut().expect(POISONED).focus(focus);
+    }
+
+    fn first_pending_cause(&self, from: u64) -> u64 {
+        self.paused().first_pending_cause(from)
     }
 
     fn stats(&self) -> Stats {

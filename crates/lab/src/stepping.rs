@@ -26,6 +26,7 @@ use peerglass_core::wire::WireError;
 use peerglass_core::{Codec, Describe, Peer, Time};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{ControlError, Detailed, Intervention, LinkFault, Sieve, Violation};
+use peerglass_trace::internal::OperationTimes;
 use peerglass_trace::journal::Focus;
 use thiserror::Error;
 
@@ -34,6 +35,7 @@ pub use crate::files::attacker::{Messages, Response};
 pub use crate::files::hosted::{Call, Sharing, sharing_row};
 pub use crate::files::plan::{Reply, Request};
 use crate::plan::PlanError;
+use crate::repeat::Engine;
 
 /// Returns `scenario` for a run whose [`Controls`] will be used.
 #[must_use]
@@ -57,6 +59,12 @@ pub trait Controls {
 
     /// Records from now on only what one view needs.
     fn focus(&mut self, focus: Focus);
+
+    /// Removes and returns the times of the operations that have run under [`Focus::Topology`].
+    fn take_operation_times(&mut self) -> OperationTimes;
+
+    /// Returns a copy of the simulation, or `None` if the protocol has no checkpoints.
+    fn checkpoint(&self) -> Option<Box<dyn Engine>>;
 
     /// Records each message in flight as sent at `start`, and forgets all other causes.
     fn open_window(&mut self, start: Time);

@@ -102,7 +102,7 @@ mod _native {
     #[pymodule_export]
     use super::node::{Node, identity_in};
     #[pymodule_export]
-    use super::on_demand::{OnDemand, TopologyLog};
+    use super::on_demand::{FirstRunLog, OnDemand};
     #[pymodule_export]
     use super::peer::Peer;
     #[pymodule_export]

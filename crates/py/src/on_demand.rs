@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use peerglass_core::{Peer, Time};
-use peerglass_lab::{Scenario, registry, repeat};
+use peerglass_lab::{Scenario, registry};
 use peerglass_trace::replay::Replay;
 use pyo3::prelude::*;
 
@@ -23,22 +23,22 @@ pub(crate) struct OnDemand {
     pub(crate) summary: String,
 }
 
-/// The topology of such a simulation at every instant. Python decides how long it is kept.
+/// What such a simulation has noted for its first views. Python decides how long it is kept.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct TopologyLog(pub(crate) repeat::TopologyLog);
+pub(crate) struct FirstRunLog(pub(crate) peerglass_runner::FirstRunLog);
 
 #[pymethods]
-impl TopologyLog {
+impl FirstRunLog {
     /// Its size in bytes.
     #[getter]
-    fn memory(&self) -> usize {
+    fn memory(&self) -> u64 {
         self.0.memory()
     }
 
     /// Whether any peer ever admits a contact, if it can tell.
     #[getter]
     fn has_contacts(&self) -> Option<bool> {
-        self.0.has_contacts()
+        self.0.topology.has_contacts()
     }
 }
 
@@ -68,20 +68,28 @@ impl OnDemand {
         Recorded::computed(run, this)
     }
 
-    /// Returns the records that the walks of one peer need, which have other numbers.
-    fn open_peer(this: Py<Self>, peer: u32, budget: u64) -> Recorded {
-        let run = this.get().run.open_peer(Peer(peer), budget, is_interrupted);
-        Recorded::computed(run, this)
+    /// Returns the records that the walk of one operation needs, which have other numbers, and how
+    /// many events are simulated for them.
+    fn open_operation(
+        this: Py<Self>,
+        log: Option<&FirstRunLog>,
+        peer: u32,
+        name: &str,
+        budget: u64,
+    ) -> (Recorded, u64) {
+        let (log, operation) = (log.map(|it| &it.0), (Peer(peer), name));
+        let (run, events) = (this.get().run).open_operation(log, operation, budget, is_interrupted);
+        (Recorded::computed(run, this), events)
     }
 
     /// Returns the node-link graph at a time or at the end, unless `log` was full by then.
     fn topology<'py>(
         &self,
         py: Python<'py>,
-        log: &TopologyLog,
+        log: &FirstRunLog,
         at_ns: Option<u64>,
     ) -> PyResult<Option<Bound<'py, PyAny>>> {
-        let topology = py.detach(|| log.0.at(at_ns.map_or(Time::MAX, Time::from_nanos)));
+        let topology = py.detach(|| log.0.topology.at(at_ns.map_or(Time::MAX, Time::from_nanos)));
         let graph = topology.map(|it| crate::topology::graph(py, &it, self.run.header()));
         graph.transpose()
     }

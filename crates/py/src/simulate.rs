@@ -20,7 +20,7 @@ use pyo3::prelude::*;
 
 use crate::class::{Class, Registered, Setup};
 use crate::error::{PeerglassError, raise};
-use crate::on_demand::{OnDemand, TopologyLog};
+use crate::on_demand::{FirstRunLog, OnDemand};
 use crate::scenario_file::ScenarioFile;
 use crate::subject::Students;
 
@@ -271,11 +271,13 @@ fn run_unrecorded(
     seed: u64,
     capture: Capture,
     progress: &mut Progress,
-) -> PyResult<Option<(OnDemand, Option<TopologyLog>)>> {
+) -> PyResult<Option<(OnDemand, Option<FirstRunLog>)>> {
     let mut continues = |now| progress.continues(now);
     let mut log = None;
-    let keep = |it| log = Some(TopologyLog(it));
-    let ended = peerglass_runner::OnDemand::simulate(scenario, seed, capture, &mut continues, keep);
+    let keep = |it| log = Some(FirstRunLog(it));
+    let share = peerglass_runner::OnDemand::CHECKPOINT_SHARE;
+    let ended =
+        peerglass_runner::OnDemand::simulate(scenario, seed, capture, share, &mut continues, keep);
     let Some((run, findings)) = ended.map_err(|why| raise("set up the scenario", &why))? else {
         return Ok(None);
     };

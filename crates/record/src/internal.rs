@@ -7,11 +7,13 @@
 //! any time add up to the bytes that have left by then. A correction is a step of the reserved
 //! operation [`STATE`], which readers that follow operations already skip.
 
+use data_encoding::HEXLOWER;
 use peerglass_core::describe::Step;
 use peerglass_core::show::STATE;
-use peerglass_core::{Peer, Value};
+use peerglass_core::{Key, Peer, Value};
 
 use crate::What;
+pub use crate::operation_times::OperationTimes;
 
 /// The name of a correction for bytes that were counted, and have not left.
 const UNSENT: &str = "unsent";
@@ -27,6 +29,17 @@ pub const PROTOCOL: &str = "of";
 pub const MESSAGE: &str = "message";
 /// The field with the number of bytes.
 pub const AMOUNT: &str = "amount";
+
+/// The name of the fault that follows the first start of a peer which has chosen its key. Its
+/// detail is that key.
+pub const SYBIL: &str = "sybil";
+
+/// Returns the key in the detail of a [`SYBIL`] fault.
+#[must_use]
+pub fn chosen_key(detail: &str) -> Option<Key> {
+    let bytes = HEXLOWER.decode(detail.as_bytes()).ok()?;
+    bytes.try_into().ok().map(Key::from_bytes)
+}
 
 /// Returns the record that adds `bytes` to the count of a peer's messages to `to`.
 #[must_use]

@@ -8,8 +8,9 @@ use std::io;
 use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::describe::Step;
 use peerglass_core::show::STATE;
-use peerglass_core::{Describe, Fields, Peer, Time, Told};
+use peerglass_core::{Describe, Fields, Operation, Peer, Time, Told};
 
+use crate::operation_times::OperationTimes;
 use crate::{Capture, Described, Record, Recorder, What};
 
 /// A record's number plus one, so that zero can stand for none: pending events carry their cause in
@@ -39,7 +40,8 @@ pub enum Focus {
     /// Every view.
     #[default]
     All,
-    /// The topology: sent messages without their contents, links and roles.
+    /// The topology: sent messages without their contents, links and roles. The times of
+    /// operations are noted too.
     Topology,
     /// The operations of one peer: its records, its messages, and what those cause at other peers.
     Peer(Peer),
@@ -127,6 +129,7 @@ pub struct Journal<R: ?Sized> {
     focus: Focus,
     /// By peer, the last argument of [`Journal::note_role`].
     roles: Vec<Option<&'static str>>,
+    operations: OperationTimes,
     /// The commonest kinds of record are filled in here, in place, because moving a record takes
     /// longer than building it.
     step: Record,
@@ -161,6 +164,7 @@ impl<R: Recorder> Journal<R> {
             words,
             focus: Focus::All,
             roles: Vec::new(),
+            operations: OperationTimes::default(),
             step: blank(What::Step { operation, step }),
             sent: blank(What::Sent {
                 to: Peer(0),
@@ -292,41 +296,34 @@ impl<R: Recorder + ?Sized> Journal<R> {
         })
     }
 
-    /// Records a command.
+    /// Records a command or an event, as `kind` says: [`What::Command`] or [`What::Event`].
     #[doc(hidden)]
     #[inline]
-    pub fn note_command(
+    pub fn note_local(
         &mut self,
         time: Time,
         peer: Peer,
         cause: Cause,
-        command: &impl Describe,
+        kind: fn(Described) -> What,
+        local: &impl Describe,
     ) -> Cause {
-        if !self.focus.follows_local(peer, cause) {
+        // The event of that name gives a peer its role in a topology.
+        if !self.focus.follows_local(peer, cause) && local.name() != "mode" {
             return Cause::NONE;
         }
-        self.note(time, peer, cause, |words| {
-            What::Command(words.describe(command))
-        })
+        self.note(time, peer, cause, |words| kind(words.describe(local)))
     }
 
-    /// Records an event.
+    /// Notes that `operation` takes a step, for a run whose steps are not recorded.
     #[doc(hidden)]
-    #[inline]
-    pub fn note_event(
-        &mut self,
-        time: Time,
-        peer: Peer,
-        cause: Cause,
-        event: &impl Describe,
-    ) -> Cause {
-        // This event gives a peer its role in a topology.
-        if !self.focus.follows_local(peer, cause) && event.name() != "mode" {
-            return Cause::NONE;
-        }
-        self.note(time, peer, cause, |words| {
-            What::Event(words.describe(event))
-        })
+    pub fn note_operation(&mut self, time: Time, peer: Peer, operation: Operation) {
+        self.operations.add(time, peer, operation);
+    }
+
+    /// Removes and returns what [`Journal::note_operation`] has noted.
+    #[doc(hidden)]
+    pub fn take_operation_times(&mut self) -> OperationTimes {
+        core::mem::take(&mut self.operations)
     }
 
     /// Records the role of `peer` if it has changed, for a run whose other state is not recorded.

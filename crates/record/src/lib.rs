@@ -45,6 +45,7 @@ pub mod journal;
 pub mod json;
 pub mod kind;
 pub mod line;
+mod operation_times;
 pub mod ranges;
 pub mod read;
 pub mod record;

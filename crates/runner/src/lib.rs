@@ -60,7 +60,7 @@ pub use error::RunError;
 pub use history::{Ask, history_of, history_replay, recorded_asks};
 pub use history::{HistoryError, StoredHistory};
 #[doc(hidden)]
-pub use on_demand::OnDemand;
+pub use on_demand::{FirstRunLog, OnDemand};
 pub use outcome::{Broken, Outcome};
 #[doc(hidden)]
 pub use replay::{ViolationRecord, replay_of};

@@ -3,15 +3,18 @@
 //! | view | source | cost |
 //! |---|---|---|
 //! | a topology | the log of the first run | reading it |
-//! | the text of an operation | a repetition that records one peer | an unrecorded run |
+//! | the text of an operation | one peer's records, from a checkpoint | up to its last response |
 //! | any with numbers of records | a repetition that records all | a recording up to there |
 //!
 //! The number of a record depends on all earlier steps and changes of state, which the first run
-//! does not compute. So the last kind of view cannot start from a checkpoint of the first run.
+//! does not compute. So the last kind of view cannot start from a checkpoint of the first run. The
+//! text of an operation has no numbers, and the first run notes when each operation takes steps.
 //!
 //! Recording asks protocols for their steps and states, so a faulty protocol could behave
 //! differently when it is repeated. The first run therefore notes its counters at each of its
 //! pauses, of which there are at least a hundred, and a repetition fails where its own differ.
+
+mod first_run_log;
 
 use std::error::Error;
 use std::panic::AssertUnwindSafe;
@@ -21,10 +24,13 @@ use std::sync::Arc;
 use peerglass_archive::computed::{Segment, Source};
 use peerglass_archive::{Recording, Run};
 use peerglass_core::{Peer, Time};
-use peerglass_lab::repeat::{Repeatable, Repetition, TopologyLog};
+use peerglass_lab::repeat::{Repeatable, Repetition};
 use peerglass_lab::run::RunError;
 use peerglass_lab::{Findings, Scenario};
 use peerglass_record::{Capture, Focus, MessageTotal, Recorder, RunHeader};
+
+pub use self::first_run_log::FirstRunLog;
+use self::first_run_log::{Checkpoint, Checkpointer};
 
 /// The maximum size of the log of a topology: eight million messages, which take half a second to
 /// read. A later topology is made from the records.
@@ -47,10 +53,24 @@ struct Pause {
     messages: MessageTotal,
 }
 
+/// The part of a run that is repeated.
+#[derive(Clone, Default)]
+struct Stretch {
+    /// The only peer that is recorded, if not all are.
+    peer: Option<Peer>,
+    /// Where it begins, unless that is the start. It needs a `peer`.
+    checkpoint: Option<Arc<Checkpoint>>,
+    /// The number of pauses after which the operation that it serves takes no more steps.
+    last_step: Option<usize>,
+}
+
 impl OnDemand {
+    /// The fraction of its time that a first run should spend on checkpoints.
+    pub const CHECKPOINT_SHARE: f64 = 0.03;
+
     /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`, and gives
-    /// `keep` the log of its topology if it has one. Returns `None`, and runs nothing, if it cannot
-    /// be repeated.
+    /// `keep` its log if it has one. It spends up to `checkpoint_share` of its time on checkpoints.
+    /// Returns `None`, and runs nothing, if it cannot be repeated.
     ///
     /// # Errors
     ///
@@ -59,16 +79,17 @@ impl OnDemand {
         scenario: &Scenario,
         seed: u64,
         capture: Capture,
+        checkpoint_share: f64,
         progress: &mut dyn FnMut(Time) -> bool,
-        keep: impl FnOnce(TopologyLog),
+        keep: impl FnOnce(FirstRunLog),
     ) -> Result<Option<(Self, Findings)>, RunError> {
         let Some(repeatable) = Repeatable::new(scenario, seed, capture)? else {
             return Ok(None);
         };
         let mut first = repeatable.first_run(LOG_BYTES)?;
-        let (runner, mut pauses) = (&mut first.runner, Vec::new());
+        let (mut checkpointer, mut pauses) = (Checkpointer::new(checkpoint_share), Vec::new());
         loop {
-            let mut paused = None;
+            let (runner, mut paused) = (&mut first.runner, None);
             runner.run(1, &mut |time| {
                 paused = Some(time);
                 false
@@ -81,6 +102,7 @@ impl OnDemand {
             if !paused.is_some_and(&mut *progress) {
                 break;
             }
+            checkpointer.pause(&mut first, pauses.len());
         }
         let run = Self {
             repeatable: Arc::new(repeatable),
@@ -88,8 +110,8 @@ impl OnDemand {
             capture,
             pauses: pauses.into(),
         };
-        let findings = runner.findings();
-        if let Some(log) = first.into_log() {
+        let findings = first.runner.findings();
+        if let Some(log) = checkpointer.finish(first) {
             keep(log);
         }
         Ok(Some((run, findings)))
@@ -131,26 +153,50 @@ impl OnDemand {
     /// Returns the records as a [`Run::computed`], in segments of at least `segment` records.
     #[must_use]
     pub fn open(&self, budget: u64, segment: u64, is_interrupted: fn() -> bool) -> Run {
-        self.computed(Focus::All, budget, segment, is_interrupted)
+        self.computed(Stretch::default(), budget, segment, is_interrupted)
     }
 
-    /// Returns only the records that the walks of the operations of `peer` need. They have other
-    /// numbers than in the whole run.
+    /// Returns the records that the walk of the operation `name` of `peer` needs, and the number of
+    /// events that are simulated up to its last step. The records serve no other view: they have
+    /// other numbers than in the whole run, and with a `log` they begin at one of its checkpoints.
     #[must_use]
-    pub fn open_peer(&self, peer: Peer, budget: u64, is_interrupted: fn() -> bool) -> Run {
-        self.computed(Focus::Peer(peer), budget, Self::SEGMENT, is_interrupted)
+    pub fn open_operation(
+        &self,
+        log: Option<&FirstRunLog>,
+        (peer, name): (Peer, &str),
+        budget: u64,
+        is_interrupted: fn() -> bool,
+    ) -> (Run, u64) {
+        let mut stretch = Stretch {
+            peer: Some(peer),
+            ..Stretch::default()
+        };
+        if let Some(log) = log
+            && let Some(steps) = log.operations.of(peer, name)
+        {
+            let before = |time: &Time| self.pauses.partition_point(|it| it.time < *time);
+            let earlier = before(steps.start());
+            let nearest = log.checkpoints.iter().rfind(|it| it.passed <= earlier);
+            stretch.checkpoint = nearest.cloned();
+            stretch.last_step = Some(self.pauses.len().min(before(steps.end()) + 1));
+        }
+        let events_after = |passed: usize| self.pauses[..passed].last().map_or(0, |it| it.events);
+        let events = events_after(stretch.last_step.unwrap_or(self.pauses.len()))
+            - events_after(stretch.checkpoint.as_ref().map_or(0, |it| it.passed));
+        let run = self.computed(stretch, budget, Self::SEGMENT, is_interrupted);
+        (run, events)
     }
 
     fn computed(
         &self,
-        focus: Focus,
+        stretch: Stretch,
         budget: u64,
         segment: u64,
         is_interrupted: fn() -> bool,
     ) -> Run {
         // Starting a repetition changes nothing that a later one could observe.
-        let this = AssertUnwindSafe(self.clone());
-        let start = move || match this.repeat(focus, segment) {
+        let (this, stretch) = (AssertUnwindSafe(self.clone()), AssertUnwindSafe(stretch));
+        let start = move || match this.repeat(&stretch, segment) {
             Ok(repetition) => Ok(Box::new(repetition) as Box<dyn Source>),
             Err(why) => Err(why.to_string()),
         };
@@ -175,7 +221,7 @@ impl OnDemand {
         dir: &Path,
         is_interrupted: fn() -> bool,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let mut repetition = self.repeat(Focus::All, Self::SEGMENT)?;
+        let mut repetition = self.repeat(&Stretch::default(), Self::SEGMENT)?;
         let mut recording = Recording::create(dir, self.header.clone(), self.capture)?;
         while !repetition.is_over() && recording.error().is_none() {
             if is_interrupted() {
@@ -189,12 +235,21 @@ impl OnDemand {
     /// A number of records that takes a few hundredths of a second to compute.
     pub const SEGMENT: u64 = 1 << 15;
 
-    fn repeat(&self, focus: Focus, segment: u64) -> Result<Checked, RunError> {
+    fn repeat(&self, stretch: &Stretch, segment: u64) -> Result<Checked, RunError> {
+        let (repetition, passed) = match (stretch.peer, &stretch.checkpoint) {
+            (Some(peer), Some(checkpoint)) => (checkpoint.resume(peer), checkpoint.passed),
+            (peer, _) => {
+                let focus = peer.map_or(Focus::All, Focus::Peer);
+                (self.repeatable.start(focus)?, 0)
+            }
+        };
         Ok(Checked {
-            repetition: self.repeatable.start(focus)?,
+            first_record: repetition.records(),
+            repetition,
             pauses: Arc::clone(&self.pauses),
-            passed: 0,
+            passed,
             segment: segment.max(1),
+            last_step: stretch.last_step,
         })
     }
 }
@@ -205,6 +260,10 @@ struct Checked {
     pauses: Arc<[Pause]>,
     passed: usize,
     segment: u64,
+    /// The number of its first record. Earlier ones are those of the first run.
+    first_record: u64,
+    /// As in [`Stretch`].
+    last_step: Option<usize>,
 }
 
 impl Checked {
@@ -234,6 +293,9 @@ impl Checked {
                 ));
             }
             self.passed += 1;
+            if self.last_step.is_some_and(|last| self.passed >= last) {
+                break; // The walk may be complete.
+            }
         }
         Ok(recorder)
     }
@@ -259,6 +321,11 @@ impl Source for Checked {
     fn memory(&self) -> u64 {
         self.repetition.memory()
     }
+
+    fn first_pending_cause(&self) -> Option<u64> {
+        let has_ended = self.passed >= self.last_step?;
+        has_ended.then(|| self.repetition.first_pending_cause(self.first_record))
+    }
 }
 
 #[cfg(test)]
@@ -270,7 +337,7 @@ mod tests {
         let text = "title = \"ten\"\npeers = 10\nduration = \"30 s\"\n";
         let scenario = Scenario::parse(text, "ten.toml".as_ref()).unwrap();
         let [first, other] = [1, 2].map(|seed| {
-            let run = OnDemand::simulate(&scenario, seed, Capture::Full, &mut |_| true, drop);
+            let run = OnDemand::simulate(&scenario, seed, Capture::Full, 1.0, &mut |_| true, drop);
             run.unwrap().unwrap().0
         });
         let row = |run: &OnDemand| run.open(0, 1000, || false).rows(None).next().unwrap();

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use peerglass_archive::{OperationAt, Recorded};
 use peerglass_core::{Peer, Rng, Time};
-use peerglass_lab::Scenario;
 use peerglass_lab::hunt::Drawing;
-use peerglass_runner::{OnDemand, Options};
+use peerglass_lab::{Findings, Scenario};
+use peerglass_runner::{FirstRunLog, OnDemand, Options};
 use peerglass_trace::replay::Selection;
 use peerglass_trace::topology::{Topology, Traffic, draw};
 use peerglass_trace::{Capture, Filter, Row, RunHeader};
@@ -47,11 +47,8 @@ const WITHOUT_LOG: [&str; 5] = ["chord", "recursive", "cyclon", "mesh", "mix"];
 fn the_log_of_the_first_run_gives_the_topology_of_all_records() {
     // A scenario with `[watch]` has no log.
     for (scenario, _) in cases(2, 1).filter(|(scenario, _)| scenario.watch.is_none()) {
-        let (seed, mut log) = (scenario.seed, None);
-        OnDemand::simulate(&scenario, seed, Capture::Full, &mut |_| true, |it| {
-            log = Some(it)
-        })
-        .unwrap();
+        let (_, log, _) = simulate(&scenario, Capture::Full);
+        let log = log.map(|it| it.topology);
         let name = scenario.protocol.as_ref().map_or("files", |it| it.name());
         assert_eq!(log.is_none(), WITHOUT_LOG.contains(&name));
         let Some(log) = log else { continue };
@@ -90,22 +87,75 @@ fn graph(mut topology: Topology, time: Time) -> (String, Vec<Traffic>) {
 }
 
 #[test]
-fn the_records_of_one_peer_give_the_walks_of_all_records() {
-    for (scenario, capture) in cases(2, 3) {
-        let simulated = OnDemand::simulate(&scenario, scenario.seed, capture, &mut |_| true, drop);
-        let (run, _) = simulated.unwrap().unwrap();
-        let peer = Peer(scenario.seed as u32 % 7);
-        let walks = |run| {
-            let run = Recorded::Run(run);
-            let operations = run.operations(None, Some(peer), None).unwrap();
-            let some = operations
-                .iter()
-                .step_by(operations.len() / sized(3, 100) + 1);
-            Vec::from_iter(some.map(|at| run.walk(at).unwrap().to_string()))
-        };
-        let expected = walks(run.open(u64::MAX, OnDemand::SEGMENT, || false));
-        assert_eq!(walks(run.open_peer(peer, u64::MAX, || false)), expected);
+fn an_operation_has_the_same_text_from_a_checkpoint_as_from_all_records() {
+    let mut shortened = 0;
+    // A scenario with `[watch]` has no log, and so repeats its peer from the start.
+    for (scenario, capture) in cases(2, 1) {
+        let mut unwatched = scenario.clone();
+        unwatched.watch = None;
+        shortened += compare_walks(&unwatched, Capture::Full, sized(6, 20));
+        if scenario.seed % 3 == 0 {
+            compare_walks(&scenario, capture, sized(2, 20));
+        }
     }
+    assert!(shortened > 20, "{shortened}");
+}
+
+/// Its operations span several segments, and their responses wait in streams and at paused peers.
+#[test]
+fn operations_of_a_larger_run_have_the_same_text_from_checkpoints() {
+    let (most, byzantine) = (8, true);
+    for seed in 0..sized(1, 10) {
+        let scenario = small("files", 40, "network.up = '1 Mbit/s'");
+        let scenario = Drawing { most, byzantine }.draw(&scenario, seed);
+        assert!(compare_walks(&scenario, Capture::Full, sized(20, 60)) > 0);
+    }
+}
+
+/// Compares the walks of up to `count` operations of each protocol, spread over the run. Returns
+/// how many needed less than a quarter of its events.
+fn compare_walks(scenario: &Scenario, capture: Capture, count: usize) -> usize {
+    let (run, log, _) = simulate(scenario, capture);
+    let whole = Recorded::Run(run.open(u64::MAX, OnDemand::SEGMENT, || false));
+    let mut operations = whole.operations(None, None, None).unwrap();
+    operations.sort_by_key(|at| (at.protocol.clone(), at.first));
+    let protocols = operations.chunk_by(|one, other| one.protocol == other.protocol);
+    let mut shortened = 0;
+    for at in protocols.flat_map(|all| all.iter().rev().step_by(all.len().div_ceil(count))) {
+        let name = at.name();
+        let (part, events) = run.open_operation(log.as_ref(), (at.peer, &name), u64::MAX, || false);
+        // A peer that restarts may give the name to another operation.
+        let texts = |run: &Recorded| {
+            let lives = run.operations(Some(&at.protocol), Some(at.peer), Some(at.number));
+            let walks = lives.unwrap().into_iter().map(|it| run.walk(&it).unwrap());
+            Vec::from_iter(walks.map(|walk| walk.to_string()))
+        };
+        assert_eq!(texts(&Recorded::Run(part)), texts(&whole));
+        shortened += usize::from(4 * events < run.events());
+    }
+    shortened
+}
+
+#[test]
+fn the_walk_of_a_short_operation_computes_neither_the_start_nor_the_end_of_its_run() {
+    let mut scenario = small("files", 130, "");
+    scenario.duration.0 *= 100;
+    let (run, log, _) = simulate(&scenario, Capture::Full);
+    let (part, _) = run.open_operation(log.as_ref(), (Peer(129), "kad#1"), u64::MAX, || false);
+    let records = Recorded::Run(part.clone());
+    let found = records.operations(Some("kad"), Some(Peer(129)), Some(1));
+    assert!(records.walk(&found.unwrap()[0]).unwrap().cost().answered > 0);
+    assert!(part.rows(None).next().unwrap().unwrap().time > Time::from_secs(1));
+    assert_eq!(part.known_len(), None);
+}
+
+/// Runs `scenario` with a checkpoint at every pause.
+fn simulate(scenario: &Scenario, capture: Capture) -> (OnDemand, Option<FirstRunLog>, Findings) {
+    let (seed, mut log) = (scenario.seed, None);
+    let keep = |it| log = Some(it);
+    let simulated = OnDemand::simulate(scenario, seed, capture, f64::INFINITY, &mut |_| true, keep);
+    let (run, findings) = simulated.unwrap().unwrap();
+    (run, log, findings)
 }
 
 /// Compares views in each of the last `thirds` of the run. Returns the number of records.
@@ -119,8 +169,7 @@ fn compare(scenario: &Scenario, capture: Capture, thirds: usize) -> usize {
     };
     let outcome = peerglass_runner::run(scenario.clone(), &options, |_| {}).unwrap();
     std::fs::remove_dir_all(plain.join("index")).unwrap();
-    let simulated = OnDemand::simulate(scenario, scenario.seed, capture, &mut |_| true, drop);
-    let (on_demand, findings) = simulated.unwrap().unwrap();
+    let (on_demand, _, findings) = simulate(scenario, capture);
     assert_same_findings(&findings, &outcome.summary);
     on_demand.record(&indexed, || false).unwrap();
 

@@ -20,7 +20,8 @@ use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::DropCause;
 
 use crate::clock::Clock;
-use crate::network::Nat;
+use crate::deliver::packet_of;
+use crate::network::{Nat, Packet};
 use crate::queue::Stamp;
 use crate::shard::{Input, Leg, Pending, Stage, source};
 use crate::slot::State;
@@ -161,7 +162,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     fn overflow(&mut self, stamp: Stamp, Pending { cause, input }: Pending<P, H>) {
         match input {
             Input::Packet(parcel) => {
-                let (from, to) = (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest));
+                let Packet { from, to, .. } = packet_of(stamp);
                 self.lose(
                     from,
                     to,

@@ -66,6 +66,7 @@ pub(crate) fn stamp_of(packet: Packet, time: Time) -> Stamp {
 }
 
 /// Returns the packet whose arrival has this stamp.
+#[inline]
 pub(crate) fn packet_of(stamp: Stamp) -> Packet {
     Packet {
         from: Peer(stamp.source.wrapping_sub(1)),

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use peerglass_core::{Cx, Describe, Effect, Peer, Protocol, Rng};
-use peerglass_record::{Cause, Focus};
+use peerglass_record::{Cause, Focus, What};
 
 use crate::queue::Stamp;
 use crate::shard::{Input, Pending, Shard, Stage, source};
@@ -70,6 +70,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         match catch_unwind(AssertUnwindSafe(|| run(&mut slot.protocol, &mut cx))) {
             Ok(()) => {
                 let has_condition = slot.condition.is_some();
+                while let Some(operation) = self.shard.effects.operations.pop() {
+                    self.log.note_operation(self.shard.now, peer, operation);
+                }
                 if !self.shard.effects.saves.is_empty() && !self.save(peer, cause) {
                     return;
                 }
@@ -86,6 +89,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             Err(panic) => {
                 self.shard.effects.list.clear();
                 self.shard.effects.saves.clear();
+                self.shard.effects.operations.clear();
                 self.panicked(peer, cause, &*panic);
             }
         }
@@ -191,7 +195,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.shard.counts.ignored += 1;
             return;
         }
-        let cause = self.log.note_command(self.shard.now, peer, cause, &command);
+        let cause = (self.log).note_local(self.shard.now, peer, cause, What::Command, &command);
         self.shard.own(peer).host.on_issued(&command);
         self.handle(peer, cause, |protocol, cx| protocol.on_command(command, cx));
     }
@@ -237,7 +241,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     fn emit(&mut self, peer: Peer, event: P::Event, cause: Cause) {
         self.shard.totals.event(event.name());
-        let cause = self.log.note_event(self.shard.now, peer, cause, &event);
+        let cause = (self.log).note_local(self.shard.now, peer, cause, What::Event, &event);
         self.tell(peer, cause, |host, world| host.on_event(event, world));
     }
 

@@ -17,13 +17,14 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{
-    Acquaintances, Ahead, Effect, Peer, Protocol, Save, Shown, Sink, Time, Told, prefetch,
-    prefetch_lines,
+    Acquaintances, Ahead, Effect, Operation, Peer, Protocol, Save, Shown, Sink, Time, Told,
+    prefetch, prefetch_lines,
 };
 use peerglass_record::{Cause, Journal, Recorder, Totals};
 
 use crate::Host;
 use crate::bulk::Bulk;
+use crate::deliver::packet_of;
 use crate::disk::PeerDisk;
 use crate::fault::PeerFault;
 use crate::fifo::Fifo;
@@ -135,6 +136,8 @@ pub(crate) struct Effects<P: Protocol> {
     watched: bool,
     /// Whether the steps that change the topology are recorded although `watched` is false.
     pub(crate) links: bool,
+    /// With `links`, the operations that have taken a step, except for upkeep.
+    pub(crate) operations: Vec<Operation>,
     /// Memory of earlier steps.
     #[allow(clippy::vec_box, reason = "it is the boxes that are used again")]
     spare: Vec<Box<Told>>,
@@ -152,6 +155,7 @@ impl<P: Protocol> Effects<P> {
             saves: Vec::new(),
             watched,
             links: false,
+            operations: Vec::new(),
             spare: Vec::new(),
             lists: Vec::new(),
         }
@@ -182,6 +186,12 @@ impl<P: Protocol> Sink<P> for Effects<P> {
         self.saves.push(save);
     }
     fn watched(&self) -> bool {
+        self.watched
+    }
+    fn watches_step(&mut self, operation: Operation) -> bool {
+        if self.links && operation.number != 0 {
+            self.operations.push(operation);
+        }
         self.watched
     }
     fn watches_links(&self) -> bool {
@@ -346,7 +356,7 @@ impl<P: Protocol, H> Shard<P, H> {
             }
             slot.protocol.prefetch(match &pending.input {
                 Input::Packet(parcel) => Ahead::Message {
-                    from: Peer(stamp.source.wrapping_sub(1)),
+                    from: packet_of(stamp).from,
                     message: &parcel.message,
                     acquaintances,
                 },

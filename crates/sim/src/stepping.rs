@@ -4,7 +4,7 @@
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
 
-use crate::deliver::stamp_of;
+use crate::deliver::{packet_of, stamp_of};
 use crate::links::{Place, Queued};
 use crate::network::Packet;
 use crate::network::flow::Direction;
@@ -64,14 +64,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         for shard in &self.shards {
             let mut packet = |stamp: &Stamp, pending: &Pending<P, H>, due| {
                 if let Input::Packet(parcel) = &pending.input {
-                    let from = Peer(stamp.source.wrapping_sub(1));
-                    visit(InFlight::of(
-                        from,
-                        Peer(stamp.dest),
-                        parcel,
-                        pending.cause,
-                        due,
-                    ));
+                    let Packet { from, to, .. } = packet_of(*stamp);
+                    visit(InFlight::of(from, to, parcel, pending.cause, due));
                 }
             };
             shard

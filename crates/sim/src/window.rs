@@ -14,10 +14,13 @@ use std::sync::Arc;
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Peer, Protocol, Time};
+use peerglass_record::internal::OperationTimes;
 use peerglass_record::{Capture, Cause, Focus, Record, Recorder};
 
+use crate::deliver::packet_of;
 use crate::network::Packet;
-use crate::shard::{Input, Parcel};
+use crate::queue::Stamp;
+use crate::shard::{Input, Parcel, Pending};
 use crate::{Host, Simulation};
 
 /// Selects the peers whose steps and shown fields are recorded.
@@ -56,6 +59,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
+    /// Removes and returns the times of the operations that have run under [`Focus::Topology`].
+    #[doc(hidden)]
+    pub fn take_operation_times(&mut self) -> OperationTimes {
+        self.log.take_operation_times()
+    }
+
     /// Records each message in flight as sent at `start`, and forgets all other causes. Everything
     /// before `start` must have happened.
     #[doc(hidden)]
@@ -79,8 +88,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         for (stamp, pending) in queued.iter_mut().chain(waiting) {
             pending.cause = Cause::NONE;
             if let Input::Packet(parcel) = &pending.input {
-                let (from, to) = (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest));
-                flights.push((from, stamp.order, to, parcel, &mut pending.cause));
+                let Packet { from, to, order } = packet_of(*stamp);
+                flights.push((from, order, to, parcel, &mut pending.cause));
             }
         }
         // In the order of sending, so that no message seems to overtake another. A sort of cached
@@ -116,6 +125,32 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             carries |= flying.sent.record().is_some_and(|sent| sent < records);
         });
         carries
+    }
+
+    /// Returns the first record from number `from` on that can still cause anything but a timer,
+    /// or else the number of the next record.
+    #[doc(hidden)]
+    pub fn first_pending_cause(&self, from: u64) -> u64 {
+        let mut first = self.log.records();
+        let mut see = |cause: Cause| {
+            let record = cause.record().filter(|record| *record >= from);
+            first = first.min(record.unwrap_or(u64::MAX));
+        };
+        self.in_flight(&mut |flying| see(flying.sent));
+        let mut see_input = |_: &Stamp, pending: &Pending<P, H>| {
+            if !matches!(pending.input, Input::Timer { .. }) {
+                see(pending.cause);
+            }
+        };
+        for shard in &self.shards {
+            shard.queue.visit(&mut see_input);
+            for condition in shard.slots.iter().flat_map(|slot| &slot.condition) {
+                for (stamp, pending) in condition.waiting() {
+                    see_input(stamp, pending);
+                }
+            }
+        }
+        first
     }
 
     /// Records what threads have collected. Within an instant, one thread would have played the

@@ -7,6 +7,7 @@ use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Time};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{Detailed, Frames, Intervention, Meddling, Sieve, Violation};
+use peerglass_trace::internal::OperationTimes;
 use peerglass_trace::journal::Focus;
 
 use super::amendment::{self, Difference};
@@ -15,6 +16,7 @@ use super::{
 };
 use crate::files::plan::Requested;
 use crate::plan::Planner;
+use crate::repeat::{Engine, EngineOf};
 use crate::run::Run;
 use crate::runner::WatchOf;
 use crate::study::{MessageOf, Study, course};
@@ -50,6 +52,15 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
 
     fn focus(&mut self, focus: Focus) {
         self.simulation_mut().focus(focus);
+    }
+
+    fn take_operation_times(&mut self) -> OperationTimes {
+        self.simulation_mut().take_operation_times()
+    }
+
+    fn checkpoint(&self) -> Option<Box<dyn Engine>> {
+        let copy = (S::checkpoints()?.copy_running)(self.simulation());
+        Some(EngineOf::<S>::boxed(copy))
     }
 
     fn open_window(&mut self, start: Time) {

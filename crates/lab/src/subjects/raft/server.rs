@@ -6,7 +6,7 @@
 
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{self, Command, Event, Message, Timer};
-use peerglass_core::{Cx, Effect, Key, Peer, Protocol, Save, Saved, Show, Sink};
+use peerglass_core::{Cx, Effect, Key, Operation, Peer, Protocol, Save, Saved, Show, Sink};
 
 /// The whole row is recorded whenever the log changes, so only this many commands are shown.
 const COMMAND_CELLS: usize = 16;
@@ -101,6 +101,10 @@ impl Sink<Raft> for Application<'_, '_> {
 
     fn watched(&self) -> bool {
         self.cx.watched()
+    }
+
+    fn watches_step(&mut self, operation: Operation) -> bool {
+        self.cx.watches_step(operation)
     }
 }
 

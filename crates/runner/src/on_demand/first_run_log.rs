@@ -1,0 +1,150 @@
+//! [`FirstRunLog`]: what a simulation keeps while it runs, so that views need not repeat all of it.
+//!
+//! The time of an event and the time of a copy both vary tenfold between protocols. Checkpoints are
+//! therefore spaced by the clock, which bounds their share of the run's time. Where they are
+//! affects only the speed of a view.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use peerglass_core::Peer;
+use peerglass_lab::repeat::{FirstRun, Repetition, TopologyLog};
+use peerglass_record::internal::OperationTimes;
+
+/// The maximum size of the checkpoints of one run.
+const CHECKPOINT_BYTES: u64 = 160 << 20;
+
+/// A checkpoint counts as this many times its estimate, which misses most of large routing tables
+/// and of downloads.
+const MARGIN: u64 = 4;
+
+/// A copy counts as at least this many events, so a small run keeps no checkpoint.
+const LEAST_EVENTS: f64 = 1000.0;
+
+/// The topology, the times of operations and the checkpoints of a first run.
+pub struct FirstRunLog {
+    /// The topology at every instant.
+    pub topology: TopologyLog,
+    pub(super) operations: OperationTimes,
+    /// In the order of their times.
+    pub(super) checkpoints: Vec<Arc<Checkpoint>>,
+}
+
+impl FirstRunLog {
+    /// Estimates the bytes that it holds.
+    #[must_use]
+    pub fn memory(&self) -> u64 {
+        (self.topology.memory() + self.operations.memory()) as u64 + memory(&self.checkpoints)
+    }
+}
+
+/// A copy of the first run at one of its pauses.
+pub(super) struct Checkpoint {
+    /// The number of pauses up to and including that one.
+    pub(super) passed: usize,
+    memory: u64,
+    /// Protocols need not be `Sync`.
+    run: Mutex<Repetition>,
+}
+
+impl Checkpoint {
+    /// Returns a repetition from here on that records `peer`.
+    pub(super) fn resume(&self, peer: Peer) -> Repetition {
+        // A copy changes nothing, so one that has panicked has done no harm.
+        let run = self.run.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copy = run.checkpoint().expect("it is a copy itself");
+        copy.follow(peer);
+        copy
+    }
+}
+
+fn memory(checkpoints: &[Arc<Checkpoint>]) -> u64 {
+    checkpoints.iter().map(|it| it.memory).sum()
+}
+
+/// Takes the checkpoints of a first run.
+pub(super) struct Checkpointer {
+    checkpoints: Vec<Arc<Checkpoint>>,
+    /// The fraction of the run's time that copies may take.
+    share: f64,
+    /// When the last copy ended, how long it took, and the run's events by then.
+    last: (Instant, Duration, u64),
+}
+
+impl Checkpointer {
+    pub(super) fn new(share: f64) -> Self {
+        Self {
+            checkpoints: Vec::new(),
+            share,
+            last: (Instant::now(), Duration::ZERO, 0),
+        }
+    }
+
+    /// Copies `run`, which has passed this number of pauses, if a checkpoint is due.
+    pub(super) fn pause(&mut self, run: &mut FirstRun, passed: usize) {
+        let ((ended, took, earlier), events) = (self.last, run.runner.stats().events);
+        let may_take = |time: Duration| ended.elapsed() >= time.div_f64(self.share);
+        // The run may have grown since the last copy, which takes at least a nanosecond a byte.
+        let fits =
+            |bytes| MARGIN * bytes <= CHECKPOINT_BYTES && may_take(Duration::from_nanos(bytes));
+        let is_due = (events - earlier) as f64 * self.share >= LEAST_EVENTS && may_take(took);
+        if !is_due || !run.checkpoint_memory().is_some_and(fits) {
+            return;
+        }
+        let began = Instant::now();
+        if let Some(copy) = run.checkpoint() {
+            self.keep(Checkpoint {
+                passed,
+                memory: MARGIN * copy.memory(),
+                run: Mutex::new(copy),
+            });
+        }
+        self.last = (Instant::now(), began.elapsed(), events);
+    }
+
+    /// Beyond the limit, it drops every other checkpoint and doubles their spacing.
+    fn keep(&mut self, checkpoint: Checkpoint) {
+        self.checkpoints.push(Arc::new(checkpoint));
+        while memory(&self.checkpoints) > CHECKPOINT_BYTES {
+            self.checkpoints = self.checkpoints.drain(..).skip(1).step_by(2).collect();
+            self.share /= 2.0;
+        }
+    }
+
+    /// Ends `run`, and returns its log if its protocol and scenario allow one.
+    pub(super) fn finish(self, run: FirstRun) -> Option<FirstRunLog> {
+        let (topology, operations) = run.into_logs()?;
+        Some(FirstRunLog {
+            topology,
+            operations,
+            checkpoints: self.checkpoints,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peerglass_lab::Scenario;
+    use peerglass_lab::repeat::Repeatable;
+    use peerglass_record::Capture;
+
+    use super::*;
+
+    #[test]
+    fn checkpoints_are_thinned_out_to_their_limit_and_then_taken_less_often() {
+        let text = "title = \"two\"\npeers = 2\nduration = \"30 s\"\n";
+        let scenario = Scenario::parse(text, "two.toml".as_ref()).unwrap();
+        let repeatable = Repeatable::new(&scenario, 1, Capture::Full).unwrap();
+        let mut run = repeatable.unwrap().first_run(0).unwrap();
+        let mut checkpointer = Checkpointer::new(1.0);
+        for passed in 1..=5 {
+            checkpointer.keep(Checkpoint {
+                passed,
+                memory: CHECKPOINT_BYTES / 4,
+                run: Mutex::new(run.checkpoint().unwrap()),
+            });
+        }
+        let kept = Vec::from_iter(checkpointer.checkpoints.iter().map(|it| it.passed));
+        assert_eq!((kept, checkpointer.share), (vec![2, 4], 0.5));
+    }
+}
