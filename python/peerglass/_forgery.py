@@ -9,11 +9,13 @@ from dataclasses import replace
 
 from peerglass._native import Peer
 from peerglass._warn import warn
-from peerglass.kademlia import BITS, Find, Forged, Found, Store, is_malformed
+from peerglass.kademlia import BITS, Find, Forged, Found, Kademlia, Store, is_malformed
 from peerglass.swarm import Block, Have, Offer, Request, Swarm
 
 Response = tuple[int, list[Peer], bytes | None, list[Peer]]
 """The number of a lookup, and the contacts, value and providers that answer it."""
+
+_JOBS_WITHOUT_PROVIDERS = ("join", "refresh", "lookup", "get", "put", "share")
 
 
 def has_files(classes: Iterable[type]) -> bool:
@@ -33,6 +35,17 @@ def query(message: object) -> tuple[int, bytes] | None:
     if not isinstance(message, Find) or is_malformed(message):
         return None
     return _id(message), (message.key % (1 << BITS)).to_bytes(BITS // 8)
+
+
+def seeks_providers(requester: object, find: Find) -> bool:
+    """Returns whether a query is for providers, which only its lookup says.
+
+    The job of a subclass may be. A lookup that has ended ignores every response.
+    """
+    if not isinstance(requester, Kademlia):
+        return True
+    lookup = requester.lookups.get(find.lookup)
+    return lookup is not None and lookup.job not in _JOBS_WITHOUT_PROVIDERS
 
 
 def response(message: object) -> Response | None:

@@ -6,6 +6,7 @@ Each behaviour's harm is measured against an honest run with the same seed.
 import functools
 import warnings
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import peerglass as pg
@@ -135,6 +136,28 @@ def test_an_eclipse_hides_the_provider_only_if_it_lies(protocol: Any) -> None:
         for how in ({}, BEHAVIOURS["providers"])
     ]
     assert [it[0]["whole"] for it in whole] == [6, 0]
+
+
+@both
+def test_liars_about_providers_answer_other_lookups_honestly(protocol: Any) -> None:
+    film = FILM | {"size": "1 KiB", "swarm": False, "order": "sequential", "fetch_at": 25}
+    liars = pg.byzantine(range(1, 40), at=10, **BEHAVIOURS["providers"])
+    run = attacked(DHT.but(content=[film]), protocol, liars)
+    assert run.count("kind == sent && time > 12s && time < 20s") > 100
+    assert min(int(row["t_ns"]) for row in altered(run)) >= 25e9
+
+
+@both
+def test_every_topology_has_the_keys_that_sybils_chose(protocol: Any, tmp_path: Path) -> None:
+    sybils = pg.sybil(3, target="c" + "0" * 63, bits=30, at=4)
+    lab = DHT.but(protocol=protocol, workload=[], peers=8, duration=8, faults=[sybils])
+    (stepped := lab.start(1)).run_until(8)
+    runs = [lab.simulate(1), lab.simulate(1, folder=tmp_path), stepped]
+    keys = [run.topology().keys for run in runs]
+    assert keys[0] == keys[1] == keys[2]
+    assert [peer for peer, key in keys[0].items() if 0 <= key - 0.75 < 2**-30] == [8, 9, 10]
+    drawn = {peer["id"]: peer["key"] for peer in runs[0].replay().peers}
+    assert drawn == pytest.approx(keys[0], abs=1e-3)
 
 
 def test_disjoint_paths_defeat_liars_about_contacts() -> None:

@@ -69,6 +69,7 @@ fn everything_that_a_scenario_asks_for_happens() {
         "garbled",
         "loss",
         "slow",
+        "sybil",
     ];
     assert_eq!(names.into_iter().collect::<Vec<_>>(), expected);
     assert!(

@@ -76,6 +76,17 @@ impl Messages<Said> for ClassMessages {
         Some((id, Key::from_bytes(key)))
     }
 
+    fn seeks_providers(&self, from: Peer, message: &Said) -> bool {
+        let seeks = self.with(message, |module, message| {
+            let Some(class) = Class::numbered(self.class) else {
+                return Ok(None);
+            };
+            let arguments = (class.ledger.object(module.py(), from.0)?, message);
+            module.call_method1("seeks_providers", arguments)?.extract()
+        });
+        seeks.unwrap_or(true)
+    }
+
     fn response(&self, message: &Said) -> Option<(u64, Response)> {
         let is_new = self.is_new(message.name());
         let (id, closer, value, providers): Parts = self.with(message, |module, message| {

@@ -133,6 +133,19 @@ impl Ledger {
         })
     }
 
+    /// Returns the object that `peer` runs, if objects are noted.
+    pub(crate) fn object<'py>(
+        &self,
+        py: Python<'py>,
+        peer: u32,
+    ) -> PyResult<Option<Bound<'py, PyAny>>> {
+        let object = |outcome: &Py<PyAny>| {
+            let objects = outcome.bind(py).getattr(intern!(py, "objects"))?;
+            objects.call_method1(intern!(py, "get"), (peer,))
+        };
+        self.outcome.as_ref().map(object).transpose()
+    }
+
     /// Notes that an ask begins at `peer`, or without one, that it ends.
     pub(crate) fn note_order(&self, py: Python<'_>, ask: u32, peer: Option<u32>) -> PyResult<()> {
         self.outcome.iter().try_for_each(|outcome| {

@@ -330,7 +330,7 @@ impl Job<'_> {
         let expected = scenario.expect.clone();
         let ending = ViolationRecord::new(&scenario);
         let recorder = match (self.phases, laws) {
-            (Some(phases), _) => phases.recorder(ending.recorder(recorder), self.seed),
+            (Some(phases), _) => phases.recorder(ending.recorder(recorder)),
             (None, Some(_)) => ending.recorder(recorder),
             (None, None) => recorder,
         };

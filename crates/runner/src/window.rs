@@ -190,8 +190,8 @@ pub(crate) struct Phases {
 
 impl Phases {
     /// Returns a recorder that passes the window on to `recorder`.
-    pub(crate) fn recorder(&self, recorder: Box<dyn Recorder>, seed: u64) -> Box<dyn Recorder> {
-        Box::new(excerpt::Excerpt::new(self.clone(), recorder, seed))
+    pub(crate) fn recorder(&self, recorder: Box<dyn Recorder>) -> Box<dyn Recorder> {
+        Box::new(excerpt::Excerpt::new(self.clone(), recorder))
     }
 
     /// Like [`Runner::run`], for a run that records to [`Phases::recorder`].

@@ -13,6 +13,7 @@ use core::any::Any;
 use std::borrow::Cow;
 
 use peerglass_core::{Peer, Protocol, Time};
+use peerglass_record::internal::SYBIL;
 use peerglass_record::{Cause, Recorder, What};
 
 use crate::clock::Clock;
@@ -38,6 +39,13 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let cause = self
             .log
             .note(self.shard.now, peer, Cause::NONE, |_| What::Up);
+        if let Some(key) = self.world.placed.chosen(peer) {
+            // Readers derive every other key from the seed.
+            (self.log).note(self.shard.now, peer, Cause::NONE, |_| What::Fault {
+                name: SYBIL,
+                detail: key.to_string().into(),
+            });
+        }
         self.reroute_streams(Some(peer));
         self.handle(peer, cause, |protocol, cx| protocol.start(cx));
         if self.is_up(peer) {

@@ -246,15 +246,17 @@ impl Placed {
         }
         self.keys[at] = Some(key);
     }
+
+    /// Returns the key of `peer` if it has chosen one.
+    #[inline]
+    pub(crate) fn chosen(&self, peer: Peer) -> Option<Key> {
+        *self.keys.get(peer.0.checked_sub(self.first)? as usize)?
+    }
 }
 
 impl Known for Placed {
     fn key(&self, peer: Peer) -> Key {
-        let chosen = peer
-            .0
-            .checked_sub(self.first)
-            .and_then(|at| *self.keys.get(at as usize)?);
-        chosen.unwrap_or_else(|| self.seed.key(peer))
+        self.chosen(peer).unwrap_or_else(|| self.seed.key(peer))
     }
 }
 

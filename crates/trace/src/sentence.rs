@@ -180,6 +180,7 @@ fn fault(row: &Row) -> String {
     }
     let text = match (name, detail.split_once(": ")) {
         ("altered", Some((message, how))) => format!("lies: its {message} {how}"),
+        (crate::internal::SYBIL, _) => format!("joins with the chosen key {detail}"),
         ("early", _) => detail.replace("a timer fires", "is made to fire a timer"),
         ("intercepted", _) => format!("has a message intercepted: {detail}"),
         ("replaced", _) => format!("has a message replaced by {detail}"),

@@ -30,6 +30,12 @@ pub trait Messages<M>: Send + Sync {
     /// Returns the id and the key of a DHT query, if `message` is one.
     fn query(&self, message: &M, keys: Acquaintances<'_>) -> Option<(u64, Key)>;
 
+    /// Returns whether the query `message` of `from` is for providers. The default suits an
+    /// implementation in which only the responses to such queries list providers.
+    fn seeks_providers(&self, _from: Peer, _message: &M) -> bool {
+        true
+    }
+
     /// Returns the id of a DHT query and its response, if `message` is one.
     fn response(&self, message: &M) -> Option<(u64, Response)>;
 
@@ -65,7 +71,10 @@ pub(super) struct Attacker<M> {
 
 impl<P: Protocol<Message: 'static>> Adversary<P> for Attacker<P::Message> {
     fn observe(&mut self, from: Peer, message: &P::Message, keys: Acquaintances<'_>) {
-        if let Some((id, key)) = self.messages.query(message, keys) {
+        let lies_about_providers = self.behaviour == Behaviour::Lie(Lie::Providers);
+        if let Some((id, key)) = self.messages.query(message, keys)
+            && (!lies_about_providers || self.messages.seeks_providers(from, message))
+        {
             self.pending.truncate(PENDING - 1);
             self.pending.push_front((from, id, key));
         }

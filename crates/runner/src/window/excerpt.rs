@@ -2,13 +2,13 @@
 
 use std::io;
 
-use peerglass_core::{KeySeed, Peer, Time};
+use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Record, Recorder, View, What};
 use peerglass_trace::filter::Look;
 use peerglass_trace::partial::PARTIAL;
 
 use super::Phases;
-use super::state::{State, is_state, stated_key};
+use super::state::{State, is_state};
 
 /// Maximum number of records that wait for the window. More are written although they may still be
 /// superseded, which costs disk space instead of memory.
@@ -16,7 +16,6 @@ const MAX_HELD: usize = 1 << 21;
 
 pub(super) struct Excerpt {
     phases: Phases,
-    keys: KeySeed,
     inner: Box<dyn Recorder>,
     /// `None` once the window has begun.
     earlier: Option<State>,
@@ -35,10 +34,9 @@ struct Stretch {
 }
 
 impl Excerpt {
-    pub(super) fn new(phases: Phases, inner: Box<dyn Recorder>, seed: u64) -> Self {
+    pub(super) fn new(phases: Phases, inner: Box<dyn Recorder>) -> Self {
         Self {
             phases,
-            keys: KeySeed::new(seed),
             inner,
             earlier: Some(State::default()),
             has_ended: false,
@@ -50,9 +48,7 @@ impl Excerpt {
     /// Whether `record` is kept regardless of the filter.
     fn is_needed(&self, record: &Record) -> bool {
         let is_selected = || self.phases.peers.contains(record.peer.0.into());
-        is_state(record)
-            && (!matches!(record.what, What::Event(_)) || is_selected())
-            && stated_key(record).is_none_or(|(peer, key)| key != self.keys.key(peer))
+        is_state(record) && (!matches!(record.what, What::Event(_)) || is_selected())
     }
 
     /// A message passes if its sending or its receipt does, so that both ends are recorded.

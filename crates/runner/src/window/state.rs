@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use peerglass_core::{Key, Peer, Time, Value};
+use peerglass_core::{Peer, Time, Value};
 use peerglass_record::{Record, What};
 use peerglass_trace::filter::Look;
 
@@ -18,21 +18,8 @@ pub(super) fn is_state(record: &Record) -> bool {
                 step.name,
                 "admit" | "replace" | "evict" | "resume" | "block"
             ) || record.is_state() && !record.view().is_correction()
-                || stated_key(record).is_some()
         }
         _ => false,
-    }
-}
-
-/// Returns the peer and key that the first step of a lookup names. Only this tells where a Sybil is.
-pub(super) fn stated_key(record: &Record) -> Option<(Peer, Key)> {
-    let fields = match &record.what {
-        What::Step { step, .. } if step.name == "begin" => &step.fields,
-        _ => return None,
-    };
-    match (fields.get("target")?, fields.get("key")?) {
-        (Value::Peer(peer), Value::Key(key)) => Some((peer, key)),
-        _ => None,
     }
 }
 

@@ -30,7 +30,7 @@ pub struct Drawing<'a> {
     pub topology: &'a Topology,
     /// The run.
     pub header: &'a RunHeader,
-    /// Where peers sit in the key space, if it is known.
+    /// Where peers sit in the key space, if it is known. A Sybil has the key that it chose.
     pub key: Option<&'a dyn Fn(Peer) -> Key>,
     /// How many shortest paths go through each peer, if that was computed.
     pub betweenness: Option<&'a BTreeMap<Peer, f64>>,
@@ -152,6 +152,12 @@ impl Drawing<'_> {
             })
     }
 
+    fn key_of(&self, peer: Peer) -> Option<Key> {
+        let (derived, node) = (self.key?, self.topology.peers().get(peer.index()));
+        let chosen = node.and_then(|node| node.chosen_key);
+        Some(chosen.unwrap_or_else(|| derived(peer)))
+    }
+
     pub(super) fn title(&self) -> String {
         format!(
             "{} at {} s",
@@ -208,9 +214,9 @@ impl Drawing<'_> {
             for (name, value) in self.faults(peer, &sides) {
                 write!(out, "<data key=\"{name}\">{value}</data>")?;
             }
-            let key = self.key.map_or_else(String::new, |key| {
-                format!("<data key=\"key\">{}</data>", key(peer))
-            });
+            let key = self
+                .key_of(peer)
+                .map_or_else(String::new, |key| format!("<data key=\"key\">{key}</data>"));
             let (role, betweenness) = self.extras(peer);
             // A role is a word of ours in every run that we wrote, and anybody's in others.
             let role = role.map_or_else(String::new, |role| {
@@ -286,8 +292,8 @@ impl Drawing<'_> {
         let sides = self.sides();
         for (i, peer) in self.nodes().into_iter().enumerate() {
             let (up, since, contacts) = self.state(peer);
-            let key = self.key.map_or_else(String::new, |key| {
-                format!(",\"key\":{}", quoted(&key(peer).to_string()))
+            let key = self.key_of(peer).map_or_else(String::new, |key| {
+                format!(",\"key\":{}", quoted(&key.to_string()))
             });
             let between = if i > 0 { "," } else { "" };
             let (role, betweenness) = self.extras(peer);

@@ -15,6 +15,7 @@
 //!   event `mode`                the peer's role: server or client
 //!   state of kind `role`        the peer's role: the first such field that it shows
 //!   fault `byzantine`           the peer turns Byzantine, or honest again
+//!   fault `sybil`               the peer has chosen its key
 //!   sent                        one more message between the two peers
 //!   fault `cut`                 a partition begins or ends: links lead across it
 //! ```
@@ -52,11 +53,12 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::stored_text::PeerText;
-use peerglass_core::{Peer, Time, Value};
+use peerglass_core::{Key, Peer, Time, Value};
 use rustc_hash::FxHashMap;
 
 use crate::Kind;
 use crate::filter::Look;
+use crate::internal::{SYBIL, chosen_key};
 pub(crate) use blocks::is_index;
 #[doc(hidden)]
 pub use blocks::is_index_block;
@@ -103,6 +105,8 @@ pub struct Node {
     /// The state field that gives its role.
     role_field: Option<String>,
     is_byzantine: bool,
+    /// The key of a Sybil.
+    chosen_key: Option<Key>,
 }
 
 /// An entry of a routing table.
@@ -349,6 +353,10 @@ impl Topology {
             Some(Kind::Fault) if row.name() == Some("byzantine") => {
                 self.node(peer).is_byzantine =
                     PeerText::parse(row.why()?) != Some(PeerText::Honest);
+                None
+            }
+            Some(Kind::Fault) if row.name() == Some(SYBIL) => {
+                self.node(peer).chosen_key = chosen_key(row.why()?);
                 None
             }
             Some(Kind::LinkUp) => {

@@ -151,7 +151,7 @@ impl Narration {
             }
             (Kind::Event, _) => NoteKind::Event,
             (Kind::Command, _) => NoteKind::Command,
-            (Kind::Fault, crate::partial::PARTIAL) => return None,
+            (Kind::Fault, crate::partial::PARTIAL | crate::internal::SYBIL) => return None,
             (Kind::Fault, LAW_BROKEN | COUNTEREXAMPLE) => NoteKind::Violation,
             (Kind::Fault | Kind::Down, _) => NoteKind::Fault,
             _ => return None,

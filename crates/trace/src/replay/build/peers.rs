@@ -17,6 +17,7 @@ use super::selection::Selection;
 use super::store::Store;
 use crate::Kind;
 use crate::filter::Look;
+use crate::internal::{SYBIL, chosen_key};
 use crate::merge::Identities;
 use crate::replay::tables::Position;
 use crate::replay::{FEW_PEERS, Layout, Replay, Source, tables};
@@ -93,6 +94,9 @@ impl Peers {
     /// Notes the key of a peer, if `record` states it.
     pub(super) fn learn(&mut self, record: &dyn Look, store: &mut Store) {
         let stated = match stated_key(record) {
+            None if record.which() == Some(Kind::Fault) && record.name() == Some(SYBIL) => {
+                Some(record.peer()).zip(record.why().and_then(chosen_key))
+            }
             None if store.is_real() && record.which() != Some(Kind::Step) => {
                 self.identities.add(&record.as_row());
                 let peer = record.other().unwrap_or(record.peer());
