@@ -168,11 +168,11 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     fn enqueue(&mut self, (from, to): Pair, item: Item, parcel: Parcel<P>) {
         let (now, order) = (self.shard.now, item.order);
         self.take_place(from, to, order);
-        let connected = self.connect(&Packet { from, to, order }, Lane::Stream);
+        let dial = self.connect(&Packet { from, to, order }, Lane::Stream);
         // A packet that a link is serving already has taken no capacity from this stream.
         let busy = |peer, direction| self.shard.slot(peer)?.links.as_ref()?.busy_until(direction);
         let busy = busy(from, Direction::Up).max(busy(to, Direction::Down));
-        let ready = [connected, busy.unwrap_or(now)];
+        let ready = (dial, busy.unwrap_or(now));
         let path = (self.world.transport, self.path((from, to)));
         if let Some(bulk) = &mut self.shard.bulk {
             if bulk.len() == 0 {
@@ -229,12 +229,14 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     fn act_on_news(&mut self) {
         let news = self.shard.bulk.as_mut().map(|it| it.streams.take_news());
+        let mut redials = Vec::new();
         for ((from, to), news) in news.unwrap_or_default() {
             // The receiver's acknowledgements keep its NAT mapping alive.
             if matches!(news, News::Progress(..) | News::Left(..)) {
                 self.map_outbound(to, from);
             }
             match news {
+                News::Redial => redials.push((from, to)),
                 News::Written(item) => self.report_written(from, to, item.bulk, item.sent),
                 News::Progress(bytes, time) => {
                     let input = Input::Arriving { from, bytes };
@@ -266,6 +268,16 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 }
             }
         }
+        redials.dedup();
+        redials.into_iter().for_each(|pair| self.redial(pair));
+    }
+
+    /// Makes the next attempt of the handshake that a stream waits for.
+    fn redial(&mut self, (from, to): Pair) {
+        let (now, order) = (self.shard.now, to.0.into());
+        let dial = self.connect(&Packet { from, to, order }, Lane::Stream);
+        self.bulk().streams.set_dial(now, (from, to), dial);
+        self.act_on_news();
     }
 
     /// The last byte of a message has left, and arrives at `time`.

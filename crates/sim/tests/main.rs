@@ -11,6 +11,7 @@ mod laws;
 mod links;
 mod peers;
 mod queued;
+mod quic;
 mod saved;
 mod streams;
 mod theory;

@@ -15,7 +15,7 @@ use peerglass_sim::{
 const MEGABYTE: u64 = 1_000_000;
 
 /// 8 Mbit/s both ways, so a megabyte takes a second alone; 50 ms between any two peers.
-fn network() -> Network {
+pub(crate) fn network() -> Network {
     Network {
         access: Access::of(8_000_000, 8_000_000),
         bulk: Some(10_000),
@@ -23,7 +23,7 @@ fn network() -> Network {
     }
 }
 
-fn send(sim: &mut Sim, at: Time, from: u32, to: u32, bytes: u64) {
+pub(crate) fn send(sim: &mut Sim, at: Time, from: u32, to: u32, bytes: u64) {
     sim.command_at(at, Peer(from), send_many(Peer(to), 1, bytes))
         .unwrap();
 }
@@ -133,12 +133,12 @@ fn transfer(network: Network) -> Sim {
     sim
 }
 
-fn data(sim: &mut Sim, at: Time, bytes: u32) {
+pub(crate) fn data(sim: &mut Sim, at: Time, bytes: u32) {
     let order = common::send(1, Word::Data(bytes));
     sim.command_at(at, Peer(0), order).unwrap();
 }
 
-fn rule(sim: &mut Sim, from: u32, what: LinkFault, [start, end]: [u64; 2]) {
+pub(crate) fn rule(sim: &mut Sim, from: u32, what: LinkFault, [start, end]: [u64; 2]) {
     let (from, to) = (PeerSet::of([Peer(from)]), PeerSet::All);
     let rule = sim.rule_at(ms(start), LinkRule { from, to, what }).unwrap();
     sim.lift_at(ms(end), rule);
@@ -151,7 +151,7 @@ fn freeze(sim: &mut Sim, peer: u32, [start, end]: [u64; 2]) {
 }
 
 /// Runs to the end, and returns the arrivals at p1 in milliseconds.
-fn finish(sim: &mut Sim) -> Vec<u64> {
+pub(crate) fn finish(sim: &mut Sim) -> Vec<u64> {
     assert_eq!(sim.run_until_idle(100_000), Stop::Idle);
     assert_eq!(sim.stats().in_flight, 0);
     heard_by(sim, 1, |heard| (heard.0.as_nanos() + 500_000) / 1_000_000)

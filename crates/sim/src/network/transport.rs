@@ -23,11 +23,14 @@ pub enum Transport {
 pub(crate) const PACKET: u64 = 1480;
 /// What remains of it without the headers of IP and UDP (28), QUIC (11), the stream frame (7) and
 /// the authentication tag (16).
-const PAYLOAD: u64 = 1418;
+pub(crate) const PAYLOAD: u64 = 1418;
+/// The bytes on the way back for each packet. Every second one is acknowledged (RFC 9000, section
+/// 13.2.2), with the headers of a packet (55) and a frame that has ECN counts (12).
+pub(crate) const ACKNOWLEDGEMENT: f64 = (55.0 + 12.0) / 2.0;
 /// A connection on which nothing is acknowledged for this long is closed.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A dial that gets no answer fails after this long.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A receiver may hold an acknowledgement back for this long.
 const ACK_DELAY: Duration = Duration::from_millis(25);
 
@@ -42,7 +45,7 @@ const SETTLED: u8 = 32;
 /// discovered the path's MTU.
 const INITIAL_WINDOW: u64 = 32 * 1200;
 /// The smallest congestion window, in packets.
-const MIN_PACKETS: f64 = 4.0;
+pub(crate) const MIN_PACKETS: f64 = 4.0;
 /// The flow control window of a stream, in bytes.
 const STREAM_WINDOW: u64 = 12 << 20;
 /// The congestion controller ignores the loss of this fraction of a window, and of
@@ -97,28 +100,17 @@ pub(crate) fn packets(bytes: u64) -> f64 {
     bytes.div_ceil(PAYLOAD) as f64
 }
 
-/// Draws [`retransmission_after`] for the end of a stream, whose earlier packets have measured the
-/// round trip.
+/// Draws the time until the last of `packets` at the end of a stream has been retransmitted, if each
+/// is lost with the probability `loss`. Returns `None` if the connection times out first.
 pub(crate) fn retransmission(
     packets: f64,
     loss: f64,
-    round_trip: &dyn Fn() -> Duration,
-    rng: &mut Rng,
-) -> Option<Duration> {
-    retransmission_after(packets, loss, &|| probe_timeout(round_trip(), SETTLED), rng)
-}
-
-/// Draws the time until the last of `packets` has been retransmitted, if each is lost with the
-/// probability `loss`. Returns `None` if the connection times out first. Most messages lose
-/// nothing, and save computing the first `timeout`.
-pub(crate) fn retransmission_after(
-    packets: f64,
-    loss: f64,
-    timeout: &dyn Fn() -> Duration,
+    round_trip: Duration,
     rng: &mut Rng,
 ) -> Option<Duration> {
     let mut attempts = Attempts::new(packets);
-    while !attempts.next(loss, timeout, rng)?.is_zero() {}
+    let timeout = || probe_timeout(round_trip, SETTLED);
+    while !attempts.next(loss, &timeout, rng)?.is_zero() {}
     Some(attempts.delay)
 }
 
@@ -180,11 +172,11 @@ mod tests {
     #[test]
     fn a_lost_packet_is_retransmitted_at_doubling_intervals() {
         let rng = &mut Rng::new(1);
-        let draws = (0..20_000).flat_map(|_| retransmission(1.0, 0.1, &|| ROUND_TRIP, rng));
+        let draws = (0..20_000).flat_map(|_| retransmission(1.0, 0.1, ROUND_TRIP, rng));
         let mean = draws.sum::<Duration>().as_secs_f64() / 20_000.0;
         let expected: f64 = (1..7).map(|n| 0.1_f64.powi(n) * 0.05 * 2_f64.powi(n)).sum();
         assert!((mean / expected - 1.0).abs() < 0.05, "{mean}");
-        assert_eq!(retransmission(1.0, 1.0, &|| ROUND_TRIP, rng), None);
+        assert_eq!(retransmission(1.0, 1.0, ROUND_TRIP, rng), None);
     }
 
     #[test]

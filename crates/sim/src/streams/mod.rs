@@ -13,19 +13,25 @@
 //! [`Path`] acts on the bytes that remain. This module knows no protocol: [`crate::bulk`] keeps the
 //! messages and acts on the [`News`].
 
+mod queue;
 mod stream;
+mod window;
+mod wires;
 
 use core::mem::take;
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Cause, DropCause};
+use rustc_hash::FxHashMap;
 
+use crate::connections::Dial;
 use crate::network::Transport;
 use crate::network::flow::{Direction, Flows};
 use crate::world::Route;
-use stream::{Stream, Wires};
+use stream::Stream;
+use wires::Wires;
 
 /// The sender and the receiver of a stream.
 pub(crate) type Pair = (Peer, Peer);
@@ -74,6 +80,8 @@ pub(crate) struct Item {
 /// Something that happened on a stream.
 #[derive(Clone)]
 pub(crate) enum News {
+    /// The next attempt of a handshake is due. The stream waits for [`Streams::set_dial`].
+    Redial,
     /// The send buffer has accepted all of a message with bulk data.
     Written(Item),
     /// The number of bytes of a message with bulk data that have arrived by this time.
@@ -91,8 +99,9 @@ pub(crate) enum News {
 /// All streams that are in use, or were a moment ago.
 #[derive(Clone)]
 pub(crate) struct Streams {
-    streams: BTreeMap<Pair, Stream>,
-    /// The keys of `streams`, with the receiver first.
+    streams: FxHashMap<Pair, Box<Stream>>,
+    /// The keys of `streams` in order, and the same with the receiver first.
+    by_sender: BTreeSet<Pair>,
     by_receiver: BTreeSet<Pair>,
     /// When each stream next acts, unless its flow completes before.
     timers: BTreeSet<(Time, Pair)>,
@@ -104,7 +113,8 @@ pub(crate) struct Streams {
 impl Streams {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            streams: BTreeMap::new(),
+            streams: FxHashMap::default(),
+            by_sender: BTreeSet::new(),
             by_receiver: BTreeSet::new(),
             timers: BTreeSet::new(),
             wires: Wires {
@@ -117,24 +127,33 @@ impl Streams {
     }
 
     /// Appends a message to a stream, which sends nothing before its handshakes are complete and
-    /// its links are free. `ready` has these two times.
+    /// its links are free. `ready` says when that is.
     pub(crate) fn push(
         &mut self,
         now: Time,
         pair: Pair,
         (transport, path): (Transport, Path),
-        ready: [Time; 2],
+        ready: (Dial, Time),
         item: Item,
     ) {
         self.run(now);
         self.forget_idle(now);
         let stream = self.streams.entry(pair).or_insert_with(|| {
             self.by_receiver.insert((pair.1, pair.0));
-            Stream::new(pair, transport, path)
+            self.by_sender.insert(pair);
+            Box::new(Stream::new(pair, transport, path))
         });
         stream.set_path(now, path, &mut self.wires);
         stream.push(now, ready, item);
         self.advance(now, pair);
+    }
+
+    /// Answers [`News::Redial`].
+    pub(crate) fn set_dial(&mut self, now: Time, pair: Pair, dial: Dial) {
+        if let Some(stream) = self.streams.get_mut(&pair) {
+            stream.set_dial(now, dial);
+            self.advance(now, pair);
+        }
     }
 
     /// Moves the bytes that remain of a stream to another path.
@@ -193,9 +212,9 @@ impl Streams {
     /// that have messages.
     pub(crate) fn measure(&mut self, now: Time) -> Vec<Peer> {
         let mut senders = Vec::new();
-        for ((from, _), stream) in self.streams.iter_mut().filter(|(_, it)| !it.is_empty()) {
+        for (pair, stream) in busy(&mut self.streams) {
             stream.measure(now, &mut self.wires);
-            senders.push(*from);
+            senders.push(pair.0);
         }
         senders.dedup();
         senders
@@ -208,22 +227,22 @@ impl Streams {
     /// Returns the streams that `peer` sends or receives, or all streams.
     pub(crate) fn pairs(&self, peer: Option<Peer>) -> Vec<Pair> {
         let Some(peer) = peer else {
-            return self.streams.keys().copied().collect();
+            return self.by_sender.iter().copied().collect();
         };
         let own = (peer, Peer(0))..=(peer, Peer(u32::MAX));
-        let sent = self.streams.range(own.clone()).map(|(pair, _)| *pair);
+        let sent = self.by_sender.range(own.clone()).copied();
         let received = self.by_receiver.range(own).map(|(to, from)| (*from, *to));
         sent.chain(received).collect()
     }
 
     pub(crate) fn items(&self) -> impl Iterator<Item = (Pair, &Item)> {
-        let streams = self.streams.iter();
-        streams.flat_map(|(pair, stream)| stream.items().map(|item| (*pair, item)))
+        let pairs = self.by_sender.iter();
+        pairs.flat_map(|pair| self.streams[pair].items().map(|item| (*pair, item)))
     }
 
     pub(crate) fn items_mut(&mut self) -> impl Iterator<Item = (Pair, &mut Item)> {
-        let streams = self.streams.iter_mut();
-        streams.flat_map(|(pair, stream)| stream.items_mut().map(|item| (*pair, item)))
+        let streams = busy(&mut self.streams).into_iter();
+        streams.flat_map(|(pair, stream)| stream.items_mut().map(move |item| (pair, item)))
     }
 
     fn advance(&mut self, now: Time, pair: Pair) {
@@ -256,8 +275,9 @@ impl Streams {
         self.wires.news.push(((from, to), News::Closed));
     }
 
-    fn remove(&mut self, pair: Pair) -> Option<Stream> {
+    fn remove(&mut self, pair: Pair) -> Option<Box<Stream>> {
         let stream = self.streams.remove(&pair)?;
+        self.by_sender.remove(&pair);
         self.by_receiver.remove(&(pair.1, pair.0));
         if let Some(timer) = stream.timer {
             self.timers.remove(&(timer, pair));
@@ -269,11 +289,20 @@ impl Streams {
     /// simulation from being idle.
     fn forget_idle(&mut self, now: Time) {
         if self.streams.len() >= 2 * self.kept {
-            let idle = self.streams.iter().filter(|(_, it)| it.has_expired(now));
-            for pair in idle.map(|(pair, _)| *pair).collect::<Vec<_>>() {
+            let idle = (self.by_sender.iter()).filter(|pair| self.streams[*pair].has_expired(now));
+            for pair in idle.copied().collect::<Vec<_>>() {
                 self.remove(pair);
             }
             self.kept = self.streams.len() + 1;
         }
     }
+}
+
+/// Returns the streams that have messages, in the order of their pairs.
+#[allow(clippy::disallowed_methods, reason = "they are sorted")]
+fn busy(streams: &mut FxHashMap<Pair, Box<Stream>>) -> Vec<(Pair, &mut Stream)> {
+    let streams = streams.iter_mut().filter(|(_, it)| !it.is_empty());
+    let mut busy = Vec::from_iter(streams.map(|(pair, stream)| (*pair, &mut **stream)));
+    busy.sort_unstable_by_key(|(pair, _)| *pair);
+    busy
 }

@@ -2,7 +2,7 @@
 //!
 //! A stream is sent in *segments*, each a flow. A segment ends at the next byte at which something
 //! happens: a message is complete, the send buffer has room for the rest of another, or the
-//! congestion window has doubled. A block therefore takes two events instead of 700 packets.
+//! congestion window is due to change. A block therefore takes a few events instead of 700 packets.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -11,18 +11,13 @@ use peerglass_core::protocol::{PROGRESS_INTERVAL, SEND_BUFFER};
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_record::DropCause;
 
+use super::queue::{Queue, mean_delay};
+use super::window::{ROUNDS, Rounds, Sample, Window};
+use super::wires::{SMALL, Wires};
 use super::{Item, News, Pair, Path};
-use crate::connections::{RETRANSMISSIONS, STREAM_IDLE};
+use crate::connections::{Dial, RETRANSMISSIONS, STREAM_IDLE};
 use crate::network::transport::{IDLE_TIMEOUT, PACKET, packets, retransmission};
-use crate::network::{Flow, Flows, Transport};
-
-/// What all streams share.
-#[derive(Clone)]
-pub(super) struct Wires {
-    pub(super) seed: u64,
-    pub(super) flows: Flows,
-    pub(super) news: Vec<(Pair, News)>,
-}
+use crate::network::{Flow, Transport};
 
 #[derive(Clone)]
 pub(super) struct Stream {
@@ -37,12 +32,16 @@ pub(super) struct Stream {
     lingering: VecDeque<(Time, Item)>,
     /// The offset up to which bytes have left, without those of the running segment.
     offset: u64,
-    /// The offset at which the running segment ends.
-    segment: Option<u64>,
+    segment: Option<Segment>,
     /// The offset at which slow start began.
     origin: u64,
-    /// The end of the handshakes, before which nothing is sent.
+    window: Window,
+    /// The queues of other streams that the latest segment met.
+    ahead: Queue,
+    /// The end of the handshakes, or their next attempt. Nothing is sent before.
     connected: Time,
+    /// The latest answer of its connection.
+    dial: Dial,
     /// The end of the packets that its links were serving when it began.
     links_free: Time,
     /// When an outage began to hold up a message, unless the stream has resumed since.
@@ -53,6 +52,17 @@ pub(super) struct Stream {
     /// When the last message that has left arrives.
     last_arrival: Time,
     pub(super) timer: Option<Time>,
+}
+
+/// The bytes of a stream that are a flow at the moment.
+#[derive(Clone, Copy)]
+struct Segment {
+    /// The offset at which it ends.
+    end: u64,
+    began: Time,
+    /// Its congestion window in bytes, and the mean delay of its acknowledgements in queues.
+    window: f64,
+    behind: Duration,
 }
 
 /// Returns the stream that a flow belongs to.
@@ -72,7 +82,10 @@ impl Stream {
             offset: 0,
             segment: None,
             origin: 0,
+            window: Window::NEW,
+            ahead: Queue::default(),
             connected: Time::ZERO,
+            dial: Dial::Ready(Time::ZERO),
             links_free: Time::ZERO,
             stalled: None,
             began: Time::ZERO,
@@ -82,18 +95,26 @@ impl Stream {
         }
     }
 
-    pub(super) fn push(&mut self, now: Time, [connected, links_free]: [Time; 2], item: Item) {
+    pub(super) fn push(&mut self, now: Time, (dial, links_free): (Dial, Time), item: Item) {
         if self.has_expired(now) {
-            self.origin = self.offset;
+            (self.origin, self.window) = (self.offset, Window::NEW);
         }
         if self.queue.is_empty() {
-            self.connected = self.connected.max(connected);
             self.links_free = links_free;
-            self.began = self.ready().max(now);
-            self.reported = self.began;
+            self.set_dial(now, dial);
         }
         let start = self.queue.back().map_or(self.offset, |(end, _)| *end);
         self.queue.push_back((start + item.bytes, item));
+    }
+
+    /// Notes what the first message has to wait for.
+    pub(super) fn set_dial(&mut self, now: Time, dial: Dial) {
+        if let Dial::Ready(at) | Dial::Retry(at) = dial {
+            self.connected = self.connected.max(at);
+        }
+        self.dial = dial;
+        self.began = self.ready().max(now);
+        self.reported = self.began;
     }
 
     pub(super) fn set_path(&mut self, now: Time, path: Path, wires: &mut Wires) {
@@ -112,7 +133,7 @@ impl Stream {
     /// Does what is due, and returns when to be called again. The end of a segment needs no timer.
     ///
     /// # Errors
-    /// The cause of an outage that has lasted until its timeout.
+    /// The cause of an outage that has lasted until its timeout, or of a failed handshake.
     pub(super) fn advance(
         &mut self,
         now: Time,
@@ -136,6 +157,14 @@ impl Stream {
         self.stalled = None;
         if now < self.ready() {
             return Ok(Some(self.ready()));
+        }
+        match self.dial {
+            Dial::Ready(_) => {}
+            Dial::Retry(_) => {
+                wires.news.push((self.pair, News::Redial));
+                return Ok(None);
+            }
+            Dial::Failed => return Err(DropCause::Loss),
         }
         self.fill_buffer(wires);
         self.release(now, wires);
@@ -173,17 +202,23 @@ impl Stream {
         let Path {
             up, down, route, ..
         } = self.path;
-        let window = self.transport.window(self.offset - self.origin, route.loss);
-        let limit = 8.0 * window * self.transport.overhead() / route.round_trip.as_secs_f64();
+        let room = self.queue.get(self.buffered);
+        let end = room.map_or(*first, |(end, _)| (end - SEND_BUFFER).min(*first));
+        let mut behind = Duration::ZERO;
+        if self.transport == Transport::Quic {
+            self.ahead = wires.queue(self.pair, route.round_trip);
+            if end - self.offset > SMALL {
+                behind = wires
+                    .queue((self.pair.1, self.pair.0), route.round_trip)
+                    .mean();
+            }
+        }
+        let (window, lasts) = self.next_window(behind);
+        let round_trip = route.round_trip.saturating_add(behind);
+        let limit = 8.0 * window * self.transport.overhead() / round_trip.as_secs_f64();
         let limit = Some(limit).filter(|limit| *limit < self.capacity());
-        let is_growing =
-            limit.is_some() && window < self.transport.window(u32::MAX.into(), route.loss);
-        let doubled = is_growing.then(|| self.offset + window as u64);
-        let room = self
-            .queue
-            .get(self.buffered)
-            .map(|(end, _)| end - SEND_BUFFER);
-        let end = [doubled, room].into_iter().flatten().fold(*first, u64::min);
+        let changes = limit.and(lasts).map(|bytes| self.offset + bytes as u64);
+        let end = changes.map_or(end, |offset| offset.min(end));
         let flow = Flow {
             id: self.id(),
             from: self.pair.0,
@@ -193,7 +228,58 @@ impl Stream {
             down,
         };
         wires.flows.start_limited(now, flow, limit);
-        self.segment = Some(end);
+        self.segment = Some(Segment {
+            end,
+            began: now,
+            window,
+            behind,
+        });
+    }
+
+    /// Returns the congestion window of the next segment, and after how many bytes it changes.
+    fn next_window(&self, behind: Duration) -> (f64, Option<f64>) {
+        let loss = self.path.route.loss;
+        let most = self.transport.window(self.offset - self.origin, loss);
+        match self.window.mean(self.rounds(behind)) {
+            Some(window) if window < most => (window, Some(ROUNDS * window)),
+            _ => {
+                let is_growing = most < self.transport.window(u32::MAX.into(), loss);
+                (most, is_growing.then_some(most))
+            }
+        }
+    }
+
+    fn rounds(&self, behind: Duration) -> Rounds {
+        let least = self.path.route.round_trip;
+        let acknowledged = least.saturating_add(behind).as_secs_f64();
+        Rounds {
+            least: least.as_secs_f64(),
+            acknowledged,
+            full: acknowledged + mean_delay(least).as_secs_f64(),
+        }
+    }
+
+    /// Applies the acknowledgements of a segment to the way back, and to the window.
+    fn acknowledge(&mut self, now: Time, segment: Segment, wires: &mut Wires) {
+        let is_small = segment.end - self.offset <= SMALL;
+        let bytes = (segment.end - self.offset) as f64 * self.expansion();
+        if !is_small {
+            wires.acknowledge(now, self.pair, bytes as u64);
+        }
+        let (rounds, seconds) = (
+            self.rounds(segment.behind),
+            now.since(segment.began).as_secs_f64(),
+        );
+        // A small message alone does not show what the path can carry.
+        if (!is_small || self.queue.len() > 1) && seconds > 0.0 && rounds.least > 0.0 {
+            self.window.update(&Sample {
+                rounds,
+                window: segment.window,
+                bytes: bytes / self.transport.overhead(),
+                seconds,
+                loss: self.path.route.loss,
+            });
+        }
     }
 
     /// Returns when the next report is due.
@@ -214,7 +300,12 @@ impl Stream {
 
     /// Notes that the running segment has left.
     pub(super) fn end_segment(&mut self, now: Time, wires: &mut Wires) {
-        self.offset = self.segment.take().unwrap_or(self.offset);
+        if let Some(segment) = self.segment.take() {
+            if self.transport == Transport::Quic {
+                self.acknowledge(now, segment, wires);
+            }
+            self.offset = segment.end;
+        }
         if self
             .queue
             .front()
@@ -222,7 +313,7 @@ impl Stream {
         {
             self.report_moved(self.offset, wires);
         }
-        let Some((_, item)) = self.queue.pop_front_if(|(end, _)| *end <= self.offset) else {
+        let Some((_, mut item)) = self.queue.pop_front_if(|(end, _)| *end <= self.offset) else {
             return;
         };
         self.buffered -= 1;
@@ -233,12 +324,10 @@ impl Stream {
             .div_duration_f64(now.since(self.began))
             .min(1.0);
         let rng = &mut Rng::for_step(wires.seed ^ RETRANSMISSIONS, self.pair.0, item.order);
-        let delay = retransmission(
-            tail * packets(item.bytes),
-            route.loss,
-            &|| route.round_trip,
-            rng,
-        );
+        let loss = route.loss + (1.0 - route.loss) * self.ahead.loss;
+        let round_trip = route.round_trip.saturating_add(self.ahead.mean());
+        let delay = retransmission(tail * packets(item.bytes), loss, round_trip, rng);
+        item.latency = item.latency.saturating_add(self.ahead.draw(rng));
         self.lingering
             .push_back((now + delay.unwrap_or(IDLE_TIMEOUT), item));
         (self.began, self.reported) = (now, now);
@@ -271,7 +360,7 @@ impl Stream {
     fn position(&self, carried: Option<u64>) -> u64 {
         let bytes = (carried.unwrap_or(0) as f64 / self.expansion()) as u64;
         self.segment
-            .map_or(self.offset, |end| end.min(self.offset + bytes))
+            .map_or(self.offset, |it| it.end.min(self.offset + bytes))
     }
 
     /// Returns the cause of the outage that holds up a message.

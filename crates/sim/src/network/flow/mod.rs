@@ -4,7 +4,7 @@
 //! matters of them is when they arrive, and that follows from how the access links are shared: each
 //! flow has a rate at any time, and the rates change only when a flow begins or ends. So there are
 //! two events for each transfer instead of thousands. Long TCP flows come close to max-min
-//! fairness. Queues are left out, and the caller expresses slow start as a limit on a flow.
+//! fairness. The caller models queues, and expresses a congestion window as a limit on a flow.
 //!
 //! ```text
 //!   rate
@@ -58,6 +58,13 @@ pub struct Flow {
     pub up: Option<u64>,
     /// The receiver's downlink, likewise.
     pub down: Option<u64>,
+}
+
+/// A link that is full, and limits large flows.
+#[derive(Clone, Copy)]
+pub(crate) struct Bottleneck {
+    /// The link's bits a second for each of them.
+    pub(crate) share: f64,
 }
 
 /// All transfers under way, and how they share the access links.
@@ -186,6 +193,18 @@ impl Flows {
             (self.completions).push(Reverse((flow.finish, flow.id, *place)));
         }
         self.forget_void();
+    }
+
+    /// Returns whether a link was full when rates were last computed, with flows of more than
+    /// `bytes` among its own.
+    pub(crate) fn bottleneck(&self, link: LinkId, bytes: u64) -> Option<Bottleneck> {
+        let link = &self.table.links[self.table.link(link)? as usize];
+        let rate = link.rate.filter(|_| link.is_full)?;
+        let flows = link.flows.iter().map(|place| self.table.flow(*place));
+        let large = flows.filter(|flow| flow.bytes > bytes).count();
+        (large > 0).then(|| Bottleneck {
+            share: rate as f64 / large as f64,
+        })
     }
 
     /// The transfers that `peer` sends or receives, in the order of their ids.

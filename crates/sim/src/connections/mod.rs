@@ -8,6 +8,8 @@
 //!
 //! Each peer keeps its own table, so threads need not share one.
 
+mod handshake;
+
 use core::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Rng, Time};
@@ -16,11 +18,13 @@ use rustc_hash::FxHashMap;
 
 use crate::links::Queued;
 use crate::network::transport::{
-    Attempts, HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout, retransmission_after,
+    Attempts, HANDSHAKE_PROBE, HANDSHAKE_TIMEOUT, IDLE_TIMEOUT, packets, probe_timeout,
 };
 use crate::network::{Packet, Transport};
 use crate::shard::Stage;
 use crate::{Host, Simulation};
+pub(crate) use handshake::Dial;
+use handshake::{Attempt, Handshake};
 
 /// The real node closes an unused stream after this long.
 pub(crate) const STREAM_IDLE: Duration = Duration::from_secs(30);
@@ -39,9 +43,11 @@ pub(crate) enum Lane {
 /// The progress of a message outside streams on its connection.
 #[derive(Clone)]
 pub(crate) struct Transmission {
-    /// How long the connection took to become ready when the message was sent, until it has waited
-    /// for that.
-    handshake: Duration,
+    /// The latest answer of its connection, and the time up to which it has waited for that.
+    dial: Dial,
+    waited: Time,
+    /// When it stops waiting for handshakes, even if later messages have dialled again.
+    deadline: Time,
     /// How often the connection has measured the round trip.
     samples: u8,
     attempts: Attempts,
@@ -59,12 +65,12 @@ pub(crate) struct Connections {
 /// The default is a closed connection.
 #[derive(Clone, Copy, Default)]
 struct Connection {
-    established: Time,
+    handshake: Handshake,
     closes: Time,
     /// When the last message from the peer arrived.
     heard: Option<Time>,
-    /// For each lane, when its negotiation is complete and when it closes.
-    lanes: [(Time, Time); 2],
+    /// For each lane, its negotiation and when it closes.
+    lanes: [(Handshake, Time); 2],
     /// The number of round trips that this end has measured.
     samples: u8,
     /// When the latest packet was sent, whose acknowledgement is not among them yet.
@@ -72,22 +78,36 @@ struct Connection {
 }
 
 impl Connection {
-    /// Uses a lane, and returns when it is ready. `step` gives the duration of one round trip of a
-    /// handshake, from the number of samples before it.
-    fn open(&mut self, lane: Lane, now: Time, step: &mut dyn FnMut(u8) -> Duration) -> Time {
+    /// Uses a lane. `attempt` gets the numbers of samples and of lost attempts before it.
+    fn open(&mut self, lane: Lane, now: Time, attempt: &mut dyn FnMut(u8, u8) -> Attempt) -> Dial {
         if now >= self.closes {
             *self = Self::default();
-            self.established = now + step(0);
-            self.samples = 1;
         }
-        let (ready, closes) = &mut self.lanes[lane as usize];
-        if now >= *closes {
-            *ready = now.max(self.established) + step(self.samples);
-            self.samples = self.samples.saturating_add(1);
+        let mut attempt = |lost| {
+            let outcome = attempt(self.samples, lost);
+            let is_answered = matches!(outcome, Attempt::Answered(_));
+            self.samples = self.samples.saturating_add(is_answered.into());
+            outcome
+        };
+        let mut dial = self.handshake.advance(now, HANDSHAKE_TIMEOUT, &mut attempt);
+        let (negotiation, closes) = &mut self.lanes[lane as usize];
+        if let Dial::Ready(established) = dial {
+            if now >= *closes {
+                *negotiation = Handshake::begin(established);
+            }
+            dial = negotiation.advance(now, IDLE_TIMEOUT, &mut attempt);
+            if let Dial::Ready(at) | Dial::Retry(at) = dial {
+                *closes = at + STREAM_IDLE;
+            }
         }
-        *closes = now.max(*ready) + STREAM_IDLE;
-        self.closes = self.closes.max(*closes + CONNECTION_IDLE);
-        now.max(*ready)
+        self.closes = match dial {
+            Dial::Ready(at) | Dial::Retry(at) => {
+                self.closes.max(at + STREAM_IDLE + CONNECTION_IDLE)
+            }
+            // The other messages that ask at this instant fail too. A later one dials again.
+            Dial::Failed => now + Duration::from_nanos(1),
+        };
+        dial
     }
 
     /// Notes a message that leaves `at`, and returns the number of samples by then. Messages that
@@ -123,31 +143,35 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Returns when the handshakes are complete that `packet` has to wait for.
-    pub(crate) fn connect(&mut self, packet: &Packet, lane: Lane) -> Time {
+    /// Advances the handshakes that `packet` has to wait for.
+    pub(crate) fn connect(&mut self, packet: &Packet, lane: Lane) -> Dial {
         match self.world.transport {
-            Transport::Ideal => self.shard.now,
+            Transport::Ideal => Dial::Ready(self.shard.now),
             Transport::Quic => self.dial(packet, lane).0,
         }
     }
 
-    /// Returns when `packet` can leave, and how often its connection has measured the round trip.
-    fn dial(&mut self, packet: &Packet, lane: Lane) -> (Time, u8) {
+    /// Also returns how often the connection has measured the round trip.
+    fn dial(&mut self, packet: &Packet, lane: Lane) -> (Dial, u8) {
         let (now, world) = (self.shard.now, self.world);
-        let mut rng = Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, !packet.order);
-        let mut step = |samples| {
+        let step = !packet.order ^ now.as_nanos();
+        let mut rng = Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, step);
+        let mut attempt = |samples, lost| {
             let route = world.route(packet.from, packet.to);
-            let timeout = || match samples {
-                0 => HANDSHAKE_PROBE,
-                _ => probe_timeout(route.round_trip, samples),
-            };
-            let lost = retransmission_after(2.0, route.loss, &timeout, &mut rng);
-            route.round_trip + lost.unwrap_or(IDLE_TIMEOUT)
+            // A retransmission repeats only the request or the answer.
+            let passes = (1.0 - route.loss) * if lost == 0 { 1.0 - route.loss } else { 1.0 };
+            match samples {
+                _ if !route.is_cut && rng.chance(passes) => Attempt::Answered(route.round_trip),
+                0 => Attempt::Lost(HANDSHAKE_PROBE),
+                _ => Attempt::Lost(probe_timeout(route.round_trip, samples)),
+            }
         };
         let connections = &mut self.shard.own(packet.from).connections;
         let connection = connections.get_or_insert_default().to(packet.to, now);
-        let ready = connection.open(lane, now, &mut step);
-        (ready, connection.send(ready))
+        match connection.open(lane, now, &mut attempt) {
+            Dial::Ready(at) => (Dial::Ready(at), connection.send(at)),
+            dial => (dial, connection.samples),
+        }
     }
 
     /// Notes that `to` has received a message of `from`, and can answer on the same lane.
@@ -159,7 +183,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let now = self.shard.now;
         let connections = self.shard.own(to).connections.get_or_insert_default();
         let connection = connections.to(from, now);
-        connection.open(lane, now, &mut |_| Duration::ZERO);
+        connection.open(lane, now, &mut |_, _| Attempt::Answered(Duration::ZERO));
         connection.heard = Some(now);
     }
 
@@ -182,9 +206,11 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Connects for a message outside streams.
     pub(crate) fn begin_transmission(&mut self, queued: &Queued<P>) -> Transmission {
         let (packet, seed) = (&queued.packet, self.world.seed);
-        let (ready, samples) = self.dial(packet, Lane::Packets);
+        let (dial, samples) = self.dial(packet, Lane::Packets);
         Transmission {
-            handshake: ready.since(self.shard.now),
+            dial,
+            waited: self.shard.now,
+            deadline: self.shard.now + IDLE_TIMEOUT,
             samples,
             attempts: Attempts::new(packets(queued.parcel.bytes.into())),
             rng: Rng::for_step(seed ^ RETRANSMISSIONS, packet.from, packet.order),
@@ -198,11 +224,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             Some(transmission) => transmission,
             None => self.begin_transmission(queued),
         };
+        let (world, packet @ Packet { from, to, .. }) = (self.world, queued.packet);
         let it = queued.transmission.insert(it);
-        let (world, Packet { from, to, .. }) = (self.world, queued.packet);
         let loss = Some(world.loss(from, to)).filter(|loss| *loss < 1.0)?;
-        if !it.handshake.is_zero() {
-            return Some(core::mem::take(&mut it.handshake));
+        if matches!(it.dial, Dial::Retry(at) if at <= it.waited) {
+            (it.dial, it.samples) = self.dial(&packet, Lane::Packets);
+        }
+        let at = match it.dial {
+            Dial::Ready(at) => at,
+            Dial::Retry(at) if at < it.deadline => at,
+            Dial::Retry(_) | Dial::Failed => return None,
+        };
+        if at > it.waited {
+            return Some(at.since(core::mem::replace(&mut it.waited, at)));
         }
         let timeout = || probe_timeout(world.route(from, to).round_trip, it.samples);
         it.attempts.next(loss, &timeout, &mut it.rng)

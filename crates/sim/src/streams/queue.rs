@@ -1,0 +1,83 @@
+//! [`Queue`]: the router's queue in front of an access link that streams fill.
+//!
+//! Flows have no packets, so the queue is derived from what their congestion controllers do to it.
+//! Each Reno window grows until the buffer overflows, and then shrinks by 30 %:
+//!
+//! ```text
+//!   delay
+//!   buffer ┤   ╱│   ╱│   ╱│      the bytes in flight range from 70 to 100 % of
+//!          ┤  ╱ │  ╱ │  ╱ │      what the path and the buffer hold together
+//!        0 ┼────────────────▶ time
+//! ```
+//!
+//! The buffer follows the usual rule: one round trip of the link, and at least 50 ms.
+
+use core::time::Duration;
+
+use peerglass_core::Rng;
+
+use super::window::{BETA, reno_packets};
+use crate::network::flow::Bottleneck;
+use crate::network::transport::{MIN_PACKETS, PACKET};
+
+/// The least delay of a full buffer.
+const SMALLEST_BUFFER: Duration = Duration::from_millis(50);
+
+/// The default is the queue of a link with spare capacity.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Queue {
+    /// The delay after a loss, and that of the full buffer.
+    shortest: Duration,
+    longest: Duration,
+    /// The fraction of packets that find the buffer full.
+    pub(super) loss: f64,
+}
+
+impl Queue {
+    /// Returns the queue of a link whose streams have this `round_trip` without it.
+    pub(super) fn of(link: Bottleneck, round_trip: Duration) -> Self {
+        let [shortest, longest] = delays(round_trip);
+        let round = round_trip.saturating_add(mean_delay(round_trip));
+        let packets = link.share / 8.0 * round.as_secs_f64() / PACKET as f64;
+        // The loss at which Reno keeps that window.
+        let root = reno_packets(1.0) / packets.max(MIN_PACKETS);
+        Self {
+            shortest,
+            longest,
+            loss: root * root,
+        }
+    }
+
+    /// Returns the sum of two queues on one path.
+    pub(super) fn and(self, other: Self) -> Self {
+        Self {
+            shortest: self.shortest.saturating_add(other.shortest),
+            longest: self.longest.saturating_add(other.longest),
+            loss: self.loss + other.loss - self.loss * other.loss,
+        }
+    }
+
+    pub(super) fn mean(self) -> Duration {
+        self.shortest / 2 + self.longest / 2
+    }
+
+    /// Draws the delay of one packet.
+    pub(super) fn draw(self, rng: &mut Rng) -> Duration {
+        match self.longest.is_zero() {
+            true => Duration::ZERO,
+            false => rng.duration(self.shortest, self.longest),
+        }
+    }
+}
+
+/// Returns the mean delay at any link that streams with this `round_trip` fill.
+pub(super) fn mean_delay(round_trip: Duration) -> Duration {
+    let [shortest, longest] = delays(round_trip);
+    shortest / 2 + longest / 2
+}
+
+fn delays(round_trip: Duration) -> [Duration; 2] {
+    let buffer = round_trip.max(SMALLEST_BUFFER);
+    let after_loss = round_trip.saturating_add(buffer).mul_f64(BETA);
+    [after_loss.saturating_sub(round_trip), buffer]
+}

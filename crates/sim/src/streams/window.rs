@@ -1,0 +1,155 @@
+//! [`Window`]: the real node's congestion window once slow start is over.
+//!
+//! The node uses the larger of two windows: a little more than its recent rate times the round trip
+//! *without* queues, and Reno's. Both matter in a swarm:
+//!
+//! - A receiver that uploads has a queue on its uplink, in which its acknowledgements wait. The same
+//!   window then delivers less, the measured rate falls, and the window with it, down to Reno's.
+//! - A stream that has shared a link needs some round trips to fill it alone.
+//!
+//! The node updates its windows with each acknowledgement. Here that happens after each segment.
+//! One that its window limits lasts [`ROUNDS`] round trips, and is sent at the mean of its windows.
+//!
+//! The constants are those of the node's controller. Windows are in bytes, and times in seconds.
+
+use crate::network::transport::{MIN_PACKETS, PAYLOAD};
+
+/// The round trips for which the node remembers its highest rate.
+pub(super) const ROUNDS: f64 = 6.0;
+/// What a loss leaves of the Reno window.
+pub(super) const BETA: f64 = 0.7;
+/// The model window, as a multiple of the bandwidth-delay product.
+const GAIN: f64 = 1.1;
+/// Slow start ends after one round that fills a link, and two in which the rate does not grow.
+const FULL_ROUNDS: f64 = 3.0;
+const MSS: f64 = PAYLOAD as f64;
+
+#[derive(Clone, Copy)]
+pub(super) enum Window {
+    /// [`Transport::window`](crate::Transport::window) alone applies.
+    SlowStart {
+        full_rounds: f64,
+    },
+    Steady {
+        model: f64,
+        reno: f64,
+    },
+}
+
+/// The round trips of a segment.
+#[derive(Clone, Copy)]
+pub(super) struct Rounds {
+    /// Without queues.
+    pub(super) least: f64,
+    /// With the queues that its acknowledgements meet.
+    pub(super) acknowledged: f64,
+    /// With its own queue too, if it fills a link.
+    pub(super) full: f64,
+}
+
+/// A segment that has left.
+pub(super) struct Sample {
+    pub(super) rounds: Rounds,
+    /// The window that it was allowed, and its bytes with retransmissions.
+    pub(super) window: f64,
+    pub(super) bytes: f64,
+    pub(super) seconds: f64,
+    /// The random loss of its path.
+    pub(super) loss: f64,
+}
+
+impl Window {
+    pub(super) const NEW: Self = Self::SlowStart { full_rounds: 0.0 };
+
+    /// Returns the mean window of the next [`ROUNDS`] if no link holds the stream back, or `None`
+    /// in slow start.
+    pub(super) fn mean(self, rounds: Rounds) -> Option<f64> {
+        let Self::Steady { model, reno } = self else {
+            return None;
+        };
+        let model = model * libm::pow(rounds.growth().max(1.0), ROUNDS / 2.0);
+        let reno = reno + ROUNDS / 2.0 * MSS;
+        Some(model.max(reno).max(MIN_PACKETS * MSS))
+    }
+
+    pub(super) fn update(&mut self, sample: &Sample) {
+        let Sample { rounds, .. } = *sample;
+        let (rate, count) = (
+            sample.bytes / sample.seconds,
+            sample.seconds / rounds.acknowledged,
+        );
+        // The next segment adds half of its growth to this.
+        let most = (reno_packets(sample.loss) - ROUNDS / 2.0).max(0.0) * MSS;
+        let product = rate * rounds.least;
+        let is_full = GAIN * rate * rounds.acknowledged < sample.window;
+        match self {
+            Self::SlowStart { .. } if !is_full => {}
+            Self::SlowStart { full_rounds } => {
+                *full_rounds += sample.seconds / rounds.full;
+                if *full_rounds >= FULL_ROUNDS {
+                    let (model, reno) = (GAIN * product, most.min(BETA * product));
+                    *self = Self::Steady { model, reno };
+                }
+            }
+            Self::Steady { model, reno } => {
+                let measured = GAIN * product;
+                *model = if !is_full && rounds.growth() > 1.0 {
+                    model.max(*reno) * libm::pow(rounds.growth(), count.min(ROUNDS))
+                } else {
+                    measured.max(*model + (measured - *model) * (count / ROUNDS).min(1.0))
+                };
+                *reno = (*reno + count * MSS).min(most);
+                if is_full {
+                    *reno = reno.min(rate * rounds.full);
+                }
+            }
+        }
+    }
+}
+
+impl Rounds {
+    /// Returns the factor by which a round changes the model window, if that limits the stream.
+    fn growth(self) -> f64 {
+        GAIN * self.least / self.acknowledged
+    }
+}
+
+/// Returns Reno's mean window in packets at this `loss` (Mathis et al., 1997, with [`BETA`]).
+pub(super) fn reno_packets(loss: f64) -> f64 {
+    ((1.0 + BETA) / (2.0 * (1.0 - BETA) * loss)).sqrt()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const IDLE: Rounds = Rounds {
+        least: 0.1,
+        acknowledged: 0.1,
+        full: 0.17,
+    };
+
+    /// Sends a segment on a link that leaves the stream `share` bytes a second. Returns its rate.
+    fn send(window: &mut Window, share: f64) -> f64 {
+        let allowed = window.mean(IDLE).unwrap_or(f64::INFINITY);
+        let (rate, seconds) = (share.min(allowed / IDLE.least), ROUNDS * IDLE.least);
+        window.update(&Sample {
+            rounds: IDLE,
+            window: allowed,
+            bytes: rate * seconds,
+            seconds,
+            loss: 0.0,
+        });
+        rate
+    }
+
+    #[test]
+    fn a_stream_that_has_shared_a_link_gains_a_tenth_in_each_round_trip() {
+        let mut window = Window::NEW;
+        assert_eq!([(); 3].map(|()| send(&mut window, 1e6)), [1e6; 3]);
+        for rounds in [4.0, 10.0, 16.0] {
+            let rate = send(&mut window, 1e7);
+            assert!((rate / 1e6 - libm::pow(1.1, rounds)).abs() < 1e-6, "{rate}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! [`Wires`]: the links that all streams share, and the queues that they cause there.
+
+use core::time::Duration;
+
+use peerglass_core::Time;
+
+use super::queue::Queue;
+use super::{News, Pair};
+use crate::network::Flows;
+use crate::network::flow::Direction;
+use crate::network::transport::{ACKNOWLEDGEMENT, MIN_PACKETS, PACKET};
+
+/// A flow of at most these bytes fits into the smallest window, and causes no standing queue.
+pub(super) const SMALL: u64 = MIN_PACKETS as u64 * PACKET;
+
+/// What all streams share.
+#[derive(Clone)]
+pub(super) struct Wires {
+    pub(super) seed: u64,
+    pub(super) flows: Flows,
+    pub(super) news: Vec<(Pair, News)>,
+}
+
+impl Wires {
+    /// Returns the queues that a packet meets on its way from one peer to another.
+    pub(super) fn queue(&self, (from, to): Pair, round_trip: Duration) -> Queue {
+        let links = [(from, Direction::Up), (to, Direction::Down)].into_iter();
+        let full = links.filter_map(|link| self.flows.bottleneck(link, SMALL));
+        full.fold(Queue::default(), |sum, link| {
+            sum.and(Queue::of(link, round_trip))
+        })
+    }
+
+    /// Takes the capacity for the acknowledgements of a flow's `bytes` from the full links on its
+    /// way back. As part of the flow itself, they would couple the rates of a whole swarm.
+    pub(super) fn acknowledge(&mut self, now: Time, (from, to): Pair, bytes: u64) {
+        let bytes = (bytes as f64 / PACKET as f64 * ACKNOWLEDGEMENT) as u64;
+        for link in [(to, Direction::Up), (from, Direction::Down)] {
+            if self.flows.bottleneck(link, SMALL).is_some() {
+                self.flows.yield_to(now, link, bytes);
+            }
+        }
+    }
+}
