@@ -42,6 +42,16 @@ fn a_message_waits_in_the_queue_of_a_link_that_another_stream_fills() {
 }
 
 #[test]
+fn random_loss_leaves_only_the_queue_of_the_model_window() {
+    let loss = Loss::Bernoulli(0.01);
+    let mut sim = quic(1, Network { loss, ..network() });
+    upload(&mut sim, 0, 8_000_000, 100_000_000);
+    let mut delays = delays(sim, 20, 2000);
+    delays.sort_unstable();
+    assert_eq!(delays[10], 100 / 10);
+}
+
+#[test]
 fn the_queue_of_a_slow_link_overflows_as_often_as_the_smallest_window_needs() {
     let mut sim = quic(1, network());
     upload(&mut sim, 0, 200_000, 130_000_000);

@@ -10,15 +10,17 @@
 //!        0 ┼────────────────▶ time
 //! ```
 //!
-//! The buffer follows the usual rule: one round trip of the link, and at least 50 ms.
+//! The buffer follows the usual rule: one round trip of the link, and at least 50 ms. Random loss
+//! can keep the windows too small to fill it.
 
 use core::time::Duration;
 
 use peerglass_core::Rng;
 
-use super::window::{BETA, reno_packets};
+use super::window::{BETA, GAIN, reno_packets};
 use crate::network::flow::Bottleneck;
 use crate::network::transport::{MIN_PACKETS, PACKET};
+use crate::world::Route;
 
 /// The least delay of a full buffer.
 const SMALLEST_BUFFER: Duration = Duration::from_millis(50);
@@ -34,17 +36,23 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Returns the queue of a link whose streams have this `round_trip` without it.
-    pub(super) fn of(link: Bottleneck, round_trip: Duration) -> Self {
-        let [shortest, longest] = delays(round_trip);
+    /// Returns the queue of a link whose streams take routes like this one.
+    pub(super) fn of(link: Bottleneck, route: Route) -> Self {
+        let Route {
+            round_trip, loss, ..
+        } = route;
+        let packets_a_second = link.share / 8.0 / PACKET as f64;
+        let reno = reno_packets(loss).max(MIN_PACKETS) / packets_a_second;
+        let in_flight = Duration::try_from_secs_f64(reno.max(GAIN * round_trip.as_secs_f64()));
+        let most = in_flight.map_or(Duration::MAX, |it| it.saturating_sub(round_trip));
+        let [shortest, longest] = delays(round_trip).map(|it| it.min(most));
+        // The buffer drops what is missing of the loss at which Reno keeps its share of the link.
         let round = round_trip.saturating_add(mean_delay(round_trip));
-        let packets = link.share / 8.0 * round.as_secs_f64() / PACKET as f64;
-        // The loss at which Reno keeps that window.
-        let root = reno_packets(1.0) / packets.max(MIN_PACKETS);
+        let root = reno_packets(1.0) / (packets_a_second * round.as_secs_f64()).max(MIN_PACKETS);
         Self {
             shortest,
             longest,
-            loss: root * root,
+            loss: (root * root - loss).max(0.0),
         }
     }
 
@@ -63,14 +71,14 @@ impl Queue {
 
     /// Draws the delay of one packet.
     pub(super) fn draw(self, rng: &mut Rng) -> Duration {
-        match self.longest.is_zero() {
-            true => Duration::ZERO,
+        match self.shortest == self.longest {
+            true => self.longest,
             false => rng.duration(self.shortest, self.longest),
         }
     }
 }
 
-/// Returns the mean delay at any link that streams with this `round_trip` fill.
+/// Returns the mean delay in a buffer that streams with this `round_trip` fill.
 pub(super) fn mean_delay(round_trip: Duration) -> Duration {
     let [shortest, longest] = delays(round_trip);
     shortest / 2 + longest / 2

@@ -206,11 +206,9 @@ impl Stream {
         let end = room.map_or(*first, |(end, _)| (end - SEND_BUFFER).min(*first));
         let mut behind = Duration::ZERO;
         if self.transport == Transport::Quic {
-            self.ahead = wires.queue(self.pair, route.round_trip);
+            self.ahead = wires.queue(self.pair, route);
             if end - self.offset > SMALL {
-                behind = wires
-                    .queue((self.pair.1, self.pair.0), route.round_trip)
-                    .mean();
+                behind = wires.queue((self.pair.1, self.pair.0), route).mean();
             }
         }
         let (window, lasts) = self.next_window(behind);

@@ -19,7 +19,7 @@ pub(super) const ROUNDS: f64 = 6.0;
 /// What a loss leaves of the Reno window.
 pub(super) const BETA: f64 = 0.7;
 /// The model window, as a multiple of the bandwidth-delay product.
-const GAIN: f64 = 1.1;
+pub(super) const GAIN: f64 = 1.1;
 /// Slow start ends after one round that fills a link, and two in which the rate does not grow.
 const FULL_ROUNDS: f64 = 3.0;
 const MSS: f64 = PAYLOAD as f64;

@@ -1,7 +1,5 @@
 //! [`Wires`]: the links that all streams share, and the queues that they cause there.
 
-use core::time::Duration;
-
 use peerglass_core::Time;
 
 use super::queue::Queue;
@@ -9,6 +7,7 @@ use super::{News, Pair};
 use crate::network::Flows;
 use crate::network::flow::Direction;
 use crate::network::transport::{ACKNOWLEDGEMENT, MIN_PACKETS, PACKET};
+use crate::world::Route;
 
 /// A flow of at most these bytes fits into the smallest window, and causes no standing queue.
 pub(super) const SMALL: u64 = MIN_PACKETS as u64 * PACKET;
@@ -23,11 +22,11 @@ pub(super) struct Wires {
 
 impl Wires {
     /// Returns the queues that a packet meets on its way from one peer to another.
-    pub(super) fn queue(&self, (from, to): Pair, round_trip: Duration) -> Queue {
+    pub(super) fn queue(&self, (from, to): Pair, route: Route) -> Queue {
         let links = [(from, Direction::Up), (to, Direction::Down)].into_iter();
         let full = links.filter_map(|link| self.flows.bottleneck(link, SMALL));
         full.fold(Queue::default(), |sum, link| {
-            sum.and(Queue::of(link, round_trip))
+            sum.and(Queue::of(link, route))
         })
     }
 
