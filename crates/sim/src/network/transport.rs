@@ -100,8 +100,8 @@ pub(crate) fn packets(bytes: u64) -> f64 {
     bytes.div_ceil(PAYLOAD) as f64
 }
 
-/// Draws the time until the last of `packets` at the end of a stream has been retransmitted, if each
-/// is lost with the probability `loss`. Returns `None` if the connection times out first.
+/// Draws the time until the last of `packets` at the end of a stream has been retransmitted, if
+/// each is lost with the probability `loss`. Returns `None` if the connection times out first.
 pub(crate) fn retransmission(
     packets: f64,
     loss: f64,

@@ -3,8 +3,8 @@
 //! The node uses the larger of two windows: a little more than its recent rate times the round trip
 //! *without* queues, and Reno's. Both matter in a swarm:
 //!
-//! - A receiver that uploads has a queue on its uplink, in which its acknowledgements wait. The same
-//!   window then delivers less, the measured rate falls, and the window with it, down to Reno's.
+//! - A receiver that uploads has a queue on its uplink, in which its acknowledgements wait. The
+//!   same window then delivers less, and falls with the measured rate, down to Reno's.
 //! - A stream that has shared a link needs some round trips to fill it alone.
 //!
 //! The node updates its windows with each acknowledgement. Here that happens after each segment.
