@@ -299,6 +299,20 @@ fn a_burst_on_a_new_connection_keeps_the_rate_of_its_uplink() {
 }
 
 #[test]
+fn a_burst_whose_first_dial_is_lost_passes_its_uplink_once() {
+    let mut network = Network::default();
+    network.access.up.rate = Some(80_000);
+    let mut sim = world(1, 2, network);
+    sim.use_transport(Transport::Quic);
+    crate::streams::rule(&mut sim, 0, LinkFault::Loss(0.99), [0, 20]);
+    (sim.command_at(ms(1), Peer(0), send_many(Peer(1), 50, 1_000))).unwrap();
+    sim.run_until_idle(10_000);
+    // The dial is repeated 300 ms after the first packet has passed the uplink, in 100 ms.
+    let last = ms(1 + 5000 + 100 + 300 + 200 + 50);
+    assert_eq!(arrivals(&sim, 1)[49..], [last]);
+}
+
+#[test]
 fn a_stream_behind_a_packet_goes_on_when_a_throttle_ends() {
     let network = Network {
         bulk: Some(16 << 10),

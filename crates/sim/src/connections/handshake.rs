@@ -12,6 +12,7 @@ use peerglass_core::Time;
 pub(super) enum Handshake {
     /// The next attempt is due `at` this time, after the given number of lost ones.
     Due {
+        began: Time,
         at: Time,
         lost: u8,
     },
@@ -22,7 +23,7 @@ pub(super) enum Handshake {
 /// What a message has to wait for.
 #[derive(Clone, Copy)]
 pub(crate) enum Dial {
-    /// It can leave at this time.
+    /// It can leave from this time on, which may be past.
     Ready(Time),
     /// A packet was lost, and the message has to ask again at this time.
     Retry(Time),
@@ -40,7 +41,16 @@ pub(super) enum Attempt {
 
 impl Handshake {
     pub(super) fn begin(at: Time) -> Self {
-        Self::Due { at, lost: 0 }
+        let (began, lost) = (at, 0);
+        Self::Due { began, at, lost }
+    }
+
+    /// Ends any wait, so that an attempt that is answered at once completes it by `now`.
+    pub(super) fn hasten(&mut self, now: Time) {
+        *self = match *self {
+            Self::Complete(at) => Self::Complete(at.min(now)),
+            Self::Due { .. } | Self::Failed => Self::begin(now),
+        };
     }
 
     /// Makes the first attempt, or a later one if it is due. `attempt` gets the number of lost
@@ -51,22 +61,27 @@ impl Handshake {
         timeout: Duration,
         attempt: impl FnOnce(u8) -> Attempt,
     ) -> Dial {
-        if let Self::Due { at, lost } = *self
+        // The losses of a handshake that was abandoned must not count against a later message.
+        if matches!(*self, Self::Due { began, at, .. } if at < now && began + timeout <= now) {
+            *self = Self::begin(now);
+        }
+        if let Self::Due { began, at, lost } = *self
             && (lost == 0 || at <= now)
         {
             let at = at.max(now);
+            let began = if lost == 0 { at } else { began };
             *self = match attempt(lost) {
                 Attempt::Answered(after) => Self::Complete(at + after),
                 Attempt::Lost(first) if first.saturating_mul((2 << lost) - 1) < timeout => {
                     let (at, lost) = (at + first * (1 << lost), lost + 1);
-                    Self::Due { at, lost }
+                    Self::Due { began, at, lost }
                 }
                 Attempt::Lost(_) => Self::Failed,
             };
         }
         match *self {
             Self::Due { at, .. } => Dial::Retry(at),
-            Self::Complete(at) => Dial::Ready(at.max(now)),
+            Self::Complete(at) => Dial::Ready(at),
             Self::Failed => Dial::Failed,
         }
     }
@@ -75,5 +90,26 @@ impl Handshake {
 impl Default for Handshake {
     fn default() -> Self {
         Self::begin(Time::ZERO)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_abandoned_handshake_begins_again_after_its_timeout() {
+        let mut handshake = Handshake::default();
+        let lost = |_| Attempt::Lost(Duration::from_millis(300));
+        for (now, next) in [
+            (0, 300),
+            (300, 900),
+            (900, 2100),
+            (2100, 4500),
+            (20_000, 20_300),
+        ] {
+            let dial = handshake.advance(Time::from_millis(now), Duration::from_secs(5), lost);
+            assert!(matches!(dial, Dial::Retry(at) if at == Time::from_millis(next)));
+        }
     }
 }

@@ -43,7 +43,8 @@ pub(crate) enum Lane {
 /// The progress of a message outside streams on its connection.
 #[derive(Clone)]
 pub(crate) struct Transmission {
-    /// The latest answer of its connection, and the time up to which it has waited for that.
+    /// The latest answer of its connection, and the time up to which it has waited for that. This
+    /// lags behind the clock by its time in the uplink, so that a burst keeps its spacing.
     dial: Dial,
     waited: Time,
     /// When it stops waiting for handshakes, even if later messages have dialled again.
@@ -97,17 +98,26 @@ impl Connection {
             }
             dial = negotiation.advance(now, IDLE_TIMEOUT, &mut attempt);
             if let Dial::Ready(at) | Dial::Retry(at) = dial {
-                *closes = at + STREAM_IDLE;
+                *closes = at.max(now) + STREAM_IDLE;
             }
         }
         self.closes = match dial {
             Dial::Ready(at) | Dial::Retry(at) => {
-                self.closes.max(at + STREAM_IDLE + CONNECTION_IDLE)
+                self.closes.max(at.max(now) + STREAM_IDLE + CONNECTION_IDLE)
             }
             // The other messages that ask at this instant fail too. A later one dials again.
             Dial::Failed => now + Duration::from_nanos(1),
         };
         dial
+    }
+
+    /// Notes a message from the peer. It shows that the lane is open, whatever a dial of this end
+    /// is still waiting for.
+    fn accept(&mut self, lane: Lane, now: Time) {
+        self.handshake.hasten(now);
+        self.lanes[lane as usize].0.hasten(now);
+        self.open(lane, now, &mut |_, _| Attempt::Answered(Duration::ZERO));
+        self.heard = Some(now);
     }
 
     /// Notes a message that leaves `at`, and returns the number of samples by then. Messages that
@@ -169,7 +179,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let connections = &mut self.shard.own(packet.from).connections;
         let connection = connections.get_or_insert_default().to(packet.to, now);
         match connection.open(lane, now, &mut attempt) {
-            Dial::Ready(at) => (Dial::Ready(at), connection.send(at)),
+            Dial::Ready(at) => (Dial::Ready(at), connection.send(at.max(now))),
             dial => (dial, connection.samples),
         }
     }
@@ -182,9 +192,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         };
         let now = self.shard.now;
         let connections = self.shard.own(to).connections.get_or_insert_default();
-        let connection = connections.to(from, now);
-        connection.open(lane, now, &mut |_, _| Attempt::Answered(Duration::ZERO));
-        connection.heard = Some(now);
+        connections.to(from, now).accept(lane, now);
     }
 
     /// Forgets the connection of `me` to `peer`.
@@ -240,5 +248,20 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
         let timeout = || probe_timeout(world.route(from, to).round_trip, it.samples);
         it.attempts.next(loss, &timeout, &mut it.rng)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_from_the_peer_ends_the_wait_for_a_lost_dial() {
+        let (mut connection, now) = (Connection::default(), Time::from_millis(100));
+        let lost = &mut |_, _| Attempt::Lost(HANDSHAKE_PROBE);
+        connection.open(Lane::Packets, Time::ZERO, lost);
+        connection.accept(Lane::Packets, now);
+        let dial = connection.open(Lane::Packets, now, lost);
+        assert!(matches!(dial, Dial::Ready(at) if at == now));
     }
 }

@@ -261,7 +261,8 @@ impl Stream {
     fn acknowledge(&mut self, now: Time, segment: Segment, wires: &mut Wires) {
         let is_small = segment.end - self.offset <= SMALL;
         let bytes = (segment.end - self.offset) as f64 * self.expansion();
-        if !is_small {
+        // A link that has filled only since the segment began did not carry most of them.
+        if !segment.behind.is_zero() {
             wires.acknowledge(now, self.pair, bytes as u64);
         }
         let (rounds, seconds) = (

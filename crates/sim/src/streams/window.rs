@@ -94,7 +94,9 @@ impl Window {
             Self::Steady { model, reno } => {
                 let measured = GAIN * product;
                 *model = if !is_full && rounds.growth() > 1.0 {
-                    model.max(*reno) * libm::pow(rounds.growth(), count.min(ROUNDS))
+                    // Only what was in use can grow: another cap may have limited the segment.
+                    model.max(*reno).min(sample.window)
+                        * libm::pow(rounds.growth(), count.min(ROUNDS))
                 } else {
                     measured.max(*model + (measured - *model) * (count / ROUNDS).min(1.0))
                 };
@@ -141,6 +143,27 @@ mod tests {
             loss: 0.0,
         });
         rate
+    }
+
+    #[test]
+    fn a_window_that_another_cap_limits_stays_within_one_segment_of_growth() {
+        let mut window = Window::Steady {
+            model: 1e5,
+            reno: 0.0,
+        };
+        let sample = Sample {
+            rounds: IDLE,
+            window: 1e5,
+            bytes: 6e5,
+            seconds: 0.6,
+            loss: 0.01,
+        };
+        (0..2000).for_each(|_| window.update(&sample));
+        let mean = window.mean(IDLE).unwrap();
+        assert!(
+            (mean / 1e5 - libm::pow(1.1, 6.0 + 3.0)).abs() < 1e-6,
+            "{mean}"
+        );
     }
 
     #[test]

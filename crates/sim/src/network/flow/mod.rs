@@ -199,7 +199,7 @@ impl Flows {
     /// `bytes` among its own.
     pub(crate) fn bottleneck(&self, link: LinkId, bytes: u64) -> Option<Bottleneck> {
         let link = &self.table.links[self.table.link(link)? as usize];
-        let rate = link.rate.filter(|_| link.is_full)?;
+        let rate = link.rate.filter(|_| link.was_full)?;
         let flows = link.flows.iter().map(|place| self.table.flow(*place));
         let large = flows.filter(|flow| flow.bytes > bytes).count();
         (large > 0).then(|| Bottleneck {
@@ -290,7 +290,7 @@ impl Flows {
     fn remove(&mut self, place: u32) {
         self.changed_links
             .extend(self.table.flow(place).path.into_iter().flatten());
-        self.table.remove(place);
+        self.table.remove(self.now, place);
     }
 
     /// Nothing happens to a link that nothing passes: who starts a flow says what it has.

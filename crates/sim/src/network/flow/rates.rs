@@ -25,8 +25,9 @@ impl Flows {
             suspects.retain(|link| self.table.load(*link) > 1.0 + ROUNDING);
             if suspects.is_empty() {
                 for link in links {
-                    self.table.links[link as usize].is_full =
-                        self.table.load(link) > 1.0 - ROUNDING;
+                    let is_full = self.table.load(link) > 1.0 - ROUNDING;
+                    let link = &mut self.table.links[link as usize];
+                    (link.is_full, link.was_full) = (is_full, is_full);
                 }
             } else {
                 for link in suspects {

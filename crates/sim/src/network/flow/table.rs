@@ -25,6 +25,9 @@ pub(super) struct Table {
     pub(super) links: Vec<Shared>,
     by_id: FxHashMap<u64, u32>,
     by_link: FxHashMap<LinkId, u32>,
+    /// When links that were full lost their last flow. One that gets another at that instant, as
+    /// between two segments of a stream, has kept its queue.
+    full_until: FxHashMap<LinkId, Time>,
     free_flows: Vec<u32>,
     free_links: Vec<u32>,
 }
@@ -37,6 +40,8 @@ pub(super) struct Shared {
     pub(super) rate: Option<u64>,
     /// Whether it may be what limits a flow. Changes spread only through such links.
     pub(super) is_full: bool,
+    /// Whether it was full when rates were last computed. Unlike `is_full`, this is never a guess.
+    pub(super) was_full: bool,
     /// The places of its flows, in no particular order. The place of a link without any is free.
     pub(super) flows: Vec<u32>,
     /// The last computation that reached it, and its index in that.
@@ -97,7 +102,7 @@ impl Table {
         bytes: u64,
         links: [Option<LinkId>; 2],
     ) -> u32 {
-        let path = links.map(|link| link.map(|link| self.link_or_new(link)));
+        let path = links.map(|link| link.map(|link| self.link_or_new(now, link)));
         let (bits_left, finish) = (bytes as f64 * 8.0, Time::MAX);
         let flow = Active {
             id,
@@ -118,7 +123,7 @@ impl Table {
         place
     }
 
-    fn link_or_new(&mut self, id: LinkId) -> u32 {
+    fn link_or_new(&mut self, now: Time, id: LinkId) -> u32 {
         let (links, free) = (&mut self.links, &mut self.free_links);
         *self.by_link.entry(id).or_insert_with(|| {
             place(
@@ -128,6 +133,7 @@ impl Table {
                     id,
                     rate: None,
                     is_full: false,
+                    was_full: self.full_until.remove(&id) == Some(now),
                     flows: Vec::new(),
                     reached: (0, 0),
                 },
@@ -136,7 +142,7 @@ impl Table {
     }
 
     /// Takes a flow out, and the links that nothing passes any more.
-    pub(super) fn remove(&mut self, place: u32) {
+    pub(super) fn remove(&mut self, now: Time, place: u32) {
         let flow = &mut self.flows[place as usize];
         flow.finish = Time::MAX;
         self.by_id.remove(&flow.id);
@@ -147,6 +153,9 @@ impl Table {
                 link.flows.swap_remove(at);
             }
             if link.flows.is_empty() {
+                if link.was_full {
+                    self.full_until.insert(link.id, now);
+                }
                 self.by_link.remove(&link.id);
                 self.free_links.push(index);
             }

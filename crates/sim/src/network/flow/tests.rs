@@ -309,3 +309,16 @@ proptest! {
         prop_assert!((-1e-9..=1e-9 * (1.0 + starts.len() as f64)).contains(&late), "{} s late", late);
     }
 }
+
+#[test]
+fn a_new_link_is_a_bottleneck_only_if_it_was_full_until_that_instant() {
+    for (limit, pause, expected) in [(None, 0, true), (None, 1, false), (Some(1e6), 0, false)] {
+        let (mut flows, flow) = (Flows::new(), flow(1, 0, 1, 1_000_000, Some(8 * MBIT), None));
+        let is_full = |flows: &Flows| flows.bottleneck((Peer(0), Direction::Up), 0).is_some();
+        flows.start_limited(Time::ZERO, flow, limit);
+        assert!(!is_full(&flows));
+        let (end, _) = run_out(&mut flows)[0];
+        flows.start_limited(end + Duration::from_millis(pause), flow, limit);
+        assert_eq!(is_full(&flows), expected, "{limit:?} {pause}");
+    }
+}
