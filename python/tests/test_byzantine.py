@@ -101,7 +101,9 @@ def test_gets_lose_values(protocol: Any, name: str) -> None:
 @both
 @pytest.mark.parametrize("name", ["replay", "corrupt", "equivocate", "free-ride"])
 def test_downloads_take_longer(protocol: Any, name: str) -> None:
-    run = attacked(SWARM, protocol, pg.byzantine(range(3, 7), at=10, **BEHAVIOURS[name]))
+    # A replayed block only wastes links, so that takes more attackers.
+    who = range(1 if name == "replay" else 3, 7)
+    run = attacked(SWARM, protocol, pg.byzantine(who, at=10, **BEHAVIOURS[name]))
     (film,), (usual,) = run.summary["contents"], honest(SWARM, protocol)["contents"]
     assert film["at_least"] > 1.2 * usual["at_least"]
     assert film["whole"] == 6 or name == "replay"

@@ -134,8 +134,13 @@ impl Case {
         }
     }
 
-    /// No block arrives later than one latency after its sender went down.
+    /// No block arrives later than one latency after its sender went down. With QUIC, it may also
+    /// wait in the router's buffer at both links.
     fn check_crashes(&self, records: &[Record], deliveries: &[Delivery]) {
+        let buffers = match self.text.contains("quic") {
+            true => 2.0 * f64::max(2.0 * self.latency, 0.05),
+            false => 0.0,
+        };
         for down in records
             .iter()
             .filter(|it| matches!(it.what, What::Down { .. }))
@@ -144,7 +149,7 @@ impl Case {
             let is_cut_off = |it: &&Delivery| it.is_block && it.from == down.peer && it.sent < at;
             for it in deliveries.iter().filter(is_cut_off) {
                 assert!(
-                    it.received <= at + self.latency + 1e-6,
+                    it.received <= at + self.latency + buffers + 1e-6,
                     "{down:?}: {self:#?}"
                 );
             }

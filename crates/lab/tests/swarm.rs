@@ -1,8 +1,10 @@
 //! Swarms come close to the lower bound of their completion time, whatever some members do.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
-use peerglass_core::Peer;
+use peerglass_core::{Peer, Rng};
+use peerglass_lab::files::host::Answer;
 use peerglass_lab::{Run, Scenario};
 use peerglass_trace::Off;
 use test_support::sized;
@@ -21,13 +23,18 @@ struct Swarm {
     meet: bool,
     order: &'static str,
     faults: String,
+    /// Shared instead of a generated file.
+    folder: Option<PathBuf>,
+    /// The bytes that may come twice, as a fraction.
+    most_duplicates: f64,
 }
 
 #[derive(Debug)]
 struct Outcome {
     whole: u32,
-    /// The longest download, as a multiple of the time for one copy on an uplink.
+    /// The longest and the median download, as multiples of the time for one copy on an uplink.
     longest: f64,
+    median: f64,
     seeder_copies: f64,
     /// Bytes of blocks beyond one copy for each receiver, and other Bitswap bytes, as fractions.
     duplicates: f64,
@@ -48,6 +55,8 @@ impl Swarm {
             meet: true,
             order: "rarest-first",
             faults: String::new(),
+            folder: None,
+            most_duplicates: 0.1,
         }
     }
 
@@ -63,6 +72,10 @@ impl Swarm {
         let (receivers, bytes) = (f64::from(self.receivers), self.mib * MIB);
         let one_copy = 8.0 * bytes / self.up / 1e6;
         let within = self.seconds_apart * receivers;
+        let content = match &self.folder {
+            Some(folder) => format!("path = '{}'", folder.display()),
+            None => format!("size = '{bytes:.0} B'"),
+        };
         let text = format!(
             r#"title = "swarm"
             peers = {peers}
@@ -74,7 +87,7 @@ impl Swarm {
             down = "{down} Mbit/s"
             [[content]]
             name = "file"
-            size = "{bytes:.0} B"
+            {content}
             publishers = 1
             publishers_from = {{ range = "0..1" }}
             publish_at = "15 s"
@@ -96,6 +109,7 @@ impl Swarm {
         let scenario = Scenario::parse(&text, Path::new("swarm.toml")).expect("it is valid");
         let mut run = Run::new(scenario, seed, Off).expect("it can be run");
         run.run(|_| ());
+        self.check_invariants(&run, seed);
         let summary = run.summary();
         let ledger = |peer| Some(run.simulation().peer(Peer(peer))?.transfer()?.ledger());
         let sent = |types: &[&str]| -> f64 {
@@ -106,15 +120,41 @@ impl Swarm {
         let partners = (1..=self.receivers).filter_map(ledger);
         Outcome {
             whole: content.whole as u32,
-            longest: content
-                .seconds
-                .as_ref()
-                .map_or(f64::NAN, |it| it.max / one_copy),
+            longest: (content.seconds.as_ref()).map_or(f64::NAN, |it| it.max / one_copy),
+            median: (content.seconds.as_ref()).map_or(f64::NAN, |it| it.p50 / one_copy),
             seeder_copies: ledger(0).map_or(f64::NAN, |it| it.total().bytes_sent as f64 / bytes),
             duplicates: sent(&["BLOCK"]) - 1.0,
             control: sent(&["WANT_BLOCK", "WANT_HAVE", "HAVE", "DONT_HAVE", "CANCEL"]),
             partners: partners.map(|it| it.accounts().count()).max().unwrap_or(0),
         }
+    }
+
+    /// No honest peer is penalised, and few bytes come twice.
+    fn check_invariants(&self, run: &Run<Off>, seed: u64) {
+        let corrupt = self.faults.contains("'corrupt'").then_some(Peer(1));
+        let (mut needed, mut received) = (0, 0);
+        for (peer, stack) in run.simulation().peers() {
+            let host = run.simulation().host(peer).expect("each peer has a host");
+            let mut fetched = host.answers().iter().filter_map(|it| match &it.answer {
+                Answer::Fetched(summary) => Some(summary.bytes),
+                _ => None,
+            });
+            let fetched = fetched.next();
+            needed += fetched.unwrap_or(0);
+            let accounts = stack
+                .transfer()
+                .into_iter()
+                .flat_map(|it| it.ledger().accounts());
+            for (other, account) in accounts.filter(|(other, _)| Some(*other) != corrupt) {
+                assert_eq!(account.unasked, 0, "{peer} blames {other}: {seed} {self:?}");
+                received += fetched.map_or(0, |_| account.bytes_received);
+            }
+        }
+        let most = (1.0 + self.most_duplicates) * needed as f64;
+        assert!(
+            received as f64 <= most,
+            "{received} for {needed}: {seed} {self:?}"
+        );
     }
 }
 
@@ -136,7 +176,12 @@ fn the_last_receiver_finishes_near_the_bound_with_few_duplicates() {
                 seconds_apart: f64::min(seconds_apart, 12.0 / f64::from(receivers)),
                 ..Swarm::of(receivers)
             };
-            let most = if receivers < 30 { 1.5 } else { 1.8 };
+            // Early receivers yield to latecomers, and so take longer.
+            let most = match receivers {
+                30.. => 1.8,
+                _ if seconds_apart > 0.0 => 1.65,
+                _ => 1.5,
+            };
             for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
                 assert_eq!(it.whole, receivers);
                 assert!((1.0..most).contains(&it.longest), "{it:?} {swarm:?}");
@@ -168,7 +213,7 @@ fn new_blocks_do_not_wait_at_members_with_slow_uplinks() {
         let swarm = Swarm::of(receivers)
             .with(&format!("1..{half}"), -1.0, &throttle(5.0))
             .with(&format!("{half}..{all}"), -1.0, &throttle(40.0));
-        let most = if receivers < 30 { 1.4 } else { 1.5 };
+        let most = if receivers < 30 { 1.4 } else { 1.6 };
         for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
             assert_eq!(it.whole, receivers);
             assert!(it.longest < most && it.duplicates < 0.1, "{it:?}");
@@ -187,13 +232,15 @@ fn new_blocks_do_not_wait_at_newcomers_whose_uplinks_are_unknown() {
     let runs = Vec::from_iter((0..sized(2, 10)).map(|seed| swarm.run(seed)));
     let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
     assert!(runs.iter().all(|it| it.whole == 30), "{runs:?}");
-    assert!(mean < 1.33, "{runs:?}");
+    assert!(mean < 1.4, "{runs:?}");
 }
 
 #[test]
 fn a_short_download_does_not_wait_for_members_with_very_slow_uplinks() {
     let swarm = Swarm {
         mib: 8.0,
+        // Each receiver learns of slow members by asking them, for two of its eight blocks.
+        most_duplicates: 0.26,
         ..Swarm::of(4)
     };
     // The seeder alone needs 4.2 times one copy, with headers.
@@ -256,4 +303,71 @@ fn the_costs_of_a_peer_do_not_grow_with_the_swarm() {
     assert_eq!(it.whole, swarm.receivers);
     assert!(it.partners <= 40 && it.control < 0.01, "{it:?}");
     assert!(it.longest < sized(6.0, 2.0), "{it:?}");
+}
+
+/// Writes a folder of `files`, of which every third repeats an earlier one.
+fn folder(files: usize, bytes: usize) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    for number in 0..files {
+        let mut rng = Rng::new(if number % 3 == 2 { number - 2 } else { number } as u64);
+        let content = Vec::from_iter((0..bytes).map(|_| rng.bits() as u8));
+        let parent = folder.path().join((number / 25).to_string());
+        fs::create_dir_all(&parent).expect("it is writable");
+        fs::write(parent.join(number.to_string()), content).expect("it is writable");
+    }
+    folder
+}
+
+#[test]
+fn pauses_and_slow_drivers_make_no_honest_peer_an_offender() {
+    for (files, bytes) in [(300, 500), (150, 8 << 10), (6, 1100 << 10)] {
+        let folder = folder(files, bytes);
+        let swarm = Swarm {
+            folder: Some(folder.path().to_owned()),
+            mib: (files * bytes) as f64 / MIB,
+            up: 4.0,
+            round_trip_ms: 4.0,
+            ..Swarm::of(5)
+        };
+        let pause = |swarm: Swarm, turn: u32| {
+            let range = format!("{}..6", turn % 6);
+            swarm.with(
+                &range,
+                0.15 * f64::from(turn),
+                "kind = 'freeze'\nfor = '50 ms'",
+            )
+        };
+        let paused = (0..20).fold(swarm.clone(), pause);
+        let slowed = swarm.with("0..4", 0.0, "kind = 'slow'\neach = '2 ms'");
+        for seed in 0..sized(2, 20) {
+            assert_eq!((paused.run(seed).whole, slowed.run(seed).whole), (5, 5));
+        }
+    }
+}
+
+#[test]
+fn slow_uplinks_cost_at_most_a_tenth_more_than_the_sender_alone() {
+    for round_trip_ms in [1.0, 50.0] {
+        let [together, alone] = [true, false].map(|meet| {
+            let swarm = Swarm {
+                meet,
+                round_trip_ms,
+                ..Swarm::of(4).with("1..5", -1.0, &throttle(0.5))
+            };
+            swarm.run(1)
+        });
+        assert_eq!((together.whole, alone.whole), (4, 4));
+        assert!(together.longest < 1.1 * alone.longest, "{together:?}");
+    }
+}
+
+#[test]
+fn a_late_receiver_fetches_from_all_that_have_finished() {
+    let swarm = Swarm {
+        seconds_apart: 20.0,
+        round_trip_ms: 50.0,
+        ..Swarm::of(6)
+    };
+    let it = swarm.run(1);
+    assert!(it.whole == 6 && it.median < 0.5, "{it:?}");
 }

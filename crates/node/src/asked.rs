@@ -1,19 +1,7 @@
 //! [`Asked`]: which blocks were asked of whom, so that only those are stored.
 //!
-//! The driver sees every message that the stack sends, and notes what it wants. A block that
-//! arrives is then one of six things:
-//!
-//! | the block was | it is stored | the stack hears of it |
-//! |---|---|---|
-//! | asked of this peer | yes | yes |
-//! | asked of this peer and taken back, because another source seemed faster or the connection broke | if it is not here | yes: it may still be the first to come |
-//! | asked of this peer for something the user gave up | no | no: the peer did nothing wrong |
-//! | sent by this peer before | no | no: it may have been asked twice, or not know that it arrived |
-//! | asked by an earlier run under the same identity, as far as can be known | no | no: the peer cannot tell the two apart |
-//! | never asked of this peer | no | yes, and it counts against the peer |
-//!
-//! A wish that is taken back crosses with the block on its way, so what was taken back is
-//! remembered for a while.
+//! The driver sees every message that the stack sends, and notes its wants. Whether a block that is
+//! not stored counts against its sender is for the protocol to decide.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -22,30 +10,27 @@ use peerglass_transfer::Message;
 
 use peerglass_store::Cid;
 
-/// Wishes taken back that are remembered for one peer.
+/// Cancelled wants that are remembered for one peer, because a cancel can cross its block.
 const REMEMBERED: usize = 1024;
 /// Peers of whom more is remembered than what they are asked for now.
 const PEERS: usize = 256;
-/// How many blocks a peer may send once more before it has to send a new one.
-const REPEATS: usize = 256;
 /// How many blocks a peer may send that a run before this one, which was killed, may have asked for.
-const LEFTOVERS: usize = 256;
+const LEFTOVERS: usize = REMEMBERED;
 /// Calls of [`Asked::age`] after which an absent peer is forgotten.
 const MAX_AGE: u32 = 10;
 
 /// What to do with a block that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// Store it and pass it on.
+    /// It was asked of this peer: store it.
     Wanted,
-    /// Store it unless it is here, and pass it on.
+    /// Its want was moved, or lost with a connection: store it unless it is here.
     Late,
-    /// Forget it.
-    GivenUp,
-    /// Forget it too: it came before, or answers a run that is over.
-    Again,
-    /// Pass it on without storing it.
-    Unasked,
+    /// It may answer an earlier run under the same identity, whose wants the protocol does not
+    /// know: drop it.
+    Leftover,
+    /// Any other, such as a second copy or corrupt bytes: report it without storing it.
+    Unwanted,
 }
 
 #[derive(Debug, Default)]
@@ -54,12 +39,6 @@ struct OfPeer {
     /// Wants that it has refused. They stay on its list, and it sends a small block once it has it.
     refused: HashSet<Cid>,
     late: VecDeque<Cid>,
-    given_up: VecDeque<Cid>,
-    arrived: VecDeque<Cid>,
-    /// Blocks that the user gave up while they were being stored.
-    overtaken: VecDeque<Cid>,
-    /// Blocks that came once more since the last that was new.
-    repeats: usize,
     /// Blocks that nobody here asked for, but an earlier run may have.
     leftovers: usize,
     /// Calls of [`Asked::age`] since the peer was last connected or asked.
@@ -100,8 +79,6 @@ impl Asked {
                 peer.wanted.insert(want.cid);
             } else if peer.wanted.remove(&want.cid) {
                 peer.take_back(want.cid, giving_up);
-            } else if giving_up && peer.arrived.contains(&want.cid) {
-                remember(&mut peer.overtaken, want.cid);
             }
         }
     }
@@ -119,35 +96,19 @@ impl Asked {
     /// A block came from `from`. It is not expected again.
     pub(crate) fn arrived(&mut self, from: Peer, cid: &Cid) -> Fate {
         if !self.is_back && !self.peers.contains_key(&from) {
-            return Fate::Unasked;
+            return Fate::Unwanted;
         }
         let peer = self.peers.entry(from).or_default();
         if peer.wanted.remove(cid) || peer.refused.remove(cid) {
-            peer.repeats = 0;
-            forget(&mut peer.overtaken, cid);
-            remember(&mut peer.arrived, *cid);
             Fate::Wanted
-        } else if forget(&mut peer.late, cid) {
-            remember(&mut peer.arrived, *cid);
+        } else if let Some(at) = peer.late.iter().position(|late| late == cid) {
+            peer.late.remove(at);
             Fate::Late
-        } else if forget(&mut peer.given_up, cid) {
-            Fate::GivenUp
-        } else if peer.repeats < REPEATS && peer.arrived.contains(cid) {
-            peer.repeats += 1;
-            Fate::Again
         } else if self.is_back && peer.leftovers < LEFTOVERS {
             peer.leftovers += 1;
-            Fate::Again
+            Fate::Leftover
         } else {
-            Fate::Unasked
-        }
-    }
-
-    /// Removes the blocks that were given up after they arrived. The stack has forgotten that it
-    /// asked for them, and would ban their sender.
-    pub(crate) fn remove_overtaken(&mut self, from: Peer, message: &mut Message) {
-        if let Some(OfPeer { overtaken, .. }) = self.peers.get_mut(&from) {
-            message.blocks.retain(|it| !forget(overtaken, &it.cid));
+            Fate::Unwanted
         }
     }
 
@@ -199,34 +160,20 @@ impl Asked {
 
 impl OfPeer {
     fn take_back(&mut self, cid: Cid, giving_up: bool) {
-        let list = if giving_up {
-            &mut self.given_up
-        } else {
-            &mut self.late
-        };
-        remember(list, cid);
+        if !giving_up {
+            self.late.push_back(cid);
+        }
+        if self.late.len() > REMEMBERED {
+            self.late.pop_front();
+        }
     }
-}
-
-fn remember(list: &mut VecDeque<Cid>, cid: Cid) {
-    list.push_back(cid);
-    if list.len() > REMEMBERED {
-        list.pop_front();
-    }
-}
-
-fn forget(list: &mut VecDeque<Cid>, cid: &Cid) -> bool {
-    list.iter()
-        .position(|known| known == cid)
-        .and_then(|at| list.remove(at))
-        .is_some()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use peerglass_store::{HashKind, cid_of};
-    use peerglass_transfer::{Block, Presence, Want, WantKind};
+    use peerglass_transfer::{Presence, Want, WantKind};
 
     const PEER: Peer = Peer(7);
 
@@ -253,32 +200,10 @@ mod tests {
     fn only_what_was_asked_of_this_peer_is_wanted_and_only_once() {
         let mut asked = Asked::default();
         asked.sent(PEER, &wants(&[(1, false)], false), false);
-        assert_eq!(asked.arrived(Peer(8), &cid(1)), Fate::Unasked);
-        assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Unasked);
+        assert_eq!(asked.arrived(Peer(8), &cid(1)), Fate::Unwanted);
+        assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Unwanted);
         assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Wanted);
-        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Again);
-    }
-
-    #[test]
-    fn a_block_that_is_given_up_while_it_is_stored_does_not_reach_the_stack() {
-        let (mut asked, mut message) = (Asked::default(), Message::default());
-        asked.sent(PEER, &wants(&[(1, false), (2, false)], false), false);
-        for cid in [cid(1), cid(2)] {
-            assert_eq!(asked.arrived(PEER, &cid), Fate::Wanted);
-            message.blocks.push(Block { cid, size: 1 });
-        }
-        asked.sent(PEER, &wants(&[(1, true)], false), true);
-        asked.remove_overtaken(PEER, &mut message);
-        assert!(message.blocks.iter().map(|it| it.cid).eq([cid(2)]));
-    }
-
-    #[test]
-    fn a_block_may_come_again_but_not_without_end() {
-        let mut asked = Asked::default();
-        asked.sent(PEER, &wants(&[(1, false)], false), false);
-        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Wanted);
-        let again = (0..1000).take_while(|_| asked.arrived(PEER, &cid(1)) == Fate::Again);
-        assert_eq!(again.count(), REPEATS);
+        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unwanted);
     }
 
     #[test]
@@ -296,7 +221,7 @@ mod tests {
         // Asked again after it was given up: two copies may come.
         asked.sent(PEER, &wants(&[(2, false)], false), false);
         assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Wanted);
-        assert_eq!(asked.arrived(PEER, &cid(2)), Fate::GivenUp);
+        assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Unwanted);
     }
 
     #[test]
@@ -306,7 +231,7 @@ mod tests {
         assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Wanted);
         assert!(asked.lost(PEER) && !asked.is_asked(PEER));
         assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Late);
-        assert_eq!(asked.arrived(PEER, &cid(3)), Fate::Unasked);
+        assert_eq!(asked.arrived(PEER, &cid(3)), Fate::Unwanted);
         assert!(!asked.lost(PEER));
         assert!(asked.peers.is_empty(), "nothing is owed, nothing is kept");
     }
@@ -342,11 +267,11 @@ mod tests {
     #[test]
     fn what_an_earlier_run_asked_for_may_still_come_but_not_for_ever() {
         let mut asked = Asked::default();
-        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unasked);
+        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unwanted);
         asked.expect_leftovers();
-        let excused = (0..1000).take_while(|_| asked.arrived(PEER, &cid(1)) == Fate::Again);
+        let excused = (0..5000).take_while(|_| asked.arrived(PEER, &cid(1)) == Fate::Leftover);
         assert_eq!(excused.count(), LEFTOVERS);
-        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unasked);
+        assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unwanted);
     }
 
     #[test]

@@ -79,7 +79,7 @@ impl Node {
             path: directory.clone(),
             source,
         })?;
-        let is_back = options.data_dir.join(identity::FILE).exists();
+        let is_back = options.identity.is_some() || options.data_dir.join(identity::FILE).exists();
         let key = match &options.identity {
             Some(key) => key.clone(),
             None => identity::load_or_create(&options.data_dir)?,

@@ -69,7 +69,7 @@ impl OnDemand {
     pub const CHECKPOINT_SHARE: f64 = 0.03;
 
     /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`, and gives
-    /// `keep` its log if it has one. It spends up to `checkpoint_share` of its time on checkpoints.
+    /// `keep` its log if it has one. It spends about `checkpoint_share` of its time on checkpoints.
     /// Returns `None`, and runs nothing, if it cannot be repeated.
     ///
     /// # Errors

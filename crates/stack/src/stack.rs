@@ -231,6 +231,13 @@ impl Stack {
         }
     }
 
+    /// The driver has sent wants of its own. The blocks that answer them are no offence.
+    #[doc(hidden)]
+    pub fn on_asked_by_driver(&mut self, wants: &[transfer::Want], cx: &mut Cx<'_, Self>) {
+        let transfer = made(&mut self.transfer, &cx.config().transfer);
+        (wants.iter()).for_each(|want| transfer.on_asked_by_driver(&want.cid, cx.now()));
+    }
+
     /// The driver did not send a block: see [`Transfer::on_unsent`].
     pub fn on_unsent(&mut self, peer: Peer, block: peerglass_transfer::Block) {
         if let Some(transfer) = &mut self.transfer {

@@ -1,28 +1,31 @@
-//! The fetching side: [`Client`]. Here is the life of a fetch; whom to ask is in `asking`, what
-//! answers do is in `answers`.
+//! The fetching side: [`Client`]. This module has the life cycle of a fetch. `asking` and `moving`
+//! apply the [scheduler](crate::schedule), and `answers` handles responses and timeouts.
 //!
 //! All fetches share one table of wants and one link per source, so a block that two of them want
 //! is asked for once, and a source's window is one, however many fetches it serves.
 
 mod answers;
 mod asking;
+mod moving;
 mod show;
 mod skipping;
-mod stragglers;
 mod swarm;
 
+use core::iter::repeat_n;
 use std::collections::{BTreeMap, VecDeque};
 
 use peerglass_core::{Cx, Operation, Peer, Time};
 use peerglass_store::Cid;
 
+use crate::history::History;
 use crate::ledger::Ledger;
 use crate::link::{Link, Links, Usual};
 use crate::lookups::Lookups;
 use crate::outbox::Outbox;
 use crate::server::Server;
-use crate::session::{Gone, Session, Source, Verdict, operation};
-use crate::want::{Phase, Want, Wants};
+use crate::session::{Session, Verdict, operation};
+use crate::source::{Blocks, Gone, Source};
+use crate::want::{Phase, Wants};
 use crate::{Config, Event, FetchError, Local, RAW, Timer, Transfer};
 
 /// How often the driver is asked for the links of a block that arrived before it counts as lost.
@@ -35,6 +38,7 @@ pub(crate) struct Client {
     sessions: BTreeMap<u32, Session>,
     wants: Wants,
     links: Links,
+    pub(crate) history: History,
     banned: VecDeque<Peer>,
     last: u32,
     /// When it last did what had become possible.
@@ -71,66 +75,44 @@ impl Client {
                 .with("root", root.to_string())
                 .with("sources", sources)
         });
-        if self.sessions.len() >= config.fetches {
+        let limit = config.fetches;
+        if self.sessions.len() >= limit {
             env.cx.emit(Event::Failed {
                 operation: operation(number),
-                reason: FetchError::Busy {
-                    limit: config.fetches,
-                },
+                reason: FetchError::Busy { limit },
             });
             return operation(number);
         }
         self.sessions
             .insert(number, Session::new(number, root, env.cx.now(), config));
-        self.add_sources(number, sources, env);
+        self.add(sources, Blocks::All, |it, _| it.number == number, env);
         if self.sessions[&number].active().next().is_none() {
-            self.search(number, env);
+            search(&self.sessions[&number], env);
         }
         operation(number)
     }
 
-    /// A fetch of one block alone.
-    pub(crate) fn fetch_block(
-        &mut self,
-        cid: Cid,
-        sources: &[Peer],
-        env: &mut Env<'_, '_>,
-    ) -> Operation {
-        let operation = self.fetch(cid, sources, env);
-        if let Some(session) = self.sessions.get_mut(&operation.number) {
-            session.shallow = true;
-        }
-        operation
-    }
-
-    /// A fetch asks for rare blocks first from now on.
-    pub(crate) fn rarest_first(&mut self, number: u32) {
-        if let Some(session) = self.sessions.get_mut(&number) {
-            session.rarest_first = true;
-        }
-    }
-
-    /// Keeps a fetch from asking neighbours that were not admitted to it.
-    pub(crate) fn confine(&mut self, number: u32) {
-        if let Some(session) = self.sessions.get_mut(&number) {
-            session.confined = true;
-        }
+    /// Changes a setting of a fetch.
+    pub(crate) fn set(&mut self, number: u32, change: impl FnOnce(&mut Session)) {
+        self.sessions.entry(number).and_modify(change);
     }
 
     /// Lets one fetch ask `peer`, as a neighbour.
     pub(crate) fn admit(&mut self, number: u32, peer: Peer, env: &mut Env<'_, '_>) {
-        self.add_neighbours(&[peer], |session, _| session.number == number, env);
+        self.add(&[peer], Blocks::Unknown, |it, _| it.number == number, env);
     }
 
     /// Lets fetches ask these connected peers too. A confined fetch only retries those it knows.
     pub(crate) fn neighbours(&mut self, peers: &[Peer], env: &mut Env<'_, '_>) {
         let may_ask = |session: &Session, peer| !session.confined || session.knows(peer);
-        self.add_neighbours(peers, may_ask, env);
+        self.add(peers, Blocks::Unknown, may_ask, env);
     }
 
-    fn add_neighbours(
+    /// Adds `peers`, which should have these `blocks`, to the fetches that may ask them.
+    fn add(
         &mut self,
         peers: &[Peer],
+        blocks: Blocks,
         may_ask: impl Fn(&Session, Peer) -> bool,
         env: &mut Env<'_, '_>,
     ) {
@@ -141,7 +123,7 @@ impl Client {
                 .iter()
                 .filter(|peer| **peer != me && !self.banned.contains(peer))
             {
-                if may_ask(session, *peer) && session.add_neighbour(*peer, config) {
+                if may_ask(session, *peer) && session.add(*peer, blocks, config) {
                     self.links
                         .entry(*peer)
                         .or_insert_with(|| Link::new(now, config));
@@ -155,16 +137,11 @@ impl Client {
 
     /// Fetches without a source search again, because there may be more to find now.
     pub(crate) fn search_again(&mut self, env: &mut Env<'_, '_>) {
-        let lost = |session: &&Session| session.active_sources().next().is_none();
-        let numbers: Vec<u32> = self
-            .sessions
-            .values()
-            .filter(lost)
-            .map(|s| s.number)
-            .collect();
-        numbers
-            .into_iter()
-            .for_each(|number| self.search(number, env));
+        for session in self.sessions.values() {
+            if session.active_sources().next().is_none() {
+                search(session, env);
+            }
+        }
     }
 
     pub(crate) fn sources(
@@ -180,29 +157,7 @@ impl Client {
                     .with("found", peers)
                     .with("done", done)
             });
-            self.add_sources(number, peers, env);
-        }
-    }
-
-    fn add_sources(&mut self, number: u32, peers: &[Peer], env: &mut Env<'_, '_>) {
-        let (me, now, config) = (env.cx.me(), env.cx.now(), env.config());
-        let Some(session) = self.sessions.get_mut(&number) else {
-            return;
-        };
-        let mut added = false;
-        for peer in peers
-            .iter()
-            .filter(|peer| **peer != me && !self.banned.contains(peer))
-        {
-            if session.add(*peer, config) {
-                self.links
-                    .entry(*peer)
-                    .or_insert_with(|| Link::new(now, config));
-                added = true;
-            }
-        }
-        if added {
-            self.unstick(number);
+            self.add(peers, Blocks::All, |it, _| it.number == number, env);
         }
     }
 
@@ -249,17 +204,8 @@ impl Client {
         let Some(want) = self.wants.remove(&cid) else {
             return;
         };
-        self.withdraw(&cid, &want, None, env);
-        let mut links = Some(links);
-        let last = want.fetches.len() - 1;
-        for (i, fetch) in want.fetches.iter().enumerate() {
-            // The last fetch takes the list, the others copy it.
-            let links = if i == last {
-                links.take()
-            } else {
-                links.clone()
-            }
-            .unwrap_or_default();
+        self.withdraw(&cid, &want.told, env);
+        for (fetch, links) in want.fetches.iter().zip(repeat_n(links, want.fetches.len())) {
             self.advance(*fetch, &cid, links, want.phase, found, env);
         }
     }
@@ -294,22 +240,11 @@ impl Client {
                 .with("links", links.len())
         });
         if links.len() > config.links {
-            self.fail(
-                fetch,
-                FetchError::TooManyLinks {
-                    cid: *cid,
-                    limit: config.links,
-                },
-                env,
-            );
+            let (cid, limit) = (*cid, config.links);
+            self.fail(fetch, FetchError::TooManyLinks { cid, limit }, env);
         } else if session.walk.resolve(cid, links, config.depth).is_err() {
-            self.fail(
-                fetch,
-                FetchError::TooDeep {
-                    limit: config.depth,
-                },
-                env,
-            );
+            let limit = config.depth;
+            self.fail(fetch, FetchError::TooDeep { limit }, env);
         }
     }
 
@@ -327,10 +262,9 @@ impl Client {
         }
         let usual = Usual::of(&self.links, env.cx.now(), env.config());
         self.assign(&usual, env);
-        self.post_waiting(env);
+        self.post_waiting(&usual, env);
         self.probe(env);
-        self.hurry(&usual, env);
-        self.relocate(&usual, env);
+        self.review_wants(&usual, env);
         self.arm(&usual, env);
     }
 
@@ -358,14 +292,9 @@ impl Client {
             session.resume();
         }
         while session.open < ahead && session.looking < config.lookups {
-            if session.walk.met() >= config.blocks {
-                return self.fail(
-                    number,
-                    FetchError::TooManyBlocks {
-                        limit: config.blocks,
-                    },
-                    env,
-                );
+            let limit = config.blocks;
+            if session.walk.met() >= limit {
+                return self.fail(number, FetchError::TooManyBlocks { limit }, env);
             }
             let Some(cid) = session.walk.next(config.links_ahead) else {
                 break;
@@ -446,13 +375,14 @@ impl Client {
         if want.fetches.is_empty()
             && let Some(want) = self.wants.remove(cid)
         {
-            self.withdraw(cid, &want, None, env);
+            self.withdraw(cid, &want.told, env);
         }
     }
 
-    /// Takes a want back from everyone who has it on a list, except the one who just answered it.
-    fn withdraw(&mut self, cid: &Cid, want: &Want, except: Option<Peer>, env: &mut Env<'_, '_>) {
-        for peer in want.told.iter().filter(|peer| Some(**peer) != except) {
+    /// Cancels a want at `peers`. Its block may still come.
+    fn withdraw(&mut self, cid: &Cid, peers: &[Peer], env: &mut Env<'_, '_>) {
+        self.history.insert(cid, env.cx.now());
+        for peer in peers {
             env.out.cancel(*peer, *cid);
             if let Some(link) = self.links.get_mut(peer) {
                 link.withdraw(cid, env.config());
@@ -482,25 +412,11 @@ impl Client {
                         .entry(source.peer)
                         .or_insert_with(|| Link::new(now, config));
                 }
+                search(session, env);
                 self.unstick(number);
-                self.search(number, env);
             }
             Verdict::GiveUp(reason) => self.fail(number, reason, env),
         }
-    }
-
-    fn search(&mut self, number: u32, env: &mut Env<'_, '_>) {
-        let Some(session) = self.sessions.get(&number) else {
-            return;
-        };
-        env.cx.step(session.operation(), |step| {
-            step.named("search")
-                .with("sources", session.active().count())
-        });
-        env.cx.emit(Event::WantSources {
-            operation: session.operation(),
-            root: session.root,
-        });
     }
 
     /// Starts a new round for the wants that nobody could be asked for: those who failed are asked
@@ -536,7 +452,7 @@ impl Client {
         // At the end, what is overdue is looked at before it is late.
         let is_end = self.wants.ready() == 0;
         for (peer, link) in &mut self.links {
-            let deadline = link.unarmed_deadline(config);
+            let deadline = link.deadline(config);
             let overdue = (is_end && !link.alone).then(|| link.next_overdue(usual));
             let Some(at) = overdue.flatten().into_iter().chain(deadline).min() else {
                 continue;
@@ -547,7 +463,8 @@ impl Client {
             }
         }
         for session in self.sessions.values_mut() {
-            let at = session.due(config);
+            let selective = Some(session.selective_until()).filter(|at| !is_end && *at > now);
+            let at = session.due(config).min(selective.unwrap_or(Time::MAX));
             if session.armed.is_none_or(|armed| at < armed) {
                 session.armed = Some(at);
                 env.cx.wake_in(at.since(now), Timer::Fetch(session.number));
@@ -570,8 +487,13 @@ impl Client {
         }
     }
 
-    /// Whether a block is outstanding at `peer`.
-    pub(crate) fn awaits(&self, peer: Peer) -> bool {
+    /// Whether a block is outstanding at `peer`, as a fellow member of a swarm.
+    pub(crate) fn awaits_member(&self, peer: Peer) -> bool {
+        let mut members = self.sessions.values().flat_map(Session::members);
+        self.awaits(peer) && members.any(|it| it.peer == peer && it.is_fetching())
+    }
+
+    fn awaits(&self, peer: Peer) -> bool {
         self.links.get(&peer).is_some_and(|it| it.asks().len() > 0)
     }
 
@@ -607,4 +529,14 @@ impl Client {
             .copied()
             .for_each(visit);
     }
+}
+
+/// Asks the application for more sources of a fetch.
+fn search(session: &Session, env: &mut Env<'_, '_>) {
+    let (operation, root) = (session.operation(), session.root);
+    let sources = session.active().count();
+    (env.cx).step(operation, |step| {
+        step.named("search").with("sources", sources)
+    });
+    env.cx.emit(Event::WantSources { operation, root });
 }

@@ -63,13 +63,14 @@ pub struct Config {
 
     /// After this many DONT_HAVEs in a row a source is dropped from the fetch.
     pub misses: u32,
-    /// After this many times of complete silence in a row a source counts as gone.
+    /// After this many times of complete silence in a row a source counts as gone, unless it is the
+    /// only one with all blocks.
     pub silences: u32,
-    /// After this many blocks that were not asked of it, corrupt ones included, a source is dropped
-    /// and reported.
+    /// After this many blocks that were never wanted, which is how corrupt ones arrive, a source is
+    /// dropped and reported.
     pub strikes: u32,
-    /// After this many unasked blocks a peer that is no source of any fetch is reported. Higher,
-    /// because cancels cross with blocks.
+    /// After this many such blocks, a peer that is no source of any fetch is reported. It is higher,
+    /// because they may answer the wants of an earlier run.
     pub unasked: u32,
     /// How often one want is taken from a slow source and given to a faster one.
     pub moves: u8,

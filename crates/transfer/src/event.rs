@@ -110,7 +110,7 @@ pub struct FetchSummary {
     pub blocks: u64,
     /// Bytes of blocks that arrived from others.
     pub bytes: u64,
-    /// Blocks that arrived when they were here already.
+    /// Blocks that arrived from its sources when they were no longer wanted.
     pub duplicates: u64,
     /// Blocks that were here before: what resuming saved.
     pub found_blocks: u64,

@@ -20,7 +20,7 @@ pub struct Account {
     pub blocks_sent: u64,
     /// Blocks taken from it.
     pub blocks_received: u64,
-    /// Blocks it sent that were not asked of it, corrupt ones included.
+    /// Blocks it sent that were never wanted, corrupt ones included.
     pub unasked: u32,
     last: Time,
 }
@@ -73,7 +73,7 @@ impl Ledger {
         });
     }
 
-    /// Counts a block that was not asked for and says how many that makes.
+    /// Counts a block that was never wanted, and says how many that makes.
     pub(crate) fn unasked(&mut self, peer: Peer, now: Time, limit: usize) -> u32 {
         self.book(peer, now, limit, |account| {
             account.unasked = account.unasked.saturating_add(1)

@@ -27,18 +27,22 @@
 //! 3. A missing block is requested with *want-block* from **one** source at a time: the one that
 //!    the [`schedule`] expects to deliver it first. Sources that are not known to have everything
 //!    receive *want-have*.
-//! 4. The next source is tried if this one answers DONT_HAVE, sends invalid data, disconnects, or
-//!    is late by its own measured rate (or, when another source is idle, later than the variation
-//!    of its responses so far). Once the block arrives, other sources that hold the want receive a
-//!    cancel.
+//! 4. The next source is tried if this one answers DONT_HAVE, sends corrupt data, disconnects or
+//!    times out, or if the [`schedule`] moves the want. Once the block arrives, other sources that
+//!    hold the want receive a cancel.
 //! 5. A block that links to others is looked up again to learn its links, and the walk continues.
 //!
 //! # Swarms
 //!
 //! Fetches that take the [rarest blocks first](Transfer::rarest_first) tell their sources all that
 //! they lack. An uploader with several such clients *offers* each in turn the block that it has
-//! uploaded least often and that the most of them lack, and runs only as many uploads at once as
+//! uploaded least often and that the most of them lack, and paces its offers so that they just
 //! fill its uplink. A client asks for a block when it is offered.
+//!
+//! # Bans
+//!
+//! Only a block that was never wanted counts against its sender, because corrupt bytes arrive with
+//! an unknown hash. A block that comes late or twice only lowers its source's rank for a while.
 //!
 //! # Modules
 //!
@@ -46,7 +50,7 @@
 //! |---|---|
 //! | [`message`], [`event`], [`config`] | network messages; commands and events; bounds |
 //! | [`transfer`] | [`Transfer`], the protocol: dispatch |
-//! | `client`, `session`, `want` | fetches, their sources and their wants |
+//! | `client`, `session`, `source`, `want`, `history` | fetches, their sources, and their present and past wants |
 //! | [`walk`] | DAG traversal, as a pure iterator |
 //! | [`schedule`] | block and source selection, as pure functions |
 //! | `link`, `pace` | per-source estimates: window, timeouts, rate |
@@ -57,6 +61,7 @@
 mod client;
 pub mod config;
 pub mod event;
+mod history;
 pub mod ledger;
 mod link;
 mod lookups;
@@ -66,6 +71,7 @@ mod pace;
 pub mod schedule;
 mod server;
 mod session;
+mod source;
 pub mod transfer;
 pub mod walk;
 mod want;

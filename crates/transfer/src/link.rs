@@ -17,13 +17,14 @@ use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
-use crate::message::MEMBER_PRIORITIES;
 use crate::outbox::LINE;
-use crate::pace::{Pace, Partial, span};
+use crate::pace::{Pace, Partial, per_second, span};
+use crate::schedule::Queue;
+use crate::wire::Signal;
 use crate::{Config, RAW};
 
-/// How many wants that were taken back are remembered, to know a late answer from rubbish.
-const RECENT: usize = 256;
+/// The most that a source's failures add to its estimates.
+const LONGEST_PENALTY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ask {
@@ -38,11 +39,11 @@ pub(crate) struct Ask {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usual<'c> {
     pub(crate) now: Time,
-    config: &'c Config,
+    pub(crate) config: &'c Config,
     /// What is nothing unusual for half of them.
     latency: Duration,
     /// The size of a leaf, if one came.
-    leaf: Option<u64>,
+    pub(crate) leaf: Option<u64>,
     /// The rate of the fastest.
     rate: Option<u64>,
     /// The sum of the rates of the blocks that are arriving, if there are several.
@@ -53,7 +54,6 @@ pub(crate) struct Usual<'c> {
 pub(crate) struct Link {
     asks: VecDeque<Ask>,
     probes: VecDeque<(Cid, Time)>,
-    recent: VecDeque<Cid>,
     /// How many wants it has been sent.
     sent: u32,
     window: u32,
@@ -73,13 +73,17 @@ pub(crate) struct Link {
     heard: Time,
     /// When the driver last reported a block of it as under way.
     reported: Time,
-    /// When a block last came that it was asked for, even one that was cancelled or came twice.
+    /// When a block last came, and how many in a row were not outstanding.
     gave: Time,
+    repeats: u8,
     /// Until when nothing is late, because a block is arriving.
     excused: Time,
     /// How many wants were moved away as overdue since it was last heard.
-    doubts: u32,
+    pub(crate) doubts: u32,
+    /// Until when it ranks lower for blocks that came twice.
+    wasted: Time,
     pub(crate) silences: u32,
+    /// The corrupt blocks that it has sent.
     pub(crate) strikes: u32,
     pub(crate) greeted: bool,
     /// Whether it is the only source there is.
@@ -94,7 +98,6 @@ impl Link {
         Self {
             asks: VecDeque::new(),
             probes: VecDeque::new(),
-            recent: VecDeque::new(),
             sent: 0,
             window: config.window_start.max(1),
             filling: true,
@@ -108,8 +111,10 @@ impl Link {
             heard: now,
             reported: now,
             gave: now,
+            repeats: 0,
             excused: Time::ZERO,
             doubts: 0,
+            wasted: Time::ZERO,
             silences: 0,
             strikes: 0,
             greeted: false,
@@ -136,9 +141,8 @@ impl Link {
         self.filling && self.asks.len() < self.window as usize
     }
 
-    /// Whether it is available and known to answer: then wants of others may be moved to it.
-    pub(crate) fn is_sound(&self, usual: &Usual<'_>) -> bool {
-        self.latency.is_some() && self.is_available(usual)
+    pub(crate) fn has_answered(&self) -> bool {
+        self.latency.is_some()
     }
 
     /// Whether it has room for a want, and nothing that it owes is in doubt.
@@ -146,73 +150,64 @@ impl Link {
         self.is_free() && self.doubts == 0 && !self.is_overdue(0, usual)
     }
 
-    /// When one more block is expected, if it is asked for now. A source that was never asked looks
-    /// good, so that it gets measured; one that was asked and did not answer yet is expected to
-    /// take as long again as it did already.
-    pub(crate) fn eta(&self, usual: &Usual<'_>) -> Duration {
-        let queued = self.missing(self.asks.len(), usual);
-        let Some(base) = self.base.or(self.latency) else {
-            let waited = self
-                .asks
-                .front()
-                .map_or(Duration::ZERO, |ask| usual.now.since(ask.at));
-            let rate = (self.rate().or(usual.rate)).unwrap_or(usual.config.rate_assumed);
-            return span(queued, rate) + waited + self.doubt();
-        };
-        let rate = self.rate().unwrap_or(usual.config.rate_assumed);
+    /// Returns the scheduler's model of it. Until it is measured, it counts as the fastest source,
+    /// so that it gets asked, unless it has reported a slower uplink. Its uploads overlap on that, so
+    /// each gets two thirds.
+    fn queue(&self, usual: &Usual<'_>) -> Queue {
+        let reported = self.upload_time.map(|it| per_second(1 << 20, it + it / 2));
+        let assumed = reported.into_iter().chain(usual.rate).min();
+        let latency = self.latency.unwrap_or_default();
+        let started = self.asks.front().map_or(Time::ZERO, |it| it.at + latency);
+        Queue {
+            latency,
+            rate: (self.rate().or(assumed)).unwrap_or(usual.config.rate_assumed),
+            at: (self.partial).map_or(self.heard.max(started), |it| it.at),
+            arrived: self.partial.map_or(0, |it| it.bytes),
+        }
+    }
+
+    /// Returns when the `index`-th outstanding block should arrive. Answers come in order, so a want
+    /// that was overtaken is due since then.
+    pub(crate) fn arrival(&self, index: usize, usual: &Usual<'_>) -> Time {
+        let (ask, size) = (&self.asks[index], self.expected_size(usual));
+        (ask.overtaken)
+            .unwrap_or_else(|| self.queue(usual).arrival(ask.at, index as u64 * size, size))
+    }
+
+    /// Returns the time until the last of `more` blocks arrives, if they are asked for now.
+    pub(crate) fn eta(&self, more: usize, usual: &Usual<'_>) -> Duration {
+        let ahead = (self.asks.len() + more.saturating_sub(1)) as u64 * self.expected_size(usual);
         // An assumed size would make an idle source look too slow to take over an overdue root.
         let size = self.leaf().or(usual.leaf).unwrap_or(self.size());
-        base + span(queued + size, rate) + self.doubt()
-    }
-
-    /// When it would be done if it got `backlog` more blocks.
-    pub(crate) fn finish(&self, backlog: usize) -> Duration {
-        let Some(rate) = self.rate() else {
-            return Duration::MAX;
-        };
-        let blocks = (self.asks.len() as u64).saturating_add(backlog as u64);
-        self.base.unwrap_or_default()
-            + span(blocks.saturating_mul(self.size()), rate)
-            + self.doubt()
-    }
-
-    /// What is added to its times when it did not answer lately.
-    fn doubt(&self) -> Duration {
-        Duration::from_secs(1) * (self.doubts + 5 * self.silences).min(60)
-    }
-
-    /// How long the `index`-th outstanding block is to be waited for. For one that is overdue, that
-    /// is taken to be as long as it was waited for already.
-    pub(crate) fn left(&self, index: usize, usual: &Usual<'_>) -> Duration {
-        let Some(ask) = self.asks.get(index) else {
-            return Duration::ZERO;
-        };
-        if self.is_overdue(index, usual) {
-            return usual.now.since(ask.at);
+        let mut queue = self.queue(usual);
+        if self.partial.is_none() {
+            // Without reports, the first block may not even have begun.
+            queue.at = usual.now.max(queue.at);
         }
-        // Only what was measured says that a source is slow before it is late.
-        match self.partial {
-            Some(it) => (it.at + span(self.missing(index + 1, usual), it.rate)).since(usual.now),
-            None if self.pace.rate().is_some() => self.expected(index, ask, usual).since(usual.now),
-            None => Duration::ZERO,
-        }
+        queue.arrival(usual.now, ahead, size).since(usual.now) + self.penalty(usual.now)
+    }
+
+    /// Lowers its rank: for silence until it is heard again, and for waste until that has worn off.
+    fn penalty(&self, now: Time) -> Duration {
+        let unheard = Duration::from_secs(1) * (self.doubts + 5 * self.silences);
+        (unheard + self.wasted.since(now)).min(LONGEST_PENALTY)
+    }
+
+    /// A block of `size` bytes came twice. The time that it took is added to the source's estimates.
+    pub(crate) fn on_waste(&mut self, size: u32, now: Time, config: &Config) {
+        let time = span(size.into(), self.rate().unwrap_or(config.rate_assumed));
+        self.wasted = (self.wasted.max(now) + 2 * time).min(now + LONGEST_PENALTY);
     }
 
     /// Whether the `index`-th outstanding block may be on the source's stream before a cancel
     /// reaches it.
     pub(crate) fn is_committed(&self, index: usize, usual: &Usual<'_>) -> bool {
+        let queue = self.queue(usual);
+        let ahead = (index as u64 * self.expected_size(usual)).saturating_sub(queue.arrived);
         let is_measured = self.partial.is_some() || self.pace.is_measured();
-        let lead = self.latency.unwrap_or(usual.latency) + crate::wantlist::AHEAD;
-        self.rate().filter(|_| is_measured).is_none_or(|rate| {
-            let in_flight = rate as f64 * lead.as_secs_f64();
-            self.missing(index, usual) <= SEND_BUFFER + in_flight as u64
-        })
-    }
-
-    /// How many bytes of the first `blocks` outstanding blocks have not arrived.
-    fn missing(&self, blocks: usize, usual: &Usual<'_>) -> u64 {
-        let arrived = self.partial.map_or(0, |it| it.bytes);
-        (blocks as u64 * self.expected_size(usual)).saturating_sub(arrived)
+        !is_measured
+            || span(ahead.saturating_sub(SEND_BUFFER), queue.rate)
+                <= queue.latency + crate::wantlist::AHEAD
     }
 
     pub(crate) fn expected_size(&self, usual: &Usual<'_>) -> u64 {
@@ -220,14 +215,14 @@ impl Link {
         leaf.unwrap_or_else(|| self.block(usual.config))
     }
 
-    /// Returns the priority of the next want. It falls, so that blocks come in the order of asking.
     pub(crate) fn next_priority(&mut self, as_member: bool) -> i32 {
-        self.sent = (self.sent + 1) % MEMBER_PRIORITIES.len() as u32;
-        let highest = match as_member {
-            true => MEMBER_PRIORITIES.end - 1,
-            false => i32::MAX,
+        self.sent = self.sent.wrapping_add(1);
+        let signal = if as_member {
+            Signal::Member
+        } else {
+            Signal::None
         };
-        highest - self.sent as i32
+        signal.want_priority(self.sent)
     }
 
     pub(crate) fn ask(&mut self, cid: Cid, now: Time, config: &Config) {
@@ -243,22 +238,10 @@ impl Link {
         }
     }
 
-    /// The want is no longer outstanding; an answer may still come.
+    /// The want is no longer outstanding.
     pub(crate) fn withdraw(&mut self, cid: &Cid, config: &Config) {
-        self.forget(cid, config);
-        self.expect_late(*cid);
-    }
-
-    /// The want is no longer outstanding, and the block will not come.
-    pub(crate) fn forget(&mut self, cid: &Cid, config: &Config) {
         self.asks.retain(|ask| ask.cid != *cid);
         self.refill(config);
-    }
-
-    /// The want is taken away because it was overdue: it is not asked before others until it is
-    /// heard again.
-    pub(crate) fn doubted(&mut self) {
-        self.doubts += 1;
     }
 
     /// How many of its blocks make a message; half its window at most, so that it never runs dry
@@ -277,30 +260,8 @@ impl Link {
     /// All outstanding wants are taken back.
     pub(crate) fn withdraw_all(&mut self, config: &Config) -> Vec<Cid> {
         let cids: Vec<Cid> = self.asks.drain(..).map(|ask| ask.cid).collect();
-        cids.iter().for_each(|cid| self.expect_late(*cid));
         self.refill(config);
         cids
-    }
-
-    /// The peer has to be met anew. What it was asked before may still come: perhaps only one of
-    /// several connections was lost.
-    pub(crate) fn begin_again(&mut self, now: Time, config: &Config) {
-        *self = Self {
-            recent: core::mem::take(&mut self.recent),
-            ..Self::new(now, config)
-        };
-    }
-
-    /// An answer for `cid` may come although it is not wanted any more.
-    pub(crate) fn expect_late(&mut self, cid: Cid) {
-        if self.recent.len() >= RECENT {
-            self.recent.pop_front();
-        }
-        self.recent.push_back(cid);
-    }
-
-    pub(crate) fn is_late_answer(&self, cid: &Cid) -> bool {
-        self.recent.contains(cid)
     }
 
     /// The peer said something.
@@ -310,37 +271,33 @@ impl Link {
         self.doubts = 0;
     }
 
-    /// A block arrived. Says whether it was outstanding.
-    pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) -> bool {
+    /// A block arrived, which may not have been outstanding.
+    pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) {
         self.heard(now);
         (self.gave, self.partial) = (now, None);
         self.probes.retain(|(probe, _)| probe != cid);
         self.learn_size(cid, u64::from(size));
-        let Some(index) = self.asks.iter().position(|ask| ask.cid == *cid) else {
-            return false;
+        let index = self.asks.iter().position(|ask| ask.cid == *cid);
+        let Some((index, ask)) = index.and_then(|it| Some((it, self.asks.remove(it)?))) else {
+            self.repeats = self.repeats.saturating_add(1);
+            return;
         };
-        if let Some(ask) = self.asks.remove(index) {
-            let was_full = self.filled >= Some(ask.at);
-            self.pace.delivered(size, ask.at, self.base, now);
-            self.steer(now.since(ask.at), ask.ahead, was_full, config);
-            for earlier in self
-                .asks
-                .iter_mut()
-                .take(index)
-                .filter(|earlier| earlier.at < ask.at)
-            {
-                earlier.overtaken.get_or_insert(now);
-            }
+        self.repeats = 0;
+        let (bytes, was_full) = (ask.ahead + u64::from(size), self.filled >= Some(ask.at));
+        self.pace.delivered(size, ask.at, self.base, now);
+        self.steer(now.since(ask.at), bytes, was_full, config);
+        for earlier in self.asks.range_mut(..index).filter(|it| it.at < ask.at) {
+            earlier.overtaken.get_or_insert(now);
         }
         self.refill(config);
-        true
     }
 
-    /// Word came of a block that was wanted at `cid`.
-    pub(crate) fn told(&mut self, cid: &Cid, now: Time) {
+    /// A presence came for `cid`. If its sender `is_busy`, it has waited for its turn.
+    pub(crate) fn told(&mut self, cid: &Cid, is_busy: bool, now: Time) {
         self.heard(now);
         if let Some(index) = self.probes.iter().position(|(probe, _)| probe == cid)
             && let Some((_, at)) = self.probes.remove(index)
+            && !is_busy
         {
             self.learn_latency(now.since(at));
         }
@@ -386,23 +343,23 @@ impl Link {
         }
     }
 
-    /// Sizes are learnt quickly upwards and slowly downwards.
+    /// Keeps a mean of the sizes. It jumps after a much larger block, or the next would seem late.
     fn learn_size(&mut self, cid: &Cid, size: u64) {
         let known = &mut self.sizes[usize::from(cid.codec() == RAW)];
         *known = if *known == 0 {
             size
-        } else if size > *known {
+        } else if size > 2 * *known {
             (*known + size).div_ceil(2)
         } else {
             (7 * *known + size) / 8
         };
     }
 
-    fn steer(&mut self, took: Duration, ahead: u64, was_full: bool, config: &Config) {
+    fn steer(&mut self, took: Duration, bytes: u64, was_full: bool, config: &Config) {
         let queued = self
             .pace
             .rate()
-            .map_or(Duration::ZERO, |rate| span(ahead, rate));
+            .map_or(Duration::ZERO, |rate| span(bytes, rate));
         self.learn_latency(took.saturating_sub(queued));
         let base = self.base.map_or(took, |base| base.min(took));
         self.base = Some(base);

@@ -3,24 +3,11 @@
 //! Bitswap is not a request-response protocol. Each side sends the changes to its wantlist (a
 //! *delta*, or occasionally the *full* list), and the other side sends blocks and presences
 //! whenever it has them. One message may carry all of these.
-//!
-//! Swarms need three signals that Bitswap lacks. All are values of existing fields, to which other
-//! implementations attach no meaning: a band of priorities, the priority of a cancel, and the
-//! largest `pendingBytes`.
-
-use core::ops::Range;
-use core::time::Duration;
 
 use peerglass_core::{Describe, Fields, Value};
 use peerglass_store::Cid;
 
-/// The priorities of a member's wants. Kubo counts down from 2^31, and Helia uses 1.
-pub(crate) const MEMBER_PRIORITIES: Range<i32> = 1 << 29..1 << 30;
-/// The priorities with which a member's cancel reports its upload time, in milliseconds. On the
-/// wire, a cancel that reports none has the default priority, 1.
-pub(crate) const UPLOAD_TIMES: Range<i32> = 2..MEMBER_PRIORITIES.start;
-/// The `pending_bytes` of a busy message.
-pub(crate) const BUSY: u32 = i32::MAX.unsigned_abs();
+use crate::wire::{Load, Signal};
 
 /// What one peer says to another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -81,23 +68,14 @@ pub struct Presence {
 }
 
 impl Want {
-    /// Whether the sender is a member of a swarm, which can wait for an offer of the block. A
-    /// cancel then says that the block has arrived from the receiver.
     pub(crate) fn is_of_member(&self) -> bool {
-        MEMBER_PRIORITIES.contains(&self.priority)
-    }
-
-    /// Returns how long a member takes to upload 1 MiB, if this is a cancel that reports it.
-    pub(crate) fn upload_time(&self) -> Option<Duration> {
-        let is_reported = self.cancel && UPLOAD_TIMES.contains(&self.priority);
-        is_reported.then(|| Duration::from_millis(self.priority.unsigned_abs().into()))
+        Signal::of(self) == Signal::Member
     }
 }
 
 impl Message {
-    /// Whether a HAVE in it is an offer, and a DONT_HAVE only means "not yet your turn".
     pub(crate) fn is_busy(&self) -> bool {
-        self.pending_bytes == BUSY
+        self.pending_bytes == Load::Busy.pending_bytes()
     }
 
     /// Whether it says nothing.

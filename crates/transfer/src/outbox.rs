@@ -14,13 +14,12 @@
 //!                                    held      held      held      none under way
 //! ```
 
-use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Peer};
 use peerglass_store::Cid;
 
-use crate::message::{BUSY, MEMBER_PRIORITIES, UPLOAD_TIMES};
+use crate::wire::{Load, Signal};
 use crate::{Block, Config, Message, Presence, Transfer, Want, WantKind};
 
 /// About how many bytes a presence takes on the wire, and a want, and what a block takes beyond its
@@ -57,6 +56,14 @@ impl Outbox {
         fresh: bool,
     ) {
         let letter = self.open.entry(peer).or_default();
+        // Of two lines about a block only the last counts, and only a cancel withdraws a queued one.
+        let is_cancel = |line: &Want| line.cancel && line.cid == cid;
+        if kind == WantKind::Have
+            && letter.wanted.contains(&cid)
+            && letter.message.wants.iter().any(is_cancel)
+        {
+            self.ready.push((peer, core::mem::take(letter).message));
+        }
         letter.message.full |= fresh;
         letter.line(Want {
             cid,
@@ -80,30 +87,23 @@ impl Outbox {
     }
 
     pub(crate) fn cancel(&mut self, peer: Peer, cid: Cid) {
-        self.cancel_with(peer, cid, 0);
+        self.cancel_with(peer, cid, Signal::None);
     }
 
-    /// Cancels a want at a member of a swarm, and reports our [upload time](Want::upload_time).
-    pub(crate) fn unpost(&mut self, peer: Peer, cid: Cid, upload_time: Option<Duration>) {
-        let millis = upload_time.and_then(|it| i32::try_from(it.as_millis()).ok());
-        let priority = millis.filter(|it| UPLOAD_TIMES.contains(it));
-        self.cancel_with(peer, cid, priority.unwrap_or(0));
-    }
-
-    /// Tells a member of a swarm that its block has arrived.
-    pub(crate) fn acknowledge(&mut self, peer: Peer, cid: Cid) {
-        self.cancel_with(peer, cid, MEMBER_PRIORITIES.start);
-    }
-
-    fn cancel_with(&mut self, peer: Peer, cid: Cid, priority: i32) {
+    pub(crate) fn cancel_with(&mut self, peer: Peer, cid: Cid, signal: Signal) {
         let want = Want {
             cid,
-            priority,
+            priority: signal.cancel_priority(),
             kind: WantKind::Block,
             cancel: true,
             send_dont_have: false,
         };
         self.open.entry(peer).or_default().line(want);
+    }
+
+    /// Whether a want or a cancel for `cid` waits to be sent to `peer`.
+    pub(crate) fn holds(&self, peer: Peer, cid: &Cid) -> bool {
+        (self.open.get(&peer)).is_some_and(|letter| letter.wanted.contains(cid))
     }
 
     /// How many wants are in the message to `peer` that has room.
@@ -151,7 +151,7 @@ impl Outbox {
             self.ready.push((peer, core::mem::take(letter).message));
         }
         if is_busy {
-            letter.message.pending_bytes = BUSY;
+            letter.message.pending_bytes = Load::Busy.pending_bytes();
         }
         letter.bytes += bytes;
         &mut letter.message
@@ -159,7 +159,7 @@ impl Outbox {
 
     /// How many bytes wait for `peer` after what is in its messages.
     pub(crate) fn pending(&mut self, peer: Peer, bytes: u64) {
-        let pending = u32::try_from(bytes).unwrap_or(BUSY).min(BUSY - 1);
+        let pending = Load::Queued(bytes).pending_bytes();
         let ready = self
             .ready
             .iter_mut()

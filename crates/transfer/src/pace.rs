@@ -114,7 +114,7 @@ impl Partial {
     }
 }
 
-fn per_second(bytes: u64, busy: Duration) -> u64 {
+pub(crate) fn per_second(bytes: u64, busy: Duration) -> u64 {
     u64::try_from(u128::from(bytes) * 1_000_000_000 / busy.as_nanos().max(1))
         .unwrap_or(u64::MAX)
         .max(1)

@@ -1,25 +1,49 @@
-//! Chooses the source for each block, as pure functions.
+//! The block scheduler, as pure functions. A single download and a swarm use the same three:
 //!
-//! Every block is requested from one source at a time. The source that will deliver it first
-//! depends on each source's outstanding bytes, measured rate and latency. Each want goes to the
-//! source with the earliest expected arrival among those with room in their window. The load then
-//! follows the rates without explicit quotas: a fast source drains its window sooner and receives
-//! more requests. This is list scheduling; Graham (*Bounds for certain multiprocessing
-//! anomalies*, 1966) bounds its distance from the optimum.
-//!
-//! The endgame needs care. When nothing is left to request, a slow source may still hold wants that
-//! a fast, idle one would deliver much sooner. These are *moved*: cancelled at the slow source and
-//! requested from the fast one, so that a want is still outstanding at only one source. A block that
-//! is on its stream already will come twice, so it moves only for a much larger gain.
+//! 1. **Estimate** when a block arrives from a source, from the source's latency, its rate and the
+//!    bytes that it has to send first (`Queue::arrival`).
+//! 2. **Pick** the source with the earliest arrival among those with room in their window
+//!    ([`pick`]). A fast source drains its window sooner and gets more wants, so the load follows
+//!    the rates. This is list scheduling; Graham (*Bounds for certain multiprocessing anomalies*,
+//!    1966) bounds its distance from the optimum.
+//! 3. **Review** each outstanding want, and move it if another source would be clearly sooner
+//!    (`review`). It is cancelled at the first source, so that it is outstanding at only one. A block
+//!    that is on its stream already will come twice, so it moves only for a much larger gain.
 //!
 //! ```text
-//!   fast ████████████████████████████ ▒▒   ▒ moved: worth it when the gain is more than the cost of one more transfer
+//!   fast ████████████████████████████ ▒▒   ▒ moved
 //!   slow ██████████████████ ▒▒▒▒▒▒▒▒▒▒
 //! ```
+//!
+//! In a swarm, a member is a candidate only for the blocks that it has offered. The offers still to
+//! come count as one more source (`NextOffer`), for which a want can wait, and to which it can move.
 
 use core::time::Duration;
 
-use peerglass_core::Peer;
+use peerglass_core::{Peer, Time};
+
+use crate::pace::span;
+
+/// The model of one source: it sends the blocks that were asked of it in order, at a constant rate.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Queue {
+    /// The time from a want to the first byte of its block, if no other is before it.
+    pub(crate) latency: Duration,
+    /// In bytes a second.
+    pub(crate) rate: u64,
+    /// The last progress: at this time, `arrived` bytes of the first block were here.
+    pub(crate) at: Time,
+    pub(crate) arrived: u64,
+}
+
+impl Queue {
+    /// Returns when a block of `size` bytes arrives, if it was `asked` for behind `ahead` bytes.
+    pub(crate) fn arrival(&self, asked: Time, ahead: u64, size: u64) -> Time {
+        let missing = (ahead + size).saturating_sub(self.arrived);
+        let queued = self.at + span(missing, self.rate);
+        queued.max(asked + self.latency + span(missing.min(size), self.rate))
+    }
+}
 
 /// A source that may be asked for a certain block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +103,67 @@ pub fn worth_moving(left: Duration, eta: Duration, gain: Duration) -> bool {
     left > eta.saturating_mul(2).saturating_add(gain)
 }
 
+/// The prospect of a further offer for a block, in a swarm.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NextOffer {
+    /// The time that a block usually takes.
+    pub(crate) eta: Duration,
+    /// The time that the fetch needs for its other blocks. One that arrives before costs nothing.
+    pub(crate) rest: Duration,
+}
+
+impl NextOffer {
+    /// Whether to wait for it instead of a block that arrives after `eta`.
+    pub(crate) fn beats(&self, eta: Duration) -> bool {
+        eta > self.rest && worth_moving(eta, self.eta, Duration::ZERO)
+    }
+}
+
+/// A want that is outstanding at a source.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Outstanding {
+    pub(crate) source: Peer,
+    /// The time until its block arrives: [`Duration::MAX`] if its source may be gone.
+    pub(crate) left: Duration,
+    /// Whether the want or its answer was probably lost.
+    pub(crate) is_overdue: bool,
+    /// The time that a second copy costs, if a cancel would come too late.
+    pub(crate) duplicate_cost: Option<Duration>,
+    /// The least time that a move has to gain.
+    pub(crate) gain: Duration,
+}
+
+impl Outstanding {
+    /// The rule for moving, to a source that delivers after `eta`.
+    fn should_move(&self, eta: Duration) -> bool {
+        match self.duplicate_cost {
+            Some(cost) => worth_moving(self.left, eta, self.gain.saturating_add(cost)),
+            // The margin only has to cover the error of the estimates.
+            None => self.left > (eta + eta / 4).saturating_add(self.gain),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Review {
+    Keep,
+    Move(Peer),
+    /// Keep it, but ask the swarm for offers.
+    SeekOffers,
+}
+
+/// Decides whether `want` stays at its source.
+pub(crate) fn review(want: &Outstanding, others: &[Candidate], next: Option<NextOffer>) -> Review {
+    let others = others.iter().filter(|it| it.free && it.peer != want.source);
+    let is_last = |next: NextOffer| want.is_overdue || want.left > next.rest;
+    match (others.min_by_key(|it| it.eta), next) {
+        (Some(best), _) if want.should_move(best.eta) => Review::Move(best.peer),
+        (_, Some(_)) if want.left == Duration::MAX => Review::SeekOffers,
+        (_, Some(next)) if is_last(next) && want.should_move(next.eta) => Review::SeekOffers,
+        _ => Review::Keep,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,6 +213,29 @@ mod tests {
             "a blink is not worth a duplicate"
         );
         assert!(!worth_moving(Duration::MAX, Duration::MAX, ms(1)));
+    }
+
+    #[test]
+    fn a_review_weighs_the_gain_against_a_duplicate_and_the_rest_of_the_fetch() {
+        let ms = Duration::from_millis;
+        // The time left, the cost of a duplicate, the rest of a swarm's fetch, and the result.
+        for (left, cost, rest, expected) in [
+            (1400, None, None, Review::Move(Peer(2))),
+            (1400, Some(0), None, Review::Keep),
+            (2200, Some(0), None, Review::Move(Peer(2))),
+            (2200, Some(500), Some(2000), Review::SeekOffers),
+            (2200, Some(500), Some(3000), Review::Keep),
+        ] {
+            let want = Outstanding {
+                source: Peer(1),
+                left: ms(left),
+                is_overdue: false,
+                duplicate_cost: cost.map(ms),
+                gain: ms(100),
+            };
+            let next = rest.map(ms).map(|rest| NextOffer { eta: ms(500), rest });
+            assert_eq!(review(&want, &[candidate(2, true, 1000)], next), expected);
+        }
     }
 
     proptest! {

@@ -18,8 +18,8 @@
 //! What is over a bound is refused as if the block were not here.
 
 mod offers;
-mod slots;
 mod swarm;
+mod uplink;
 
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -95,16 +95,14 @@ impl Server {
         });
         for want in order.into_iter().map(|index| &wants[index]) {
             self.announced.remove(&(want.cid, from));
-            if want.cancel || want.kind == WantKind::Have {
-                let acknowledged = (want.cancel && want.is_of_member()).then(|| cx.now());
-                self.offers.end(from, &want.cid, acknowledged);
-            }
-            if let Some(time) = want.upload_time() {
-                self.offers.set_upload_time(from, time);
-            }
+            self.offers.on_want(from, want, cx.now());
             if want.cancel {
                 self.cancel(from, &want.cid);
-            } else if !self.put(from, want, config) && want.send_dont_have {
+            } else if self.put(from, want, config) {
+                if want.is_of_member() {
+                    self.offers.join(from, cx.now());
+                }
+            } else if want.send_dont_have {
                 // A member must not conclude that the block is missing.
                 let is_busy = want.is_of_member() && self.offers.is_crowded();
                 let (cid, have) = (want.cid, false);
@@ -144,9 +142,6 @@ impl Server {
         let known = list.get(&want.cid).is_some();
         if !known && self.lines >= config.wantlists || !list.put(want, config.wantlist) {
             return false;
-        }
-        if want.is_of_member() {
-            self.offers.join(from);
         }
         let wanted = self.wanted.entry(want.cid).or_default();
         if !known {

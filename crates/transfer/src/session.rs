@@ -1,26 +1,7 @@
 //! One fetch: its walk, its sources, and whether it gets on.
 //!
-//! A source begins *trusted*: it was said to have the DAG, so it is asked for blocks outright.
-//! After a DONT_HAVE it is *partial*: it is asked want-have first, and for blocks only after a
-//! HAVE. Enough blocks without another DONT_HAVE make it trusted again.
-//!
-//! ```text
-//!              DONT_HAVE                 16 DONT_HAVEs in a row
-//!   trusted ──────────────▶ partial ─────────────────────────────▶ lost
-//!      ▲                       │                                      │
-//!      └──── 16 good answers ──┘      after a while, if the fetch is stuck: as before
-//!
-//!   any ── unreachable, or silent 3 times ──▶ lost
-//!   any ── 3 wrong blocks ──▶ dropped
-//! ```
-//!
-//! Who lacks a block may get it: a sender that was started again is still reading its files when
-//! the first questions come. A source that fetches the same DAG is never lost for its DONT_HAVEs.
-//!
-//! A *neighbour* is a peer that is connected and of which nobody said that it has anything. It
-//! begins partial, and counts as a source once it says HAVE: until then it neither keeps a fetch
-//! going nor takes the place of a source. A *confined* fetch takes only the neighbours that are
-//! admitted to it, because each want discloses a CID.
+//! A *confined* fetch takes only the neighbours that are admitted to it, because each want
+//! discloses a CID.
 
 use core::time::Duration;
 
@@ -28,138 +9,15 @@ use peerglass_core::{Operation, Peer, Time, backoff};
 use peerglass_store::Cid;
 
 use crate::pace::span;
+use crate::schedule::NextOffer;
+use crate::source::{Blocks, Gone, Source, State};
 use crate::walk::Walk;
 use crate::{Config, FetchError, FetchSummary};
 
-/// This many good answers in a row make a partial source trusted again.
-const TRUST: u32 = 16;
 /// A busy source can make a fetch wait for this many times [`Config::patience`].
 const QUEUED: u32 = 10;
-/// A member runs two uploads at once, and a fetch ends at about twice its mean rate.
-const LATE_FACTOR: u32 = 4;
 /// A block that will certainly come twice must save the time that the fetch takes for this many.
-const DUPLICATE_COST: u64 = 4;
-/// In a short fetch from a swarm, this part of its whole time is enough, down to half that cost.
-const SHORT_FETCH_PART: u64 = 4;
-/// The number of blocks in a swarm's fetch for each duplicate that may gain little.
-const BLOCKS_PER_DUPLICATE: u64 = 15;
-
-/// Why a source is not asked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Gone {
-    Without,
-    Unreachable,
-    Silent,
-    Misbehaved,
-}
-
-impl Gone {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Gone::Without => "does not have the blocks",
-            Gone::Unreachable => "unreachable",
-            Gone::Silent => "silent",
-            Gone::Misbehaved => "sent blocks that were not asked of it",
-        }
-    }
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Source {
-    pub(crate) peer: Peer,
-    pub(crate) gone: Option<Gone>,
-    pub(crate) trusted: bool,
-    /// Whether it was said to have the DAG, or has some of it: otherwise it is a neighbour.
-    pub(crate) named: bool,
-    misses: u32,
-    good: u32,
-    gave: bool,
-    /// Whether it has answered since it was last lost, or as a member asked outright again.
-    pub(crate) is_heard: bool,
-    /// Whether it has asked us for blocks of the same DAG.
-    pub(crate) is_fetching: bool,
-    /// Whether it offers blocks as a member of a swarm, and whether it has our waiting wants.
-    pub(crate) is_member: bool,
-    pub(crate) has_list: bool,
-    /// Whether it has said that it is busy since the fetch last retried.
-    pub(crate) is_busy: bool,
-}
-
-impl Source {
-    pub(crate) fn new(peer: Peer) -> Self {
-        Self {
-            peer,
-            gone: None,
-            trusted: true,
-            named: true,
-            misses: 0,
-            good: 0,
-            gave: false,
-            is_heard: false,
-            is_fetching: false,
-            is_member: false,
-            has_list: false,
-            is_busy: false,
-        }
-    }
-
-    /// A peer that is only known to be there.
-    fn neighbour(peer: Peer) -> Self {
-        Self {
-            trusted: false,
-            named: false,
-            ..Self::new(peer)
-        }
-    }
-
-    /// It has the block, or gave it.
-    pub(crate) fn hit(&mut self, gave: bool) {
-        self.misses = 0;
-        self.is_heard = true;
-        self.named = true;
-        self.good += 1;
-        self.trusted |= self.good >= TRUST;
-        self.gave |= gave;
-    }
-
-    /// It does not have the block. Says how many that makes in a row.
-    pub(crate) fn miss(&mut self) -> u32 {
-        self.is_heard = true;
-        self.trusted = false;
-        self.good = 0;
-        self.misses += 1;
-        self.misses
-    }
-
-    /// Notes that it lacks all that is still wanted, even if its last answer was a block.
-    pub(crate) fn lacks_the_rest(&mut self) {
-        self.misses = self.misses.max(1);
-    }
-
-    /// Whether the last that it said is that it does not have a block.
-    fn lacks_it(&self) -> bool {
-        match self.gone {
-            Some(why) => why == Gone::Without,
-            None => self.misses > 0,
-        }
-    }
-
-    /// Whether it may be asked for a block that it has not said HAVE to. A leaf of a swarm
-    /// `is_offered`.
-    pub(crate) fn is_certain(&self, is_offered: bool) -> bool {
-        self.trusted && !(is_offered && self.is_member && (self.is_busy || self.is_fetching))
-    }
-
-    /// Somebody says that it has the DAG.
-    fn name(&mut self) {
-        self.trusted |= !self.named;
-        self.named = true;
-    }
-
-    fn revive(&mut self) {
-        self.gone = self.gone.filter(|why| *why == Gone::Misbehaved);
-    }
-}
+const DUPLICATE_COST: u64 = 2;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
@@ -177,8 +35,6 @@ pub(crate) struct Session {
     pub(crate) has_resumed: bool,
     /// The time from asking for a leaf to its arrival, as the faster sources take it.
     leaf_time: Option<Duration>,
-    /// How many leaves have moved from one member to another.
-    pub(crate) moved: u64,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
     /// How many of its blocks are in flight, and how many of those are looked up.
@@ -216,7 +72,6 @@ impl Session {
             skips: false,
             has_resumed: false,
             leaf_time: None,
-            moved: 0,
             walk: Walk::new(root),
             sources: Vec::new(),
             open: 0,
@@ -238,18 +93,18 @@ impl Session {
     }
 
     pub(crate) fn active(&self) -> impl Iterator<Item = &Source> {
-        self.sources.iter().filter(|source| source.gone.is_none())
+        self.sources.iter().filter(|source| source.is_active())
     }
 
     /// Those that are more than neighbours.
     pub(crate) fn active_sources(&self) -> impl Iterator<Item = &Source> {
-        self.active().filter(|source| source.named)
+        self.active().filter(|source| !source.is_neighbour())
     }
 
     /// The sources that get its wants as members of a swarm.
     pub(crate) fn members(&self) -> impl Iterator<Item = &Source> {
         let sources = self.active().take_while(|_| self.rarest_first);
-        sources.filter(|source| source.is_member)
+        sources.filter(|source| source.makes_offers())
     }
 
     pub(crate) fn is_swarming(&self) -> bool {
@@ -264,39 +119,29 @@ impl Session {
         self.sources.iter_mut().find(|source| source.peer == peer)
     }
 
-    /// Adds a source, or brings back one that was lost. Says whether it may be asked now and could
-    /// not before.
-    pub(crate) fn add(&mut self, peer: Peer, config: &Config) -> bool {
+    /// Adds a source or a neighbour, or brings back one that was lost. Returns whether it may be
+    /// asked for more than before.
+    pub(crate) fn add(&mut self, peer: Peer, blocks: Blocks, config: &Config) -> bool {
         if let Some(source) = self.source(peer) {
-            let before = source.named && source.gone.is_none();
+            let before = (source.state, source.blocks);
             source.revive();
-            source.name();
-            return !before && source.gone.is_none();
+            if source.is_neighbour() {
+                source.blocks = blocks;
+            }
+            return source.is_active() && before != (source.state, source.blocks);
         }
+        let new = Source::new(peer, blocks);
         if self.sources.len() >= config.sources {
-            let unused = |source: &Source| source.gone.is_some() || !source.named;
+            let unused =
+                |it: &Source| !new.is_neighbour() && (!it.is_active() || it.is_neighbour());
             let Some(index) = self.sources.iter().position(unused) else {
                 return false;
             };
             self.sources.remove(index);
         }
-        self.sources.push(Source::new(peer));
-        self.alone = None;
+        self.alone = self.alone.filter(|_| new.is_neighbour());
+        self.sources.push(new);
         true
-    }
-
-    /// Adds a peer that may have it or not. Says whether it may be asked now and could not before.
-    pub(crate) fn add_neighbour(&mut self, peer: Peer, config: &Config) -> bool {
-        if let Some(source) = self.source(peer) {
-            let was_gone = source.gone.is_some();
-            source.revive();
-            return was_gone && source.gone.is_none();
-        }
-        let room = self.sources.len() < config.sources;
-        if room {
-            self.sources.push(Source::neighbour(peer));
-        }
-        room
     }
 
     /// Returns how long `bytes` take at the mean rate of the fetch so far.
@@ -305,14 +150,9 @@ impl Session {
         span(bytes, (self.summary.bytes as f64 / elapsed) as u64)
     }
 
-    /// Returns the time that a second copy of a block of `size` bytes has to save.
+    /// Returns the time that a second copy of `size` bytes has to save.
     pub(crate) fn duplicate_cost(&self, size: u64, now: Time) -> Duration {
-        let whole = self.summary.bytes + self.open as u64 * size;
-        let cost = DUPLICATE_COST * size;
-        match self.is_swarming() {
-            true => self.time_for((whole / SHORT_FETCH_PART).clamp(cost / 2, cost), now),
-            false => self.time_for(cost, now),
-        }
+        self.time_for(DUPLICATE_COST * size, now)
     }
 
     /// A block of it came or was found.
@@ -326,24 +166,18 @@ impl Session {
         self.leaf_time = Some(self.leaf_time.map_or(took, mean));
     }
 
-    /// Whether a leaf of `size` bytes that takes `time` would be slow, and the last to arrive.
-    pub(crate) fn would_wait(&self, time: Duration, size: u64, now: Time) -> bool {
+    /// Returns the prospect of a further offer for a leaf of `size` bytes.
+    pub(crate) fn next_offer(&self, size: u64, now: Time) -> NextOffer {
         let others = (self.open as u64).saturating_sub(1) * size;
-        self.leaf_time.is_some_and(|usual| time > 2 * usual)
-            && self.walk.is_done()
-            && time > self.time_for(others, now)
-    }
-
-    /// Like [`Self::would_wait`], for a member that takes `upload_time` for 1 MiB alone.
-    pub(crate) fn outruns(&self, upload_time: Duration, size: u64, now: Time) -> bool {
-        let time = upload_time.mul_f64(size as f64 / f64::from(1 << 20));
-        self.leaf_time.is_some_and(|usual| time > usual)
-            && self.would_wait(LATE_FACTOR * time, size, now)
-    }
-
-    /// Whether one more leaf may come twice for a small gain.
-    pub(crate) fn can_afford_duplicate(&self) -> bool {
-        (self.moved + 1) * BLOCKS_PER_DUPLICATE <= self.summary.blocks + self.open as u64
+        let is_in_sight = self.leaf_time.is_some() && self.walk.is_done();
+        NextOffer {
+            eta: self.leaf_time.unwrap_or_default(),
+            rest: match is_in_sight {
+                // A fetch ends at about twice its mean rate.
+                true => self.time_for(others / 2, now),
+                false => Duration::MAX,
+            },
+        }
     }
 
     pub(crate) fn is_idle(&self, now: Time, config: &Config) -> bool {
@@ -354,9 +188,9 @@ impl Session {
         now.since(self.progress) > config.patience / 3
     }
 
-    /// Whether blocks arrive about as often as one takes.
-    pub(crate) fn is_moving(&self, now: Time) -> bool {
-        (self.leaf_time).is_some_and(|usual| now.since(self.progress) < 2 * usual)
+    /// Returns until when it may pass over slow offers. After that, it takes any.
+    pub(crate) fn selective_until(&self) -> Time {
+        self.progress + self.leaf_time.unwrap_or_default()
     }
 
     /// A source has the blocks, and serves others first. That postpones the timeout.
@@ -366,21 +200,21 @@ impl Session {
 
     /// `from` said something.
     pub(crate) fn answered(&mut self, from: Peer) {
-        if self.source(from).is_none_or(|source| source.named) {
+        if self
+            .source(from)
+            .is_none_or(|source| !source.is_neighbour())
+        {
             self.alone = None;
         }
     }
 
     /// A source is asked no more. Says whether it was before.
     pub(crate) fn lose(&mut self, peer: Peer, why: Gone, now: Time) -> bool {
-        let Some(source) = self.source(peer) else {
+        let Some(source) = self.source(peer).filter(|it| it.is_active()) else {
             return false;
         };
-        if source.gone.is_some() {
-            return false;
-        }
-        source.gone = Some(why);
-        (source.is_heard, source.has_list) = (false, false);
+        source.state = State::Lost(why);
+        source.has_list = false;
         if self.active_sources().next().is_none() {
             self.alone.get_or_insert(now);
         }
@@ -388,17 +222,31 @@ impl Session {
     }
 
     /// Returns whether `peer`, which lacks many blocks in a row, stays a source: it is still
-    /// fetching them, or it may have those that follow and no other source is trusted to. The fetch
+    /// fetching them, or it may have those that follow and no other source should have all. The fetch
     /// times out as if it were lost.
     pub(crate) fn keeps(&mut self, peer: Peer, now: Time, config: &Config) -> bool {
-        let keeps = self.active().any(|it| it.peer == peer && it.is_fetching)
+        let keeps = self.active().any(|it| it.peer == peer && it.is_fetching())
             || self.skips
                 && self.active_sources().any(|source| source.peer == peer)
-                && !self.active_sources().any(|source| source.trusted);
+                && !self.active_sources().any(|it| it.blocks == Blocks::All);
         if keeps && self.active_sources().all(|it| it.misses >= config.misses) {
             self.alone.get_or_insert(now);
         }
         keeps
+    }
+
+    /// Returns whether `peer`, which is silent, stays a source: it may be only slow, and no other
+    /// should have all blocks. Without other sources, the fetch times out as if it were lost.
+    pub(crate) fn depends_on(&mut self, peer: Peer, now: Time) -> bool {
+        let is_full = |it: &&Source| it.blocks == Blocks::All && !it.is_fetching();
+        let depends = self.active().filter(is_full).map(|it| it.peer).eq([peer]);
+        if let Some(source) = self.source(peer).filter(|_| depends) {
+            source.state = State::Unheard;
+            if self.active_sources().nth(1).is_none() {
+                self.alone.get_or_insert(now);
+            }
+        }
+        depends
     }
 
     /// Returns to the blocks that were skipped, if the walk has no others left.
@@ -443,9 +291,8 @@ impl Session {
         }
     }
 
-    /// Lost sources get another chance. A member that should have everything is asked outright
-    /// again, so that it says whether it is only busy. After a long wait, all members get our wants
-    /// again, in case they have dropped them.
+    /// Lost sources get another chance. After a long wait, all members get our wants again, in case
+    /// they have dropped them.
     pub(crate) fn revive(&mut self, now: Time, config: &Config) {
         let is_starved =
             self.is_starved(now, config) && now.since(self.listed) > config.patience / 3;
@@ -453,21 +300,19 @@ impl Session {
             self.listed = now;
         }
         for source in &mut self.sources {
-            source.revive();
-            source.is_busy = false;
-            source.is_heard &= !(source.is_member && source.is_certain(true));
+            source.on_retry();
             source.has_list &= !is_starved;
         }
     }
 
     fn why(&self, now: Time) -> FetchError {
         // Other receivers are not to blame if there is a source that should have everything.
-        let has_seeder = self.sources.iter().any(|it| it.named && !it.is_fetching);
-        let is_named = |it: &&Source| it.named && !(has_seeder && it.is_fetching);
+        let has_seeder = (self.sources.iter()).any(|it| !it.is_neighbour() && !it.is_fetching());
+        let is_named = |it: &&Source| !(it.is_neighbour() || has_seeder && it.is_fetching());
         let named = || self.sources.iter().filter(is_named);
-        let has_members = self.sources.iter().any(|it| it.is_fetching);
-        let is_deserted = has_members && named().all(|it| !it.is_heard);
-        let count = |why| named().filter(|source| source.gone == Some(why)).count() as u32;
+        let has_members = self.sources.iter().any(Source::is_fetching);
+        let is_deserted = has_members && named().all(|it| it.state != State::Heard);
+        let count = |why| named().filter(|it| it.state == State::Lost(why)).count() as u32;
         match self.alone {
             _ if named().next().is_none() => FetchError::NoSources,
             // They answer, and do not have it: the connection is not to blame.
@@ -480,7 +325,7 @@ impl Session {
                 unreachable: count(Gone::Unreachable),
                 silent: count(Gone::Silent)
                     + named()
-                        .filter(|source| source.gone.is_none() && !source.lacks_it())
+                        .filter(|source| source.is_active() && !source.lacks_it())
                         .count() as u32,
                 misbehaved: count(Gone::Misbehaved),
             },

@@ -41,7 +41,9 @@ impl Transfer {
 
     /// The same for one block, whatever it links to.
     pub fn fetch_block(&mut self, cid: Cid, sources: &[Peer], cx: &mut Cx<'_, Self>) -> Operation {
-        self.run(cx, |client, env| client.fetch_block(cid, sources, env))
+        let operation = self.fetch(cid, sources, cx);
+        self.client.set(operation.number, |it| it.shallow = true);
+        operation
     }
 
     /// Makes a fetch a member of a swarm, which gets the rarest blocks first. Call this when it
@@ -52,19 +54,20 @@ impl Transfer {
     /// Robustness in BitTorrent*, 2003, section 2.4). The uploaders choose those blocks: see
     /// [swarms](crate#swarms).
     pub fn rarest_first(&mut self, operation: Operation) {
-        self.client.rarest_first(operation.number);
+        self.client
+            .set(operation.number, |it| it.rarest_first = true);
     }
 
     /// Has a fetch go on past blocks that none of its sources has, and get all the others before it
     /// fails. It asks for the skipped blocks again with each retry.
     pub fn skip_unavailable(&mut self, operation: Operation) {
-        self.client.skip_unavailable(operation.number);
+        self.client.set(operation.number, |it| it.skips = true);
     }
 
     /// Keeps a fetch from disclosing its CIDs to [neighbours](Self::neighbours): it asks only its
     /// sources and the peers that are [admitted](Self::admit). Call this when the fetch begins.
     pub fn confine(&mut self, operation: Operation) {
-        self.client.confine(operation.number);
+        self.client.set(operation.number, |it| it.confined = true);
     }
 
     /// Makes `peer` a neighbour of one fetch, even if the fetch is confined.
@@ -150,6 +153,12 @@ impl Transfer {
         self.ledger.unsent(peer, block.size);
     }
 
+    /// The driver has asked a peer about `cid` by itself. If the block comes, that is no offence.
+    #[doc(hidden)]
+    pub fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time) {
+        self.client.history.insert(cid, now);
+    }
+
     /// Who gave and took how much.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
@@ -220,7 +229,7 @@ impl Transfer {
         self.server
             .send(cx.now(), cx.config(), &mut self.ledger, &mut self.outbox);
         self.server.look_up(&mut self.lookups, cx);
-        let is_sending = |peer| self.client.awaits(peer);
+        let is_sending = |peer| self.client.awaits_member(peer);
         self.server.offer(is_sending, &mut self.outbox, cx);
         let held = self.outbox.flush(self.lookups.len() > 0, cx);
         if held && !core::mem::replace(&mut self.flushing, true) {

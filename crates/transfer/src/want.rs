@@ -57,10 +57,6 @@ pub(crate) struct Want {
 }
 
 impl Want {
-    pub(crate) fn tell(&mut self, peer: Peer) {
-        add(&mut self.told, peer);
-    }
-
     /// The place of a want where rare ones come first: the number of peers that said HAVE in the
     /// highest byte, and then the DAG order.
     fn rank(&self) -> u64 {
@@ -125,7 +121,13 @@ impl Wants {
     }
 
     pub(crate) fn remove(&mut self, cid: &Cid) -> Option<Want> {
-        let want = self.table.remove(cid)?;
+        self.dequeue(cid);
+        self.table.remove(cid)
+    }
+
+    /// Makes a want neither ready nor stuck.
+    pub(crate) fn dequeue(&mut self, cid: &Cid) -> Option<&mut Want> {
+        let want = self.table.get_mut(cid)?;
         self.ready.remove(&want.order);
         self.stuck.remove(&want.order);
         Some(want)
@@ -133,15 +135,14 @@ impl Wants {
 
     /// It is outstanding at nobody and should be asked for.
     pub(crate) fn make_ready(&mut self, cid: &Cid) {
-        if let Some(want) = self.table.get_mut(cid) {
+        if let Some(want) = self.dequeue(cid) {
             want.asked = None;
-            self.stuck.remove(&want.order);
-            self.freed.push(*cid);
             if want.is_offered {
-                self.ready.remove(&want.order);
                 want.order = want.rank();
             }
-            self.ready.insert(want.order, *cid);
+            let order = want.order;
+            self.ready.insert(order, *cid);
+            self.freed.push(*cid);
         }
     }
 
@@ -167,25 +168,6 @@ impl Wants {
         }
     }
 
-    /// A want-block is outstanding at `peer`.
-    pub(crate) fn make_asked(&mut self, cid: &Cid, peer: Peer) {
-        if let Some(want) = self.table.get_mut(cid) {
-            self.ready.remove(&want.order);
-            self.stuck.remove(&want.order);
-            want.asked = Some(peer);
-            want.tell(peer);
-        }
-    }
-
-    /// The wants that are neither ready nor stuck any more because the block arrived.
-    pub(crate) fn make_learning(&mut self, cid: &Cid) {
-        if let Some(want) = self.table.get_mut(cid) {
-            self.ready.remove(&want.order);
-            self.stuck.remove(&want.order);
-            want.phase = Phase::Learning(1);
-        }
-    }
-
     pub(crate) fn ready(&self) -> usize {
         self.ready.len()
     }
@@ -205,15 +187,8 @@ impl Wants {
 
     /// The stuck wants of `fetch`.
     pub(crate) fn stuck_of(&self, fetch: u32) -> Vec<Cid> {
-        self.stuck
-            .values()
-            .filter(|cid| {
-                self.table
-                    .get(cid)
-                    .is_some_and(|want| want.fetches.contains(&fetch))
-            })
-            .copied()
-            .collect()
+        let is_its = |cid: &&Cid| self.table[cid].fetches.contains(&fetch);
+        self.stuck.values().filter(is_its).copied().collect()
     }
 
     /// The wants of `fetch`, whatever their phase.

@@ -24,11 +24,13 @@ mod decode;
 mod encode;
 mod layout;
 mod prefix;
+mod signals;
 
 pub use decode::{WireBlock, WireMessage, frame_length};
 pub use encode::{Split, body_len, encode, head, split, wire_len};
 pub use layout::FORMAT;
 pub use prefix::Prefix;
+pub(crate) use signals::{Load, Signal};
 
 use crate::{Message, WantKind};
 

@@ -31,7 +31,16 @@ async fn fetch_together(world: &World, first: Options) -> (Files, [(Files, Fetch
         fetch("b", loopback()),
         fetch("c", loopback())
     );
-    (sender, all.into())
+    let all: [_; 3] = all.into();
+    let mut taken = 0;
+    for (files, _) in &all {
+        for account in files.status().await.unwrap().accounts {
+            assert_eq!(account.unasked, 0, "an honest peer is blamed");
+            taken += account.taken;
+        }
+    }
+    assert!(taken < 3 * content.len() as u64 * 11 / 10, "{taken}");
+    (sender, all)
 }
 
 async fn given(files: &Files) -> u64 {

@@ -183,8 +183,16 @@ impl Driver {
     pub(super) fn survey_peer(&mut self, tag: Tag, peer: Peer) {
         let id = self.env.remote_id(peer);
         if let Some(batch) = id.and_then(|id| self.surveys.first_batch(tag, id)) {
-            self.send_transfer(peer, Box::new(batch), Cause::NONE);
+            self.send_survey(peer, batch);
         }
+    }
+
+    pub(super) fn send_survey(&mut self, peer: Peer, batch: peerglass_transfer::Message) {
+        // A server answers a want-have for a small block with the block.
+        self.feed(Cause::NONE, |stack, cx| {
+            stack.on_asked_by_driver(&batch.wants, cx)
+        });
+        self.send_transfer(peer, Box::new(batch), Cause::NONE);
     }
 
     /// The user gives something up.

@@ -44,11 +44,12 @@ pub(crate) enum Input {
     },
     /// A question will not be answered.
     KadSilent { peer: Peer, id: u64, why: Silence },
-    /// A message of block exchange arrived; its blocks are verified, and those asked for are
-    /// stored.
+    /// A message of block exchange arrived; its blocks are verified, and all but `unstored` are
+    /// in the store.
     Transfer {
         peer: Peer,
         message: transfer::Message,
+        unstored: Vec<Cid>,
         arrived: OnWire,
     },
     /// More bytes came of a block that is slow to arrive.

@@ -55,8 +55,9 @@ impl Driver {
             Input::Transfer {
                 peer,
                 message,
+                unstored,
                 arrived,
-            } => self.on_transfer(peer, message, arrived),
+            } => self.on_transfer(peer, self.without_unstored(message, &unstored), arrived),
             Input::Arriving { peer, bytes } => {
                 self.feed(Cause::NONE, |stack, cx| stack.on_arriving(peer, bytes, cx));
             }
@@ -158,17 +159,27 @@ impl Driver {
         self.feed(cause, |stack, cx| stack.on_message(from, message, cx));
     }
 
-    fn on_transfer(&mut self, peer: Peer, mut message: transfer::Message, arrived: OnWire) {
-        self.disk.asked().remove_overtaken(peer, &mut message);
+    /// Removes the `unstored` blocks that the protocol wants, because it would take them for stored.
+    fn without_unstored(
+        &self,
+        mut message: transfer::Message,
+        unstored: &[Cid],
+    ) -> transfer::Message {
+        let is_wanted = |cid| self.stack.transfer().is_some_and(|it| it.is_wanted(&cid));
+        (message.blocks).retain(|it| !(is_wanted(it.cid) && unstored.contains(&it.cid)));
+        message
+    }
+
+    fn on_transfer(&mut self, peer: Peer, message: transfer::Message, arrived: OnWire) {
         self.note_wants(peer, &message.wants);
         let is_replaced = self.sending.retire_stale(peer);
         let (env, stack) = (&mut self.env, &self.stack);
-        let (mut message, now) = (Message::Transfer(Box::new(message)), env.log.now());
+        let (message, now) = (Message::Transfer(Box::new(message)), env.log.now());
         let cause = env.log.received(now, Cause::NONE, peer, &message, arrived);
-        if let (Message::Transfer(message), Some(id)) = (&mut message, env.book.id_of(peer)) {
+        if let (Message::Transfer(message), Some(id)) = (&message, env.book.id_of(peer)) {
             let (fetching, waiters) = (stack.is_fetching(), &self.waiters);
             for batch in self.surveys.note_presences(id, message, fetching, waiters) {
-                self.send_transfer(peer, Box::new(batch), Cause::NONE);
+                self.send_survey(peer, batch);
             }
         }
         self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));

@@ -125,7 +125,16 @@ impl Driver {
             // one connects again, and asks again for what is still to come, unless the peer has left.
             let owes = self.disk.asked().is_asked(peer);
             let wants = (self.stack.transfer()).is_some_and(|it| it.wantlist_len(peer) > 0);
-            if has_left && (owes || wants) || owes && !self.sending.is_open(peer) {
+            // A fetch may remember its offers, and would ask it for a block later.
+            let mut is_needed = owes || wants;
+            if let Some(transfer) = self
+                .stack
+                .transfer()
+                .filter(|_| has_left && self.stack.is_fetching())
+            {
+                peerglass_core::Protocol::peers(transfer, &mut |it| is_needed |= it == peer);
+            }
+            if has_left && is_needed || owes && !self.sending.is_open(peer) {
                 self.unreachable(peer, cause);
             }
             self.tell(Notice::Disconnected { peer: id });

@@ -52,7 +52,7 @@ impl Surveys {
     pub(super) fn note_presences(
         &mut self,
         id: PeerId,
-        message: &mut Message,
+        message: &Message,
         is_fetching: bool,
         waiters: &Waiters,
     ) -> Vec<Message> {
@@ -74,10 +74,6 @@ impl Surveys {
                     continue;
                 }
                 waiters.answer(*tag, Answer::Presence { id, cid, have });
-                if !is_fetching {
-                    // The stack would take it for unrequested data.
-                    message.blocks.retain(|block| block.cid != cid);
-                }
                 next = open.is_empty().then_some(*number + 1);
             }
             batches.extend(next.and_then(|next| survey.ask(id, next, is_fetching)));

@@ -3,8 +3,8 @@
 //!
 //! A block is hashed and stored before the protocol hears of it (contract, "bulk data does not
 //! travel through protocols"), on threads made for blocking. Only blocks that were asked of this
-//! peer are stored, so nobody can fill our disk; others are hashed and passed on as what they are,
-//! and the protocol holds them against the peer.
+//! peer are stored, so nobody can fill our disk; others are hashed and reported, and the protocol
+//! judges them.
 //!
 //! ```text
 //!   read frames ──▶ [queue] ──▶ two at once: decode, hash, store ──▶ driver, in their order
@@ -23,7 +23,7 @@ use futures::{AsyncRead, StreamExt, stream};
 use peerglass_core::Peer;
 use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::wire::WireError;
-use peerglass_store::Block;
+use peerglass_store::{Block, Cid};
 use peerglass_transfer::wire::{FRAME_LIMIT, WireBlock, WireMessage};
 use peerglass_transfer::{Block as Named, Message};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
@@ -134,6 +134,8 @@ async fn store(frames: mpsc::Receiver<Queued>, link: &Link, disk: &Arc<Disk>) {
 /// What became of the blocks of one frame.
 struct Sorted {
     blocks: Vec<Named>,
+    /// Those of them that were not stored, because they were not asked for.
+    unstored: Vec<Cid>,
     /// What could not be stored: the protocol does not hear of it.
     failed: Vec<Input>,
 }
@@ -164,6 +166,7 @@ fn handle(
         inputs.push(Input::Transfer {
             peer: link.peer,
             message,
+            unstored: sorted.unstored,
             arrived,
         });
     }
@@ -174,6 +177,7 @@ fn handle(
 fn sort(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Sorted, WireError> {
     let mut sorted = Sorted {
         blocks: Vec::new(),
+        unstored: Vec::new(),
         failed: Vec::new(),
     };
     for block in blocks {
@@ -183,10 +187,17 @@ fn sort(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Sorted, WireErr
             })?;
         let cid = *verified.cid();
         let fate = disk.asked().arrived(peer, &cid);
-        if matches!(fate, Fate::GivenUp | Fate::Again) {
-            continue;
-        }
-        let store = fate == Fate::Wanted || (fate == Fate::Late && !disk.has(&cid));
+        let store = match fate {
+            Fate::Wanted => true,
+            Fate::Late => !disk.has(&cid),
+            Fate::Leftover => continue,
+            // The driver hides unstored blocks by their CID, which must not hit a stored copy.
+            Fate::Unwanted if sorted.blocks.iter().any(|it| it.cid == cid) => continue,
+            Fate::Unwanted => {
+                sorted.unstored.push(cid);
+                false
+            }
+        };
         match if store { disk.keep(&verified) } else { Ok(()) } {
             Ok(()) => sorted.blocks.push(Named {
                 cid,

@@ -4,42 +4,37 @@ use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
 use super::{Client, Env};
-use crate::session::{Gone, Source, operation};
+use crate::link::Link;
+use crate::session::operation;
+use crate::source::{Gone, Source, State};
 use crate::want::{self, Phase};
 use crate::{Block, Event, Message, RAW};
 
 impl Client {
-    /// A block arrived, verified and stored by the driver. Says whether it was wanted and asked
-    /// for.
+    /// Handles a block that the driver has hashed. Returns whether it was wanted.
     pub(crate) fn on_block(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) -> bool {
         let (now, config) = (env.cx.now(), env.config());
         env.ledger.received(from, block.size, now, config.ledger);
-        let asked = self
-            .wants
-            .get(&block.cid)
-            .is_some_and(|want| want.phase == Phase::Wanted && want.told.contains(&from));
-        let late = self
-            .links
-            .get(&from)
-            .is_some_and(|link| link.is_late_answer(&block.cid));
-        let wanted = asked || (late && self.is_wanted(&block.cid));
-        let duplicate = late
-            || self
-                .wants
-                .get(&block.cid)
-                .is_some_and(|want| want.told.contains(&from));
-        if wanted {
+        let is_wanted = self.is_wanted(&block.cid);
+        if !is_wanted && !self.history.contains(&block.cid) {
+            self.corrupt(from, block, env);
+            return false;
+        }
+        if is_wanted {
+            // The source would answer a want that is still on hold with a second copy.
+            if env.out.holds(from, &block.cid) {
+                env.out.cancel(from, block.cid);
+            }
             self.acknowledge(from, block.cid, env);
         }
-        if let Some(link) = self.links.get_mut(&from).filter(|_| wanted || duplicate) {
+        if let Some(link) = self.links.get_mut(&from) {
             link.delivered(&block.cid, block.size, now, config);
         }
-        match (wanted, duplicate) {
-            (true, _) => self.arrived(from, block, env),
-            (false, true) => self.duplicate(from, block, env),
-            (false, false) => self.unasked(from, block, env),
+        match is_wanted {
+            true => self.arrived(from, block, env),
+            false => self.duplicate(from, block, env),
         }
-        wanted
+        is_wanted
     }
 
     /// A part of a block came: the fetches that wait for this source get on.
@@ -65,20 +60,16 @@ impl Client {
     fn arrived(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         let Block { cid, size } = block;
         let now = env.cx.now();
-        let Some(want) = self.wants.get_mut(&cid) else {
+        let Some(want) = self.wants.dequeue(&cid) else {
             return;
         };
-        let told = core::mem::take(&mut want.told);
+        want.phase = Phase::Learning(1);
+        let mut told = core::mem::take(&mut want.told);
+        told.retain(|peer| *peer != from);
         want.asked = None;
         let fetches = want.fetches.clone();
         let mut revived = Vec::new();
-        for peer in told.into_iter().filter(|peer| *peer != from) {
-            env.out.cancel(peer, cid);
-            if let Some(link) = self.links.get_mut(&peer) {
-                link.withdraw(&cid, env.config());
-            }
-        }
-        self.wants.make_learning(&cid);
+        self.withdraw(&cid, &told, env);
         for fetch in &fetches {
             let Some(session) = self.sessions.get_mut(fetch) else {
                 continue;
@@ -88,8 +79,9 @@ impl Client {
             session.progressed(now);
             let is_swarming = session.is_swarming();
             if let Some(source) = session.source(from) {
-                revived.extend((is_swarming && !source.is_heard).then_some(*fetch));
-                source.hit(true);
+                revived.extend((is_swarming && source.state == State::Unheard).then_some(*fetch));
+                source.on_hit();
+                source.gave = true;
             }
             session.answered(from);
             env.cx.link_step(session.operation(), |step| {
@@ -114,13 +106,12 @@ impl Client {
         }
     }
 
-    /// The block is here already: a want was taken back too late.
+    /// The block is no longer wanted. That is waste, but no offence: a cancel may have crossed it.
     fn duplicate(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
-        let Some(session) = self
-            .sessions
-            .values_mut()
-            .find(|session| session.knows(from))
-        else {
+        if let Some(link) = self.links.get_mut(&from) {
+            link.on_waste(block.size, env.cx.now(), env.config());
+        }
+        let Some(session) = self.sessions.values_mut().find(|it| it.knows(from)) else {
             return;
         };
         session.summary.duplicates += 1;
@@ -131,10 +122,9 @@ impl Client {
         });
     }
 
-    /// A block that was not asked of its sender: rubbish, or corrupt, so that its bytes hash to
-    /// another name. What was asked of the sender goes to the next source, and after a few of these
-    /// the sender is dropped.
-    fn unasked(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
+    /// The block has the hash of nothing that we have wanted. What was asked of its sender goes to
+    /// the next source, and after a few such blocks the sender is banned.
+    fn corrupt(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         let count = env.ledger.unasked(from, now, config.ledger);
         if self.banned.contains(&from) {
@@ -159,11 +149,7 @@ impl Client {
             }
             self.next_source(cid, from, "it sent a block that was not asked of it", env);
         }
-        if let Some(session) = self
-            .sessions
-            .values_mut()
-            .find(|session| session.knows(from))
-        {
+        if let Some(session) = self.sessions.values().find(|it| it.knows(from)) {
             env.cx.step(session.operation(), |step| {
                 step.named("unasked")
                     .with("cid", block.cid.to_string())
@@ -189,11 +175,7 @@ impl Client {
 
     /// Takes an outstanding want from its source, to be asked of the next.
     fn next_source(&mut self, cid: Cid, peer: Peer, why: &'static str, env: &mut Env<'_, '_>) {
-        let Some(want) = self
-            .wants
-            .get_mut(&cid)
-            .filter(|want| want.asked == Some(peer))
-        else {
+        let Some(want) = self.wants.get_mut(&cid).filter(|it| it.asked == Some(peer)) else {
             return;
         };
         want.haves.retain(|have| *have != peer);
@@ -214,13 +196,11 @@ impl Client {
         let first = !message.is_busy();
         let of = |have| message.presences.iter().filter(move |it| it.have == have);
         for presence in of(first).chain(of(!first)) {
-            let asked = self
-                .wants
-                .get(&presence.cid)
-                .is_some_and(|want| want.phase == Phase::Wanted && want.told.contains(&from));
+            let want = self.wants.get(&presence.cid);
+            let asked = want.is_some_and(|it| it.phase == Phase::Wanted && it.told.contains(&from));
             let now = env.cx.now();
             if let Some(link) = self.links.get_mut(&from) {
-                link.told(&presence.cid, now);
+                link.told(&presence.cid, message.is_busy(), now);
             }
             match (asked, presence.have) {
                 (false, _) => {}
@@ -243,7 +223,7 @@ impl Client {
                 continue;
             };
             if let Some(source) = session.source(from) {
-                source.hit(false);
+                source.on_hit();
             }
             session.answered(from);
             env.cx.step(session.operation(), |step| {
@@ -287,10 +267,9 @@ impl Client {
             };
             if let Some((source, its)) = session.source(from).zip(env.server.want_of(from, &cid)) {
                 // Its wants may have come before we knew that this block is part of our DAG.
-                source.is_fetching = true;
-                source.is_member |= its.is_of_member();
+                source.on_want(its.is_of_member());
             }
-            let misses = session.source(from).map_or(0, Source::miss);
+            let misses = session.source(from).map_or(0, Source::on_miss);
             env.cx.step(session.operation(), |step| {
                 step.named("dont_have")
                     .with("cid", cid.to_string())
@@ -308,32 +287,19 @@ impl Client {
     /// Wants that are outstanding at a source that no fetch of theirs counts as one any more go to
     /// the next.
     fn take_back(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
-        let mut orphans = Vec::new();
-        for (cid, want) in self
-            .wants
-            .iter()
-            .filter(|(_, want)| want.told.contains(&peer))
-        {
-            let active = |fetch: &u32| {
-                self.sessions
-                    .get(fetch)
-                    .is_some_and(|session| session.active().any(|source| source.peer == peer))
-            };
-            if !want.fetches.iter().any(active) {
-                orphans.push(*cid);
-            }
-        }
-        for cid in orphans {
+        let is_asking = |fetch| {
+            (self.sessions.get(fetch)).is_some_and(|it| it.active().any(|it| it.peer == peer))
+        };
+        let told = self.wants.iter().filter(|(_, it)| it.told.contains(&peer));
+        let orphans = told.filter(|(_, it)| !it.fetches.iter().any(is_asking));
+        for cid in Vec::from_iter(orphans.map(|(cid, _)| *cid)) {
             let Some(want) = self.wants.get_mut(&cid) else {
                 continue;
             };
             want.told.retain(|told| *told != peer);
             want.haves.retain(|have| *have != peer);
             let outstanding = want.asked == Some(peer);
-            env.out.cancel(peer, cid);
-            if let Some(link) = self.links.get_mut(&peer) {
-                link.withdraw(&cid, env.config());
-            }
+            self.withdraw(&cid, &[peer], env);
             if outstanding {
                 self.wants.make_ready(&cid);
             }
@@ -343,11 +309,8 @@ impl Client {
     /// The timer of a link fired: what is late is asked of the next source.
     pub(crate) fn on_late(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
-        let Some(link) = self
-            .links
-            .get_mut(&peer)
-            .filter(|link| link.armed.is_some_and(|at| at <= now))
-        else {
+        let link = self.links.get_mut(&peer);
+        let Some(link) = link.filter(|it| it.armed.is_some_and(|at| at <= now)) else {
             return;
         };
         link.armed = None;
@@ -359,6 +322,10 @@ impl Client {
         late.iter().for_each(|cid| link.withdraw(cid, config));
         link.silences += u32::from(silent);
         let (gone, alone) = (link.silences >= config.silences, link.alone);
+        let why = match silent {
+            true => "silent",
+            false => "late for its measured rate",
+        };
         for cid in late {
             if let Some(want) = self.wants.get_mut(&cid) {
                 want::add(&mut want.late, peer);
@@ -367,16 +334,7 @@ impl Client {
                     want.told.retain(|told| *told != peer);
                 }
             }
-            self.next_source(
-                cid,
-                peer,
-                if silent {
-                    "silent"
-                } else {
-                    "late for its measured rate"
-                },
-                env,
-            );
+            self.next_source(cid, peer, why, env);
         }
         if gone {
             self.part(peer, Gone::Silent, true, env);
@@ -387,9 +345,8 @@ impl Client {
     pub(crate) fn on_lost(&mut self, peer: Peer, reachable: bool, env: &mut Env<'_, '_>) {
         if self.links.contains_key(&peer) {
             self.part(peer, Gone::Unreachable, reachable, env);
-        }
-        if let Some(link) = self.links.get_mut(&peer) {
-            link.begin_again(env.cx.now(), env.config());
+            self.links
+                .insert(peer, Link::new(env.cx.now(), env.config()));
         }
     }
 
@@ -398,7 +355,10 @@ impl Client {
     fn part(&mut self, peer: Peer, why: Gone, reachable: bool, env: &mut Env<'_, '_>) {
         let numbers: Vec<u32> = self.sessions.keys().copied().collect();
         for number in numbers {
-            self.lose(number, peer, why, env);
+            let session = self.sessions.get_mut(&number);
+            if why != Gone::Silent || !session.is_some_and(|it| it.depends_on(peer, env.cx.now())) {
+                self.lose(number, peer, why, env);
+            }
         }
         self.take_back(peer, env);
         if !reachable {

@@ -1,5 +1,5 @@
-//! Whom to ask: want-blocks to one source at a time, want-haves to those of whom it is not known
-//! what they have, and at the end wants moved from slow sources to fast ones that are idle.
+//! Sends want-blocks to the sources that the [scheduler](crate::schedule) picks, and want-haves to
+//! those whose blocks are unknown.
 
 use core::time::Duration;
 
@@ -8,11 +8,12 @@ use peerglass_store::Cid;
 use smallvec::SmallVec;
 
 use super::{Client, Env};
+use crate::WantKind;
 use crate::link::{Link, Usual};
-use crate::schedule::{Candidate, Choice, pick, worth_moving};
-use crate::session::{Session, Source, operation};
-use crate::want::{Peers, Want};
-use crate::{RAW, WantKind};
+use crate::schedule::{Candidate, Choice, pick};
+use crate::session::operation;
+use crate::source::{Blocks, Source};
+use crate::want::{self, Peers, Want};
 
 /// How many waiting wants are considered in one call. More only matters when the first hundred can
 /// be asked of nobody who has room.
@@ -39,11 +40,14 @@ impl Client {
             };
             let mut candidates = self.candidates(want, backlog, usual);
             let session = self.sessions.get(&want.fetches[0]);
-            let may_wait = want.is_offered
-                && session.is_some_and(|it| !it.is_starved(usual.now, env.config()));
-            // The want would wait behind our block, and seem late. Another offer may come sooner.
-            for candidate in candidates.iter_mut().filter(|_| may_wait) {
-                candidate.free &= !env.server.is_uploading(candidate.peer);
+            let may_wait = session.is_some_and(|it| usual.now < it.selective_until());
+            if let Some(next) = self.next_offer(want, usual).filter(|_| may_wait) {
+                (candidates.iter_mut()).for_each(|it| it.free &= !next.beats(it.eta));
+            }
+            // The want would wait behind our block, seem lost, and be served twice.
+            if want.is_offered && session.is_some_and(|it| !it.is_starved(usual.now, env.config()))
+            {
+                (candidates.iter_mut()).for_each(|it| it.free &= !env.server.is_uploading(it.peer));
             }
             let begun = candidates
                 .iter()
@@ -80,9 +84,9 @@ impl Client {
         known.then(|| self.wants.ready())
     }
 
-    /// The sources that may have a block: all that are trusted to and make no offers, and all that
+    /// The sources that may have a block: those that should have all and make no offers, and all that
     /// said HAVE, but not those that failed. Those that were late with it count when there are no others.
-    fn candidates(
+    pub(super) fn candidates(
         &self,
         want: &Want,
         backlog: Option<usize>,
@@ -103,16 +107,17 @@ impl Client {
                 {
                     continue;
                 }
-                let is_guess = !source.is_heard && self.is_guess(want, peer);
+                let is_guess = self.is_guess(want, peer);
                 if is_guess && (self.awaits(peer) || !want.haves.is_empty()) {
                     continue;
                 }
                 if let Some(link) = self.links.get(&peer) {
                     candidates.push(Candidate {
                         peer,
-                        free: link.is_free() && !self.is_too_slow(want, link, usual),
-                        eta: link.eta(usual),
-                        finish: backlog.map_or(Duration::MAX, |backlog| link.finish(backlog)),
+                        free: link.is_free(),
+                        eta: link.eta(1, usual),
+                        finish: (backlog.filter(|_| link.rate().is_some()))
+                            .map_or(Duration::MAX, |backlog| link.eta(backlog, usual)),
                     });
                 }
             }
@@ -127,7 +132,7 @@ impl Client {
         candidates
     }
 
-    fn ask(
+    pub(super) fn ask(
         &mut self,
         cid: Cid,
         peer: Peer,
@@ -140,12 +145,13 @@ impl Client {
             return;
         };
         let fresh = !core::mem::replace(&mut link.greeted, true);
-        let eta = link.eta(usual);
+        let eta = link.eta(1, usual);
         link.ask(cid, now, config);
-        self.wants.make_asked(&cid, peer);
-        let Some(want) = self.wants.get(&cid) else {
+        let Some(want) = self.wants.dequeue(&cid) else {
             return;
         };
+        want.asked = Some(peer);
+        want::add(&mut want.told, peer);
         let priority = link.next_priority(want.is_offered);
         env.out.want(peer, cid, WantKind::Block, priority, fresh);
         let first = want.fetches[0];
@@ -156,7 +162,7 @@ impl Client {
                 .with("why", why)
                 .with("expected_in", eta)
         });
-        if !self.is_guess(want, peer) {
+        if (self.wants.get(&cid)).is_some_and(|want| !self.is_guess(want, peer)) {
             self.unpost(cid, env);
         }
     }
@@ -175,7 +181,7 @@ impl Client {
         if want.told.contains(&peer) || want.tried.contains(&peer) {
             return;
         }
-        want.tell(peer);
+        want.told.push(peer);
         // A busy member's answer says nothing about its latency.
         if !is_member {
             link.probe(cid, now);
@@ -219,7 +225,9 @@ impl Client {
         let (now, config) = (env.cx.now(), env.config());
         let mut probes: Vec<(Cid, Peer)> = Vec::new();
         for session in self.sessions.values() {
-            let is_partial = |it: &&Source| !(it.trusted || it.is_member && session.rarest_first);
+            let is_partial = |it: &&Source| {
+                !(it.blocks == Blocks::All || it.makes_offers() && session.rarest_first)
+            };
             for source in session.active().filter(is_partial) {
                 let Some(link) = self.links.get_mut(&source.peer) else {
                     continue;
@@ -252,132 +260,4 @@ impl Client {
             self.probe_root(number, env);
         }
     }
-
-    /// At the end, when nothing is left to ask for, moves wants from sources that are slow, or seem
-    /// to have lost them, to others that are idle.
-    pub(super) fn relocate(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
-        while self.links.len() > 1
-            && self.wants.ready() == 0
-            && self.sessions.values().all(|session| session.looking == 0)
-        {
-            let Some(Move {
-                cid,
-                from,
-                to,
-                overdue,
-            }) = self.best_move(usual, env)
-            else {
-                return;
-            };
-            self.move_want(cid, (from, to), overdue, usual, env);
-        }
-    }
-
-    pub(super) fn move_want(
-        &mut self,
-        cid: Cid,
-        (from, to): (Peer, Peer),
-        overdue: bool,
-        usual: &Usual<'_>,
-        env: &mut Env<'_, '_>,
-    ) {
-        env.out.cancel(from, cid);
-        if let Some(link) = self.links.get_mut(&from) {
-            link.withdraw(&cid, env.config());
-            if overdue {
-                link.doubted();
-            }
-        }
-        if let Some(want) = self.wants.get_mut(&cid) {
-            want.moves = want.moves.saturating_add(1);
-            want.told.retain(|peer| *peer != from);
-            if want.is_offered {
-                want.haves.retain(|peer| *peer != from);
-            }
-        }
-        let why = match overdue {
-            true => "overdue from the one asked before",
-            false => "sooner than from the one asked before",
-        };
-        self.ask(cid, to, why, usual, env);
-    }
-
-    /// The want that would be waited for longest, if an idle source is worth moving it to.
-    fn best_move(&self, usual: &Usual<'_>, env: &Env<'_, '_>) -> Option<Move> {
-        let (now, config) = (env.cx.now(), env.config());
-        let sound: SmallVec<[(Peer, Duration); 8]> = self
-            .links
-            .iter()
-            .filter(|(_, link)| link.is_sound(usual))
-            .map(|(peer, link)| (*peer, link.eta(usual)))
-            .collect();
-        let soonest = sound.iter().map(|(_, eta)| *eta).min()?;
-        let mut longest = Duration::ZERO;
-        let mut best = None;
-        // The leaves of a swarm move by other rules.
-        let is_swarm = self.sessions.values().all(Session::is_swarming);
-        for (from, link) in &self.links {
-            let asks = link.asks().enumerate();
-            for (index, ask) in asks.filter(|(_, ask)| !is_swarm || ask.cid.codec() != RAW) {
-                let left = link.left(index, usual);
-                if ask.at == now || left <= longest || left <= soonest {
-                    continue;
-                }
-                let Some(want) = self
-                    .wants
-                    .get(&ask.cid)
-                    .filter(|want| want.moves < config.moves)
-                else {
-                    continue;
-                };
-                let mut others = self.candidates(want, None, usual);
-                others.retain(|other| {
-                    other.peer != *from && sound.iter().any(|(peer, _)| *peer == other.peer)
-                });
-                if let Choice::Ask(to) = pick(&others)
-                    && let Some(other) = others.iter().find(|other| other.peer == to)
-                    && self.is_worth_moving(want, (link, index), other.eta, usual, env)
-                {
-                    longest = left;
-                    best = Some(Move {
-                        cid: ask.cid,
-                        from: *from,
-                        to,
-                        overdue: link.is_overdue(index, usual),
-                    });
-                }
-            }
-        }
-        best
-    }
-
-    /// Whether the `index`-th want of `link` should move to a source that delivers after `eta`.
-    fn is_worth_moving(
-        &self,
-        want: &Want,
-        (link, index): (&Link, usize),
-        eta: Duration,
-        usual: &Usual<'_>,
-        env: &Env<'_, '_>,
-    ) -> bool {
-        let (left, gain) = (link.left(index, usual), env.config().move_gain);
-        if !env.config().has_streams() || link.is_overdue(index, usual) {
-            worth_moving(left, eta, gain)
-        } else if link.is_committed(index, usual) {
-            let cost = |it: &Session| it.duplicate_cost(link.expected_size(usual), usual.now);
-            let session = self.sessions.get(&want.fetches[0]);
-            session.is_some_and(|it| worth_moving(left, eta, gain + cost(it)))
-        } else {
-            // The cancel comes in time, so the margin only has to cover the error of the estimates.
-            left > eta + eta / 4 + gain
-        }
-    }
-}
-
-/// A want to be moved to another source.
-struct Move {
-    cid: Cid,
-    from: Peer,
-    to: Peer,
-    overdue: bool,
 }

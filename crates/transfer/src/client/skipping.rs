@@ -9,19 +9,13 @@ use peerglass_store::Cid;
 
 use super::{AHEAD, Client, Env};
 use crate::session::Session;
+use crate::source::State;
 use crate::want::{Want, Wants};
 
 /// The number of refused wants that stay open. A source that gets such a block sends it unasked.
 const KEPT: usize = AHEAD / 2;
 
 impl Client {
-    /// Lets a fetch skip from now on.
-    pub(crate) fn skip_unavailable(&mut self, number: u32) {
-        if let Some(session) = self.sessions.get_mut(&number) {
-            session.skips = true;
-        }
-    }
-
     /// Defers `cid` if all sources have refused it and enough other refused wants are open.
     pub(super) fn skip_if_refused(&mut self, number: u32, cid: Cid, env: &mut Env<'_, '_>) {
         let Some(session) = self.sessions.get_mut(&number).filter(|it| it.skips) else {
@@ -57,7 +51,7 @@ pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants)
     for source in &mut session.sources {
         let mut open = stuck.iter().filter_map(|cid| wants.get(cid));
         if open.all(|want| want.tried.contains(&source.peer)) {
-            source.lacks_the_rest();
+            source.misses = source.misses.max(1);
         }
     }
 }
@@ -66,11 +60,15 @@ pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants)
 /// returns with each retry, so waiting for it would stall the fetch. Sources that are still
 /// fetching refuse nothing by themselves.
 fn is_refused(want: &Want, session: &Session) -> bool {
-    let heard = || session.active_sources().filter(|it| it.is_heard);
+    let heard = || {
+        session
+            .active_sources()
+            .filter(|it| it.state == State::Heard)
+    };
     want.fetches.contains(&session.number)
         && want.asked.is_none()
-        && heard().any(|source| !source.is_fetching)
+        && heard().any(|source| !source.is_fetching())
         && heard().all(|it| {
-            want.tried.contains(&it.peer) || it.is_fetching && !want.told.contains(&it.peer)
+            want.tried.contains(&it.peer) || it.is_fetching() && !want.told.contains(&it.peer)
         })
 }

@@ -8,9 +8,12 @@ use peerglass_core::Peer;
 use peerglass_store::Cid;
 
 use super::{Client, Env};
-use crate::link::Link;
-use crate::session::{Session, Source};
+use crate::link::{Link, Usual};
+use crate::schedule::NextOffer;
+use crate::session::Session;
+use crate::source::{Blocks, Role, Source, State};
 use crate::want::{Peers, Want};
+use crate::wire::Signal;
 
 /// The maximum number of members that get a want while blocks arrive.
 const MEMBERS: usize = 32;
@@ -18,7 +21,7 @@ const MEMBERS: usize = 32;
 const FEWEST: usize = 3;
 /// A want costs about 130 bytes for each member, so one member for this many bytes of a block keeps
 /// that cost at 3 %.
-const BYTES_PER_MEMBER: u64 = 4 << 10;
+const PER_MEMBER: u64 = 4 << 10;
 
 impl Client {
     /// Notes for which of our fetches `from` fetches too. Such a peer has little at first and more
@@ -40,28 +43,26 @@ impl Client {
         for (number, is_member) in shared {
             let may_ask =
                 |it: &Session, peer| it.number == number && (!it.confined || it.knows(peer));
-            self.add_neighbours(&[from], may_ask, env);
-            if let Some(source) = self
-                .sessions
-                .get_mut(&number)
-                .and_then(|it| it.source(from))
-            {
-                source.is_fetching = true;
-                source.is_member |= is_member;
+            self.add(&[from], Blocks::Unknown, may_ask, env);
+            let session = self.sessions.get_mut(&number);
+            if let Some(source) = session.and_then(|it| it.source(from)) {
+                source.on_want(is_member);
             }
         }
     }
 
     /// Keeps the upload time that a member reports. The server forgets it when the member is done.
     pub(crate) fn note_upload_time(&mut self, from: Peer, wants: &[crate::Want]) {
-        if let Some(time) = wants.iter().find_map(crate::Want::upload_time) {
-            (self.links.entry(from)).and_modify(|link| link.upload_time = Some(time));
+        for signal in wants.iter().map(Signal::of) {
+            if let Signal::UploadTime(time) = signal {
+                (self.links.entry(from)).and_modify(|link| link.upload_time = Some(time));
+            }
         }
     }
 
     /// Whether wants from `peer` tell no fetch anything new.
     pub(crate) fn has_met(&self, peer: Peer) -> bool {
-        let is_it = |it: &Source| it.peer == peer && it.is_fetching && it.is_member;
+        let is_it = |it: &Source| it.peer == peer && it.role == Role::Member;
         self.sessions.values().all(|it| it.active().any(is_it))
     }
 
@@ -76,7 +77,7 @@ impl Client {
                 continue;
             };
             if let Some(source) = session.source(from) {
-                (source.is_member, source.is_busy, source.is_heard) = (true, true, true);
+                source.on_busy();
             }
             if !have {
                 session.was_queued(env.cx.now(), env.config());
@@ -94,18 +95,18 @@ impl Client {
             want.haves.retain(|have| *have != from);
             self.links
                 .entry(from)
-                .and_modify(|link| link.forget(&cid, env.config()));
+                .and_modify(|link| link.withdraw(&cid, env.config()));
             self.wants.make_ready(&cid);
         }
     }
 
-    /// Tells `from`, if it is a member, that its leaf has arrived.
+    /// Tells `from`, if it is a member, that its leaf has arrived, and times that leaf.
     pub(super) fn acknowledge(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
             return;
         };
         if self.members(want).any(|it| it.peer == from) {
-            env.out.acknowledge(from, cid);
+            env.out.cancel_with(from, cid, Signal::Received);
         }
         let mut asks = self.links.get(&from).into_iter().flat_map(Link::asks);
         if let Some(ask) = asks.find(|ask| ask.cid == cid)
@@ -117,7 +118,7 @@ impl Client {
 
     /// Puts the leaves that have begun to wait on the members' lists, and all that wait on the
     /// lists of new members.
-    pub(super) fn post_waiting(&mut self, env: &mut Env<'_, '_>) {
+    pub(super) fn post_waiting(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let mut cids = self.wants.take_freed();
         if !self.sessions.values().any(Session::is_swarming) {
             return;
@@ -125,7 +126,7 @@ impl Client {
         let sessions = self.sessions.values_mut().filter(|it| it.rarest_first);
         let members = sessions.flat_map(|session| &mut session.sources);
         let mut has_new = false;
-        for member in members.filter(|it| it.is_member && it.gone.is_none()) {
+        for member in members.filter(|it| it.makes_offers() && it.is_active()) {
             has_new |= !core::mem::replace(&mut member.has_list, true);
         }
         if has_new {
@@ -133,12 +134,12 @@ impl Client {
         }
         for cid in cids {
             if self.wants.get(&cid).is_some_and(|it| it.asked.is_none()) {
-                self.post(cid, env);
+                self.post(cid, usual, env);
             }
         }
     }
 
-    pub(super) fn post(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
+    pub(super) fn post(&mut self, cid: Cid, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get(&cid) else {
             return;
         };
@@ -147,13 +148,12 @@ impl Client {
         let mut sessions = want.fetches.iter().filter_map(|it| self.sessions.get(it));
         // If nothing arrives, any member may be the only one that has the block.
         if !sources.is_empty() && !sessions.any(|it| it.is_idle(env.cx.now(), env.config())) {
-            let leaf = self.links.values().filter_map(Link::leaf).max();
-            let most = leaf.map_or(MEMBERS, |it| (it / BYTES_PER_MEMBER) as usize);
+            let most = usual.leaf.map_or(MEMBERS, |it| (it / PER_MEMBER) as usize);
             // The seeders get every want, and the others take turns.
             // In 64 bits, because an order can exceed the `usize` of a browser.
             let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
             sources.rotate_left(turn as usize);
-            sources.sort_by_key(|source| source.is_fetching);
+            sources.sort_by_key(|source| source.is_fetching());
             sources.truncate(most.clamp(FEWEST, MEMBERS));
         }
         for peer in Peers::from_iter(sources.into_iter().map(|source| source.peer)) {
@@ -165,10 +165,17 @@ impl Client {
     /// source gets one want at a time, which stays on the members' lists.
     pub(super) fn is_guess(&self, want: &Want, peer: Peer) -> bool {
         let mut sessions = want.fetches.iter().filter_map(|it| self.sessions.get(it));
-        let is_unheard = |it: &Source| it.peer == peer && !it.is_heard;
+        let is_unheard = |it: &Source| it.peer == peer && it.state == State::Unheard;
         want.is_offered
             && !want.haves.contains(&peer)
             && sessions.any(|it| it.active().any(is_unheard) && it.is_swarming())
+    }
+
+    /// Returns the prospect of a further offer, if `want` is a leaf of a swarm.
+    pub(super) fn next_offer(&self, want: &Want, usual: &Usual<'_>) -> Option<NextOffer> {
+        let session = self.sessions.get(&want.fetches[0])?;
+        let size = usual.leaf.unwrap_or_default();
+        (want.is_offered && session.is_swarming()).then(|| session.next_offer(size, usual.now))
     }
 
     /// Returns the members of the fetches that want a block.
@@ -179,7 +186,8 @@ impl Client {
 
     /// Takes a leaf that is being received off the lists of the other members.
     pub(super) fn unpost(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
-        let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
+        let want = self.wants.get(&cid);
+        let Some(want) = want.filter(|it| it.is_offered && it.told.len() > 1) else {
             return;
         };
         let mut others = Peers::from_iter(self.members(want).map(|it| it.peer));
@@ -189,8 +197,10 @@ impl Client {
                 peers.retain(|peer| !others.contains(peer));
             }
         }
+        let upload_time = env.server.upload_time();
+        let signal = upload_time.map_or(Signal::None, Signal::UploadTime);
         for peer in others {
-            env.out.unpost(peer, cid, env.server.upload_time());
+            env.out.cancel_with(peer, cid, signal);
         }
     }
 }

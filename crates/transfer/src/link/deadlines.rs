@@ -9,8 +9,8 @@
 //!   silent         = last heard + answer + 3 * one block / rate              whichever is first
 //! ```
 //!
-//! A source that is the only one gets eight times as long. One timer is armed per source, for the
-//! earliest deadline, and not one per want. Nothing is late while the driver sees the bytes of a
+//! A source that is the only one gets eight times as long. One timer is armed per source, for its
+//! first want, and not one per want. Nothing is late while the driver sees the bytes of a
 //! block come in ([`Link::receiving`]): over a mobile link one takes most of a minute.
 //!
 //! **Overdue.** Where another source is idle, a want that its source has probably lost need not
@@ -77,10 +77,10 @@ impl Link {
         let deviation = if self.latency.is_some() {
             4 * self.deviation
         } else {
-            usual.latency / 4
+            usual.latency + usual.latency / 4
         };
         let margin = deviation.max(usual.config.move_gain);
-        let expected = self.expected(index, ask, usual);
+        let expected = self.arrival(index, usual);
         if !usual.config.has_streams() {
             return Some(expected + margin);
         }
@@ -93,27 +93,14 @@ impl Link {
         Some((overdue.min(stalled.unwrap_or(Time::MAX))).max(alive.max(ask.at) + starved))
     }
 
-    pub(super) fn expected(&self, index: usize, ask: &Ask, usual: &Usual<'_>) -> Time {
-        if let Some(at) = ask.overtaken {
-            return at;
-        }
-        let size = self.expected_size(usual);
-        let rate = self
-            .pace
-            .rate()
-            .or(usual.rate)
-            .unwrap_or(usual.config.rate_assumed);
-        self.heard
-            .max(ask.at + self.latency.unwrap_or(usual.latency))
-            + span((index as u64 + 1) * size, rate)
-    }
-
     /// More of a block came: `bytes` so far, or zero if that is not known. Says whether that counts
     /// as progress.
     pub(crate) fn receiving(&mut self, bytes: u64, now: Time) -> bool {
         let began = self.asks.front().map(|ask| ask.at.max(self.gave));
         let longest = LONGEST_BLOCK + span(bytes, SLOWEST);
         let counts = began.is_some_and(|began| now.since(began) < longest);
+        // A source that only repeats blocks must not keep a fetch from timing out.
+        let counts = counts && self.repeats < u8::MAX;
         if counts {
             self.reported = now;
             self.partial = (bytes > 0).then(|| Partial::after(self.partial, bytes, now));
@@ -132,30 +119,9 @@ impl Link {
         self.excused = self.excused.max(now + NEXT_BYTES);
     }
 
-    /// Returns the [deadline](Self::deadline), unless the armed timer certainly fires by then. That
-    /// saves a pass over hundreds of wants for almost every block.
-    pub(crate) fn unarmed_deadline(&self, config: &Config) -> Option<Time> {
-        let earliest = self.asks.front()?.at + self.patience_for(self.block(config), config);
-        match self.armed {
-            Some(armed) if armed <= earliest => None,
-            _ => self.deadline(config),
-        }
-    }
-
     /// When the first outstanding want is late.
     pub(crate) fn deadline(&self, config: &Config) -> Option<Time> {
-        // A later want is only due sooner if less lay before it. Of hundreds of small ones, few are.
-        let mut least = u64::MAX;
-        let first = self
-            .asks
-            .iter()
-            .filter(|ask| {
-                let is_less = ask.ahead < least;
-                least = least.min(ask.ahead);
-                is_less
-            })
-            .map(|ask| self.deadline_of(ask, config))
-            .min()?;
+        let first = self.deadline_of(self.asks.front()?, config);
         Some(first.min(self.silent_at(config)?).max(self.excused))
     }
 

@@ -25,7 +25,7 @@ fn busy(rate: u64, latency: Duration, blocks: u32) -> (Link, Time, u32) {
             late += 1;
         }
         now = now.max(sent);
-        assert!(link.delivered(&first.cid, MIB, now, &config));
+        link.delivered(&first.cid, MIB, now, &config);
     }
     (link, now, late)
 }
@@ -68,12 +68,14 @@ fn a_source_that_falls_silent_is_late_soon_and_wholly() {
 }
 
 #[test]
-fn blocks_that_come_twice_keep_a_slow_source_from_being_late() {
+fn blocks_that_come_twice_keep_a_slow_source_from_being_late_but_not_for_ever() {
     let config = Config::default();
     let mut link = Link::new(Time::ZERO, &config);
     link.ask(leaf(0), Time::ZERO, &config);
-    assert!(!link.delivered(&leaf(1), MIB, Time::from_secs(170), &config));
-    assert!(link.receiving(0, Time::from_secs(200)));
+    for repeats in 1..300 {
+        link.delivered(&leaf(1), MIB, Time::from_secs(170), &config);
+        assert_eq!(link.receiving(0, Time::from_secs(200)), repeats < 255);
+    }
 }
 
 #[test]

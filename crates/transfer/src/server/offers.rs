@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
-use super::slots::{SLOT, Sample, Slots, weight};
-use crate::Block;
+use super::uplink::{SLOT, Uplink};
+use crate::outbox::LINE;
+use crate::wire::Signal;
+use crate::{Block, Want, WantKind};
 
 /// The number of blocks whose uploads are counted. It exceeds what a fetch looks ahead.
 const COUNTED: usize = 4096;
@@ -21,14 +23,9 @@ pub(super) struct Offers {
     /// The offers that count towards the limit, oldest first, and their bytes.
     open: BTreeMap<u64, (Peer, Cid)>,
     open_bytes: u64,
-    /// The number of offers so far, and the bytes acknowledged so far.
+    /// The number of offers so far.
     made: u64,
-    acknowledged: u64,
-    /// When the latest acknowledged offer was made, or the first one since the uplink was idle.
-    last_delivered: Time,
-    slots: Slots,
-    /// The earliest time for the next offer.
-    next_at: Time,
+    pub(super) uplink: Uplink,
     /// How often the latest blocks were offered or sent, and the order of their first time.
     uploads: BTreeMap<Cid, u32>,
     counted: VecDeque<Cid>,
@@ -39,20 +36,16 @@ pub(super) struct Member {
     offers: BTreeMap<Cid, Offer>,
     /// How many of them have timed out.
     overdue: usize,
-    /// The number and the block of its latest offer.
-    latest: Option<(u64, Cid)>,
-    acknowledged: u64,
-    /// How long it says that it takes to upload a [`SLOT`].
-    upload_time: Option<Duration>,
+    /// The number of its latest offer, and the time of that offer or of its joining.
+    turn: u64,
+    served: Time,
+    /// How long it says that it takes to upload 1 MiB.
+    pub(super) upload_time: Option<Duration>,
 }
 
 impl Member {
     pub(super) fn has_offers(&self) -> bool {
         !self.offers.is_empty()
-    }
-
-    pub(super) fn is_measured(&self) -> bool {
-        self.upload_time.is_some()
     }
 }
 
@@ -61,17 +54,18 @@ struct Offer {
     number: u64,
     size: u64,
     at: Time,
+    /// When the next offer may follow, unless this one has ended.
+    until: Time,
     /// Whether the block has gone to the member's stream.
     is_sent: bool,
-    /// The bytes that all members, and this one, had acknowledged by then.
-    acknowledged: [u64; 2],
-    /// The time since [`Offers::last_delivered`].
-    sending: Duration,
 }
 
 impl Offers {
-    pub(super) fn join(&mut self, peer: Peer) {
-        self.members.entry(peer).or_default();
+    pub(super) fn join(&mut self, peer: Peer, now: Time) {
+        (self.members.entry(peer)).or_insert_with(|| Member {
+            served: now,
+            ..Member::default()
+        });
     }
 
     pub(super) fn leave(&mut self, peer: Peer) {
@@ -94,24 +88,40 @@ impl Offers {
         self.members.len() > 1
     }
 
-    /// Returns how many offers were made since the latest to `member`, and the block of that one.
-    pub(super) fn since_turn(&self, member: &Member) -> (u64, Option<Cid>) {
-        let (number, block) = member.latest.unzip();
-        (1 + self.made - number.unwrap_or(0), block)
+    /// Returns how many offers were made since the latest to `member`, and at least 1.
+    pub(super) fn turns_since(&self, member: &Member) -> u64 {
+        1 + self.made - member.turn
     }
 
-    pub(super) fn upload_time(&self) -> Option<Duration> {
-        self.slots.upload_time()
+    /// Returns whether `member` can be passed over without starving it.
+    pub(super) fn can_wait(&self, member: &Member, now: Time) -> bool {
+        self.is_crowded() && now < member.served + 4 * self.uplink.timeout
     }
 
-    pub(super) fn set_upload_time(&mut self, peer: Peer, time: Duration) {
-        (self.members.entry(peer)).and_modify(|it| it.upload_time = Some(time));
+    /// Handles a line of a wantlist, which may accept, decline or acknowledge an offer.
+    pub(super) fn on_want(&mut self, peer: Peer, want: &Want, now: Time) {
+        let Some(member) = self.members.get_mut(&peer) else {
+            return;
+        };
+        let signal = Signal::of(want);
+        if let Signal::UploadTime(time) = signal {
+            member.upload_time = Some(time);
+        }
+        if want.cancel && signal != Signal::Received {
+            self.uplink.on_cancel();
+        }
+        if want.cancel || want.kind == WantKind::Have {
+            self.end(peer, &want.cid, (signal == Signal::Received).then_some(now));
+        } else if let Some(offer) = member.offers.get(&want.cid) {
+            self.uplink.on_accepted(now.since(offer.at));
+        }
     }
 
     /// Returns whether `member` uploads at less than half our rate. It is not compared with other
     /// members, so that one that lies cannot make the others look slow.
     pub(super) fn is_slow(&self, member: &Member) -> bool {
-        (member.upload_time.zip(self.upload_time())).is_some_and(|(its, ours)| its > 2 * ours)
+        (member.upload_time.zip(self.uplink.upload_time()))
+            .is_some_and(|(its, ours)| its > 2 * ours)
     }
 
     pub(super) fn has_any(&self, peer: Peer) -> bool {
@@ -136,7 +146,7 @@ impl Offers {
         most: usize,
     ) -> impl Iterator<Item = (Peer, &Member)> {
         let is_alone = !self.is_crowded();
-        let is_free = is_alone || self.open_bytes < self.slots.limit && now >= self.next_at;
+        let is_free = is_alone || self.next_at() <= now;
         let waiting = self.waiting.iter().take_while(move |_| is_free);
         waiting
             .filter_map(|peer| Some((*peer, self.members.get(peer)?)))
@@ -146,30 +156,28 @@ impl Offers {
     pub(super) fn add(&mut self, peer: Peer, block: Block, now: Time) {
         self.end(peer, &block.cid, None);
         self.count(block.cid);
+        let size = u64::from(block.size) + LINE as u64;
+        let start = self.newest().map_or(now, |it| it.until.max(now));
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
         self.made += 1;
-        if self.open.is_empty() {
-            self.last_delivered = now;
-        }
         let offer = Offer {
             number: self.made,
-            size: weight(block),
+            size,
             at: now,
             is_sent: false,
-            acknowledged: [self.acknowledged, member.acknowledged],
-            sending: now.since(self.last_delivered),
+            until: start + self.uplink.spacing(size),
         };
-        member.latest = Some((offer.number, block.cid));
-        self.next_at = self.next_at.max(now) + self.slots.spacing(offer.size);
+        member.turn = offer.number;
+        member.served = now;
         member.offers.insert(block.cid, offer);
         self.open.insert(offer.number, (peer, block.cid));
         self.open_bytes += offer.size;
     }
 
     /// Ends an offer that was declined, or `acknowledged` at this time.
-    pub(super) fn end(&mut self, peer: Peer, cid: &Cid, acknowledged: Option<Time>) {
+    fn end(&mut self, peer: Peer, cid: &Cid, acknowledged: Option<Time>) {
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
@@ -181,43 +189,40 @@ impl Offers {
             None => member.overdue -= 1,
         }
         if let Some(now) = acknowledged {
-            self.acknowledged += offer.size;
-            member.acknowledged += offer.size;
-            self.last_delivered = self.last_delivered.max(offer.at);
-            let sample = Sample {
-                offered: offer.at,
-                sending: offer.sending,
-                size: offer.size,
-                of_all: self.acknowledged - offer.acknowledged[0],
-                of_receiver: member.acknowledged - offer.acknowledged[1],
-            };
-            self.slots.on_acknowledged(&sample, now);
+            self.uplink.on_acknowledged(peer, offer.at, offer.size, now);
         }
     }
 
-    /// Returns when a slot becomes free without an acknowledgement, and a member that waits for it.
-    pub(super) fn deadline(&self) -> Option<(Time, Peer)> {
-        let at = match self.oldest() {
-            Some((_, offer)) if self.open_bytes >= self.slots.limit => {
-                offer.at + self.slots.timeout
-            }
-            _ => self.next_at,
+    /// Returns when the next offer may be made, unless one ends before.
+    fn next_at(&self) -> Time {
+        let Some(((_, oldest), newest)) = self.oldest().zip(self.newest()) else {
+            return Time::ZERO;
         };
-        Some((at, *self.waiting.first()?))
+        let timeout = oldest.at + self.uplink.timeout;
+        match self.open_bytes < self.uplink.limit() {
+            true => newest.until.min(timeout),
+            false => timeout,
+        }
     }
 
-    /// Frees the slots of offers that have timed out. Their members get no others meanwhile.
+    /// Returns that time, and a member that waits for it.
+    pub(super) fn deadline(&self) -> Option<(Time, Peer)> {
+        let peer = *self.waiting.first()?;
+        Some((self.next_at(), peer))
+    }
+
+    /// Stops waiting for the offers that have timed out. Their members get no others meanwhile.
     pub(super) fn expire(&mut self, now: Time) {
         let before = self.open.len();
         while let Some((peer, offer)) = self.oldest()
-            && offer.at + self.slots.timeout <= now
+            && offer.at + self.uplink.timeout <= now
         {
             self.open.remove(&offer.number);
             self.open_bytes -= offer.size;
             self.members.entry(peer).or_default().overdue += 1;
         }
         if self.open.len() < before {
-            self.slots.on_timeout();
+            self.uplink.on_timeout();
         }
     }
 
@@ -234,6 +239,11 @@ impl Offers {
         Some((*peer, *self.members.get(peer)?.offers.get(cid)?))
     }
 
+    fn newest(&self) -> Option<Offer> {
+        let (_, (peer, cid)) = self.open.last_key_value()?;
+        self.members.get(peer)?.offers.get(cid).copied()
+    }
+
     /// A block goes to the stream of a member, which may have asked for it without an offer.
     pub(super) fn on_sent(&mut self, peer: Peer, cid: Cid) {
         match (self.members.get_mut(&peer)).and_then(|it| it.offers.get_mut(&cid)) {
@@ -244,12 +254,8 @@ impl Offers {
 
     /// Returns whether a large block is on its way to `peer`.
     pub(super) fn is_uploading(&self, peer: Peer) -> bool {
-        let mut offers = self
-            .members
-            .get(&peer)
-            .into_iter()
-            .flat_map(|it| it.offers.values());
-        offers.any(|offer| offer.is_sent && offer.size >= SLOT / 2)
+        let is_large = |offer: &Offer| offer.is_sent && offer.size >= SLOT / 2;
+        (self.members.get(&peer)).is_some_and(|it| it.offers.values().any(is_large))
     }
 
     fn count(&mut self, cid: Cid) {

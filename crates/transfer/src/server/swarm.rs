@@ -6,10 +6,10 @@
 //!
 //! ```text
 //!   member ── want-have a b c … ──▶ uploader     all that it lacks and is not yet receiving
-//!          ◀────── HAVE b ────────               an offer, as soon as a slot is free
+//!          ◀────── HAVE b ────────               an offer, as soon as the uplink has room
 //!          ───── want-block b ────▶              and a cancel to its other sources
 //!          ◀────── block b ───────
-//!          ─────── cancel b ──────▶              the acknowledgement, which frees the slot
+//!          ─────── cancel b ──────▶              the acknowledgement, which measures the uplink
 //! ```
 //!
 //! A member's want-block without an offer gets a DONT_HAVE and becomes a want-have. That answer and
@@ -24,21 +24,22 @@ use peerglass_core::{Cx, Peer, Time};
 use peerglass_store::Cid;
 
 use super::offers::Member;
-use super::slots::{SLOT, weight};
+use super::uplink::SLOT;
 use super::{Server, Wanted};
 use crate::outbox::Outbox;
 use crate::wantlist::Wantlist;
 use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 
-/// For this many turns of all members, it counts against one that it has kept its last block.
-const RECENT_ROUNDS: u64 = 2;
+/// The most blocks in a slot. A fetch looks only 512 ahead, and if all of those are on offer, the
+/// seeder can only repeat them.
+const BLOCKS_PER_SLOT: usize = 32;
 /// A block that most members want goes to fast ones until we have uploaded it this often.
 const FIRST_UPLOADS: u32 = 3;
 
 impl Server {
     /// Returns how long it takes us to upload 1 MiB to a member, as far as that is known.
     pub(crate) fn upload_time(&self) -> Option<Duration> {
-        self.offers.upload_time()
+        self.offers.uplink.upload_time()
     }
 
     /// Returns whether a message to `peer` would wait behind a block.
@@ -60,7 +61,7 @@ impl Server {
         }
     }
 
-    /// Offers blocks while slots are free. A peer `is_sending` if we wait for a block from it.
+    /// Offers blocks while the uplink has room. A peer `is_sending` if we wait for a block from it.
     pub(crate) fn offer(
         &mut self,
         is_sending: impl Fn(Peer) -> bool,
@@ -99,29 +100,26 @@ impl Server {
     ///
     /// - it is slow to upload, while we have a block that has yet to spread;
     /// - it has an offer already;
-    /// - it `is_sending` a block to us, behind which its answer would wait;
-    /// - it has not shown how fast it uploads, while we have such a block, for at most one round;
-    /// - most members still want a block that it got lately, so it is slow or only takes.
+    /// - it has not shown how fast it uploads, while we have such a block, for at most one round.
+    ///
+    /// One that `is_sending` a block to us is passed over: its answer would wait behind that block.
     fn next(&self, is_sending: impl Fn(Peer) -> bool, now: Time, config: &Config) -> Option<Peer> {
-        let members = self.offers.members().len();
+        let members = self.offers.members().len() as u64;
         let has_new = LazyCell::new(|| self.wanted.iter().any(|it| self.is_new(it)));
         let rank = |(peer, member): &(Peer, &Member)| {
-            let (turns, block) = self.offers.since_turn(member);
-            let is_recent = turns < RECENT_ROUNDS * members as u64;
-            let has_kept = is_recent && block.is_some_and(|it| self.wanted_by(&it) > members / 2);
-            let is_unproven = !member.is_measured() && turns < members as u64;
-            let need = turns * self.wantlist_len(*peer) as u64;
+            let turns = self.offers.turns_since(member);
             (
                 self.offers.is_slow(member) && *has_new,
                 member.has_offers(),
-                is_sending(*peer),
-                is_unproven && *has_new,
-                has_kept,
-                Reverse(need),
+                member.upload_time.is_none() && turns < members && *has_new,
+                Reverse(turns * self.wantlist_len(*peer) as u64),
             )
         };
         let candidates = self.offers.candidates(now, config.wantlist);
-        candidates.min_by_key(rank).map(|(peer, _)| peer)
+        candidates
+            .filter(|(peer, it)| !(is_sending(*peer) && self.offers.can_wait(it, now)))
+            .min_by_key(rank)
+            .map(|(peer, _)| peer)
     }
 
     fn is_new(&self, (cid, wanted): (&Cid, &Wanted)) -> bool {
@@ -150,10 +148,10 @@ impl Server {
         let mut bytes = 0;
         let fits = |block: &Block| {
             let has_room = bytes < SLOT;
-            bytes += weight(*block);
+            bytes += u64::from(block.size);
             has_room
         };
         let blocks = blocks.into_iter().map(|(block, _)| block);
-        blocks.take_while(fits).collect()
+        blocks.take(BLOCKS_PER_SLOT).take_while(fits).collect()
     }
 }

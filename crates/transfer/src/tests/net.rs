@@ -1,7 +1,8 @@
 //! A network for tests: real [`Transfer`]s, links with latency and bandwidth, and peers with
 //! faults.
 //!
-//! It also watches every peer: no block may be asked (want-block) of two peers at a time.
+//! It also watches every peer: no block may be asked (want-block) of two peers at a time, and no
+//! block may count against a peer that has sent no corrupt one.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,7 @@ pub(super) struct Host {
     up_free: Time,
     down_free: Time,
     rng: Rng,
+    has_corrupted: bool,
     asked: BTreeMap<Cid, BTreeSet<Peer>>,
     pub(super) arrived: Vec<(Cid, Peer)>,
     pub(super) done: Vec<(Operation, FetchSummary, Time)>,
@@ -110,6 +112,7 @@ impl Net {
             up_free: Time::ZERO,
             down_free: Time::ZERO,
             rng: Rng::new(self.hosts.len() as u64),
+            has_corrupted: false,
             asked: BTreeMap::new(),
             arrived: Vec::new(),
             done: Vec::new(),
@@ -163,6 +166,14 @@ impl Net {
             }
             self.now = time;
             self.happen(peer, what);
+        }
+        for (peer, account) in self
+            .hosts
+            .iter()
+            .flat_map(|it| it.transfer.ledger().accounts())
+        {
+            let has_corrupted = self.hosts[peer.index()].has_corrupted;
+            assert!(account.unasked == 0 || has_corrupted, "{peer} is blamed");
         }
     }
 
@@ -245,6 +256,7 @@ impl Net {
             Fault::Mute => true,
             Fault::Lossy(share) => sender.rng.chance(share),
             Fault::Corrupt => {
+                sender.has_corrupted = true;
                 message
                     .blocks
                     .iter_mut()
@@ -253,7 +265,7 @@ impl Net {
             }
             Fault::Boastful => {
                 message.presences.iter_mut().for_each(|it| it.have = true);
-                message.pending_bytes = crate::message::BUSY;
+                message.pending_bytes = wire::Load::Busy.pending_bytes();
                 bytes > 0
             }
             _ => false,

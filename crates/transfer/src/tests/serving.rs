@@ -7,7 +7,7 @@ use peerglass_store::Cid;
 use proptest::prelude::*;
 
 use super::leaf;
-use crate::message::MEMBER_PRIORITIES;
+use crate::wire::Signal;
 use crate::{Block, Config, Event, Local, Message, Presence, Timer, Transfer, Want, WantKind};
 
 const A: Peer = Peer(1);
@@ -132,7 +132,7 @@ fn cancel(n: u32) -> Want {
 #[test]
 fn a_single_member_is_a_taker_until_it_has_answered_each_have() {
     let mut bench = Bench::new();
-    let have = |n| want(leaf(n), WantKind::Have, MEMBER_PRIORITIES.start);
+    let have = |n| want(leaf(n), WantKind::Have, Signal::Member.want_priority(1));
     bench.wants(A, true, vec![have(1), have(2)]);
     bench.local(leaf(1), Some(1 << 20));
     bench.local(leaf(2), Some(1 << 20));

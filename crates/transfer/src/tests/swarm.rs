@@ -8,8 +8,7 @@ use proptest::prelude::*;
 
 use super::net::{Fault, Net};
 use super::{Dag, leaf};
-use crate::session::Session;
-use crate::{Config, FetchError, RAW};
+use crate::{FetchError, RAW};
 
 const RATE: u64 = 2_500_000;
 const SEEDER: Peer = Peer(0);
@@ -93,24 +92,6 @@ fn a_member_that_offers_everything_and_sends_nothing_delays_the_others_by_little
         seconds(&net, 7)
     });
     assert!(lying < 1.3 * honest, "{lying} s against {honest} s");
-}
-
-#[test]
-fn a_fetch_declines_a_slow_uploader_only_if_its_block_would_come_last() {
-    let seconds = Duration::from_secs;
-    // It has taken a second for each of 20 blocks.
-    let mut fetch = Session::new(0, leaf(0), Time::ZERO, &Config::default());
-    fetch.summary.bytes = 20 << 20;
-    fetch.time_leaf(seconds(1));
-    let declines = |fetch: &mut Session, open, upload_time| {
-        fetch.open = open;
-        fetch.outruns(seconds(upload_time), 1 << 20, Time::ZERO + seconds(20))
-    };
-    assert!(!declines(&mut fetch, 1, 4), "more blocks may follow");
-    fetch.walk.next(1);
-    assert!(declines(&mut fetch, 1, 4) && declines(&mut fetch, 16, 4));
-    assert!(!declines(&mut fetch, 18, 4), "the others take longer");
-    assert!(!declines(&mut fetch, 1, 1), "it is as fast as the others");
 }
 
 #[test]

@@ -391,7 +391,10 @@ fn a_cancel_reports_an_upload_time_after_decoding_only_if_it_did_before() {
             ..Message::default()
         };
         let frame = WireMessage::decode(&body(&head(&message))).unwrap();
-        let time = frame.into_message([]).wants[0].upload_time();
+        let time = match Signal::of(&frame.into_message([]).wants[0]) {
+            Signal::UploadTime(time) => Some(time),
+            _ => None,
+        };
         assert_eq!(time.map(|it| it.as_millis()), millis);
     }
 }

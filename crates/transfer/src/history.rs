@@ -1,0 +1,68 @@
+//! [`History`]: the blocks that this peer has wanted, and wants no longer.
+//!
+//! A block travels without its CID, so corrupt bytes arrive as a block with another hash. Only a
+//! block that was never wanted proves corruption. Any other may answer a want that has since been
+//! cancelled, repeated or answered by another source.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use peerglass_core::Time;
+use peerglass_store::Cid;
+
+/// A block is remembered for at least this long, and for at least [`WANTS`] later ones. The largest
+/// window of a stream drains in a quarter of this time on the slowest link.
+const TIME: Duration = Duration::from_secs(3600);
+const WANTS: usize = 1 << 16;
+/// Beyond this many later wants, the time does not count. That bounds the memory.
+const MOST: usize = 1 << 21;
+
+/// Two generations of fingerprints. A collision excuses a corrupt block, and never accuses a peer.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct History {
+    newer: BTreeSet<u32>,
+    older: BTreeSet<u32>,
+    /// When `newer` began.
+    since: Time,
+}
+
+impl History {
+    pub(crate) fn insert(&mut self, cid: &Cid, now: Time) {
+        let is_old = self.newer.len() >= WANTS && now.since(self.since) >= TIME;
+        if is_old || self.newer.len() >= MOST {
+            self.older = core::mem::take(&mut self.newer);
+            self.since = now;
+        }
+        self.newer.insert(fingerprint(cid));
+    }
+
+    pub(crate) fn contains(&self, cid: &Cid) -> bool {
+        let fingerprint = fingerprint(cid);
+        self.newer.contains(&fingerprint) || self.older.contains(&fingerprint)
+    }
+}
+
+/// Uses the digest alone, which is the same for every version and codec of a block's CID.
+fn fingerprint(cid: &Cid) -> u32 {
+    let last = cid.hash().digest().iter().rev().take(4);
+    last.fold(0, |all, byte| all << 8 | u32::from(*byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::leaf;
+
+    #[test]
+    fn a_block_is_forgotten_only_after_both_the_time_and_the_number_of_wants() {
+        for (wants, hours, is_kept) in [(3, 0, true), (0, 9, true), (1, 9, true), (3, 9, false)] {
+            let mut history = History::default();
+            let wants = 1 + wants * WANTS as u32;
+            for number in 0..wants {
+                history.insert(&leaf(number), Time::ZERO + TIME * hours / wants * number);
+            }
+            assert_eq!(history.contains(&leaf(0)), is_kept, "{wants} {hours}");
+            assert!(!history.contains(&leaf(wants)));
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! [`Uplink`]: the pace of an uploader's offers.
+//!
+//! A block is of use to others only when it is complete, so an upload should have the uplink to
+//! itself. But uploads must also fill the uplink, even if each receiver is slow or far away. As in
+//! BBR, offers are therefore paced at a gain times the highest rate that was acknowledged:
+//!
+//! | bottleneck | with a faster pace | uploads at once |
+//! |---|---|---|
+//! | this peer's uplink | each takes longer, which lowers the gain | one or two |
+//! | latency, or the receivers' downlinks | the rate rises, and the pace with it | as many as fit |
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Peer, Time};
+
+use crate::pace::{per_second, span};
+
+/// The bytes that one receiver is offered at once: a large block, or many small ones.
+pub(super) const SLOT: u64 = 1 << 20;
+/// The gain after an upload that no other has slowed down, and the least one, which drains a queue.
+const PROBE_GAIN: f64 = 1.3;
+const DRAIN_GAIN: f64 = 0.9;
+/// The number of acknowledged offers over which the rate is measured.
+const SAMPLES: usize = 32;
+/// Below this time, disks and schedulers decide how long a block takes.
+const SHORTEST: Duration = Duration::from_millis(20);
+/// The timeout of an offer while nothing is measured.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout, as a multiple of the shortest time from an offer to its acknowledgement.
+const TIMEOUT: u32 = 4;
+/// After this many times the timeout, the measurement starts over, because links change.
+const LIFETIME: u32 = 16;
+/// From this [lead](Uplink::lead) on, members hardly pass blocks on.
+const LEAD: u8 = 4;
+
+#[derive(Clone, Debug)]
+pub(super) struct Uplink {
+    /// The age at which an offer no longer holds up others.
+    pub(super) timeout: Duration,
+    /// The shortest time from an offer to its want.
+    round_trip: Duration,
+    /// The acknowledged bytes of the latest offers.
+    samples: BTreeMap<(Time, Peer), u64>,
+    measured: Option<Measured>,
+    /// Rises with each block that a member gets from us, and falls with those from elsewhere.
+    lead: u8,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Measured {
+    since: Time,
+    /// The highest rate of all uploads together, and of a single one, in bytes a second.
+    rate: u64,
+    single_rate: u64,
+    gain: f64,
+    /// The number of uploads that fill the uplink.
+    uploads: f64,
+}
+
+impl Default for Uplink {
+    fn default() -> Self {
+        Self {
+            timeout: FIRST_TIMEOUT,
+            round_trip: Duration::MAX,
+            samples: BTreeMap::new(),
+            measured: None,
+            lead: 0,
+        }
+    }
+}
+
+impl Uplink {
+    pub(super) fn on_accepted(&mut self, round_trip: Duration) {
+        self.round_trip = self.round_trip.min(round_trip);
+    }
+
+    /// `peer` has acknowledged `bytes` that were `offered` to it.
+    pub(super) fn on_acknowledged(&mut self, peer: Peer, offered: Time, bytes: u64, now: Time) {
+        self.lead = (self.lead + 1).min(2 * LEAD);
+        let took = now.since(offered);
+        // An offer and its want take one round trip, and the block and its acknowledgement another.
+        let round_trips = self.round_trip.saturating_mul(2).min(took / 2);
+        let rate_since = |start: Time, bytes| {
+            let time = now.since(start).saturating_sub(round_trips);
+            per_second(bytes, time.max(SHORTEST))
+        };
+        let of_offer = self.samples.entry((offered, peer)).or_default();
+        *of_offer += bytes;
+        let single_rate = rate_since(offered, *of_offer);
+        if self.samples.len() > SAMPLES {
+            self.samples.pop_first();
+        }
+        // Only blocks that were both offered and acknowledged in an interval count, so that
+        // acknowledgements in a burst cannot suggest more than the uplink has carried.
+        let mut sum = 0;
+        let rates = self.samples.iter().rev().map(|((start, _), bytes)| {
+            sum += bytes;
+            rate_since(*start, sum)
+        });
+        let is_recent = |it: &Measured| now.since(it.since) < LIFETIME * self.timeout;
+        let mut it = self.measured.filter(is_recent).unwrap_or(Measured {
+            since: now,
+            ..Measured::default()
+        });
+        it.rate = rates.fold(it.rate.max(single_rate), u64::max);
+        it.single_rate = it.single_rate.max(single_rate);
+        let (alone, on_link) = (span(SLOT, it.single_rate), span(SLOT, it.rate));
+        let speed = single_rate as f64 / it.single_rate as f64;
+        // A far receiver takes round trips to reach its full rate, which is then measured too low.
+        let far = round_trips.div_duration_f64(round_trips + on_link);
+        it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + far;
+        it.uploads = (round_trips + alone).div_duration_f64(on_link);
+        self.measured = Some(it);
+        // The time that a few small blocks suggest for a slot is far too long.
+        self.timeout = TIMEOUT
+            * (round_trips + alone)
+                .min(took.max(FIRST_TIMEOUT / TIMEOUT))
+                .max(TIMEOUT * SHORTEST);
+    }
+
+    /// A member gets a block from another source.
+    pub(super) fn on_cancel(&mut self) {
+        self.lead = self.lead.saturating_sub(2);
+    }
+
+    /// Offers have timed out. If the uplink is that slow, more uploads would make it worse. Members
+    /// that stall cause timeouts too, so their effect is bounded.
+    pub(super) fn on_timeout(&mut self) {
+        self.timeout = (2 * self.timeout)
+            .min(TIMEOUT * FIRST_TIMEOUT)
+            .max(self.timeout);
+    }
+
+    /// Returns how long after an offer of `bytes` the next may follow.
+    pub(super) fn spacing(&self, bytes: u64) -> Duration {
+        let paced = |it: Measured| span(bytes, (self.boost() * it.gain * it.rate as f64) as u64);
+        self.measured.map_or(self.timeout, paced)
+    }
+
+    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast.
+    pub(super) fn limit(&self) -> u64 {
+        let uploads = self
+            .measured
+            .map_or(0.0, |it| 2.0 * self.boost() * it.uploads);
+        ((1.0 + uploads) * SLOT as f64) as u64
+    }
+
+    /// Returns a factor on the pace and the limit. If members hardly pass blocks on, finishing one
+    /// early gains nothing, and only a full uplink counts.
+    fn boost(&self) -> f64 {
+        if self.lead >= LEAD { 2.0 } else { 1.0 }
+    }
+
+    /// Returns how long a [`SLOT`] takes on the uplink. On a slow one, the first offers time out
+    /// long before one is acknowledged, and the timeout is the estimate.
+    pub(super) fn upload_time(&self) -> Option<Duration> {
+        match self.measured {
+            Some(it) => Some(span(SLOT, it.rate).min(self.timeout / TIMEOUT)),
+            None => (self.timeout > FIRST_TIMEOUT).then_some(self.timeout),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STEP: Duration = Duration::from_millis(10);
+
+    /// Offers slots for a minute on an uplink that sends one a second, to receivers that each take
+    /// at most `downlink` slots a second. Returns the utilisation and the mean number of uploads
+    /// in the second half.
+    fn serve(downlink: f64, is_passed_on: bool) -> (f64, f64) {
+        let (mut uplink, mut next) = (Uplink::default(), Time::ZERO);
+        let mut uploads: Vec<(Time, f64)> = Vec::new();
+        let (mut sent, mut count) = (0.0, 0);
+        for step in 0..6000 {
+            let now = Time::ZERO + STEP * step;
+            if uploads.is_empty() || now >= next && (uploads.len() as u64) * SLOT < uplink.limit() {
+                uplink.on_accepted(Duration::ZERO);
+                uploads.push((now, 1.0));
+                next = now + uplink.spacing(SLOT);
+            }
+            let share = downlink.min(1.0 / uploads.len() as f64) * STEP.as_secs_f64();
+            if step >= 3000 {
+                sent += share * uploads.len() as f64;
+                count += uploads.len();
+            }
+            uploads.iter_mut().for_each(|(_, left)| *left -= share);
+            for (offered, _) in uploads.extract_if(.., |(_, left)| *left <= 0.0) {
+                uplink.on_acknowledged(Peer(0), offered, SLOT, now + STEP);
+                if is_passed_on {
+                    uplink.on_cancel();
+                }
+            }
+        }
+        (sent / 30.0, count as f64 / 3000.0)
+    }
+
+    #[test]
+    fn the_uplink_is_filled_with_few_more_uploads_than_that_takes() {
+        for downlink in [2.0, 1.0, 0.5] {
+            let (utilisation, uploads) = serve(downlink, true);
+            assert!(utilisation > 0.9, "{downlink}: {utilisation}");
+            assert!(uploads < 2.0 / downlink.min(1.0), "{downlink}: {uploads}");
+        }
+    }
+
+    #[test]
+    fn the_uplink_is_full_if_members_pass_nothing_on() {
+        for downlink in [2.0, 0.5, 0.3] {
+            let (utilisation, _) = serve(downlink, false);
+            assert!(utilisation > 0.99, "{downlink}: {utilisation}");
+        }
+    }
+
+    #[test]
+    fn acknowledgements_in_a_burst_suggest_no_more_than_the_uplink_has_carried() {
+        let mut uplink = Uplink::default();
+        uplink.on_accepted(Duration::ZERO);
+        // Four uploads begin a second apart, and share the uplink until they end together.
+        for second in 0..4 {
+            uplink.on_acknowledged(Peer(0), Time::from_secs(second), SLOT, Time::from_secs(4));
+        }
+        assert_eq!(uplink.upload_time(), Some(Duration::from_secs(1)));
+    }
+
+    #[test]
+    fn timeouts_give_the_upload_time_only_until_a_block_is_acknowledged() {
+        let mut uplink = Uplink::default();
+        assert_eq!(uplink.upload_time(), None);
+        let guesses = [(); 3].map(|()| {
+            uplink.on_timeout();
+            uplink.upload_time().unwrap().as_secs()
+        });
+        assert_eq!(guesses, [8, 16, 16]);
+        uplink.on_accepted(Duration::ZERO);
+        uplink.on_acknowledged(Peer(0), Time::from_secs(1), SLOT, Time::from_secs(3));
+        uplink.on_timeout();
+        assert_eq!(uplink.upload_time(), Some(Duration::from_secs(2)));
+    }
+}
