@@ -116,7 +116,7 @@ def temporary_folder(prefix: str = "peerglass-") -> tempfile.TemporaryDirectory[
 class HeldFolder:
     """A temporary folder that lasts until `cleanup()`, or until nothing refers to it.
 
-    Nobody closes a run, so the latter is no mistake and issues no `ResourceWarning`.
+    A run is never closed, so the latter is no mistake and issues no `ResourceWarning`.
     """
 
     def __init__(self) -> None:

@@ -193,7 +193,7 @@ impl Link {
         (unheard + self.wasted.since(now)).min(LONGEST_PENALTY)
     }
 
-    /// A block of `size` bytes came twice. The time that it took is added to the source's estimates.
+    /// A block of `size` bytes came twice. Twice its time is added to the source's estimates.
     pub(crate) fn on_waste(&mut self, size: u32, now: Time, config: &Config) {
         let time = span(size.into(), self.rate().unwrap_or(config.rate_assumed));
         self.wasted = (self.wasted.max(now) + 2 * time).min(now + LONGEST_PENALTY);

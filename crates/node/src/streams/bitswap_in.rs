@@ -3,7 +3,7 @@
 //!
 //! A block is hashed and stored before the protocol hears of it (contract, "bulk data does not
 //! travel through protocols"), on threads made for blocking. Only blocks that were asked of this
-//! peer are stored, so nobody can fill our disk; others are hashed and reported, and the protocol
+//! peer are stored, so no peer can fill our disk. Others are hashed and reported, and the protocol
 //! judges them.
 //!
 //! ```text

@@ -10,8 +10,8 @@ use super::{Client, Env};
 use crate::link::{Link, Usual};
 use crate::schedule::{Outstanding, Review, review};
 
-/// While more than this many wants wait, only so many at each source are reviewed. The others follow
-/// them.
+/// While more than this many wants wait, the review covers at most this many at each source. The
+/// others arrive after them.
 const WATCHED: usize = 8;
 
 impl Client {
