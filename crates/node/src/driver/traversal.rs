@@ -185,12 +185,19 @@ impl Traversal {
                     pending::<()>().await;
                 };
                 let ([first, second], before) = (rngs, [ours, theirs]);
+                let moved = async {
+                    theirs = exchange_again(&relayed).await?;
+                    let now = [*nat.status.borrow(), theirs];
+                    follow_move(&relayed, peer, before, now).await
+                };
                 tokio::select! {
                     () = punch(before, first) => {}
-                    Some(now) = follow_move(&nat, &relayed, peer, before) => punch(now, second).await,
+                    Some(now) = moved => punch(now, second).await,
                 }
             };
             let _ = timeout(ATTEMPT, attempt).await;
+            // A node that has just started may have had too few reports at the beginning.
+            let ours = *nat.status.borrow();
             let failure = NoDirectPath { peer, ours, theirs };
             let _ = inputs.send(Input::NoDirectPath(failure)).await;
         };
@@ -260,21 +267,27 @@ impl Traversal {
     }
 }
 
-/// Dials `id` if either side finds that its public address is no longer that of `before`. Returns
-/// both sides as they are then.
-async fn follow_move(
-    nat: &Nat,
-    link: &Link,
-    id: PeerId,
-    before: [NatStatus; 2],
-) -> Option<[NatStatus; 2]> {
+/// Checks the public address, and returns the peer's status after its own check.
+async fn exchange_again(link: &Link) -> Option<NatStatus> {
     sleep(CHECK[0]).await;
     link.send(Input::Later(Later::CheckAddress)).await.ok()?;
     sleep(CHECK[1]).await;
     let theirs = exchange::read(link.open(exchange::PROTOCOL).await.ok()?).await;
+    theirs.public_address.map(|_| theirs)
+}
+
+/// Dials `id` and returns `now`, if the public address of either side is not that of `before`.
+async fn follow_move(
+    link: &Link,
+    id: PeerId,
+    before: [NatStatus; 2],
+    now: [NatStatus; 2],
+) -> Option<[NatStatus; 2]> {
     let ip = |status: NatStatus| status.public_address.map(|it| *it.ip());
-    let remote = quic::multiaddr(theirs.public_address?.into());
-    let now = Some([*nat.status.borrow(), theirs]).filter(|now| now.map(ip) != before.map(ip))?;
+    if now.map(ip) == before.map(ip) {
+        return None;
+    }
+    let remote = quic::multiaddr(now[1].public_address?.into());
     link.send(Input::Moved { id, remote }).await.ok()?;
     Some(now)
 }
