@@ -25,7 +25,7 @@ use crate::outbox::Outbox;
 use crate::server::Server;
 use crate::session::{Session, Verdict, operation};
 use crate::source::{Blocks, Gone, Source};
-use crate::want::{Phase, Wants};
+use crate::want::{Phase, Want, Wants};
 use crate::{Config, Event, FetchError, Local, RAW, Timer, Transfer};
 
 /// How often the driver is asked for the links of a block that arrived before it counts as lost.
@@ -201,10 +201,9 @@ impl Client {
     /// The block is here and its links are known: it is wanted no more, and the walks go on.
     /// `found` is its size if it was here before.
     fn resolve(&mut self, cid: Cid, links: Vec<Cid>, found: Option<u32>, env: &mut Env<'_, '_>) {
-        let Some(want) = self.wants.remove(&cid) else {
+        let Some(want) = self.retire(&cid, env) else {
             return;
         };
-        self.withdraw(&cid, &want.told, env);
         for (fetch, links) in want.fetches.iter().zip(repeat_n(links, want.fetches.len())) {
             self.advance(*fetch, &cid, links, want.phase, found, env);
         }
@@ -372,16 +371,23 @@ impl Client {
             return;
         };
         want.fetches.retain(|fetch| *fetch != number);
-        if want.fetches.is_empty()
-            && let Some(want) = self.wants.remove(cid)
-        {
-            self.withdraw(cid, &want.told, env);
+        if want.fetches.is_empty() {
+            self.retire(cid, env);
         }
+    }
+
+    /// Moves a want to the history, and cancels it everywhere.
+    fn retire(&mut self, cid: &Cid, env: &mut Env<'_, '_>) -> Option<Want> {
+        let want = self.wants.remove(cid)?;
+        if want.phase != Phase::Looking {
+            self.history.insert(cid, env.cx.now());
+        }
+        self.withdraw(cid, &want.told, env);
+        Some(want)
     }
 
     /// Cancels a want at `peers`. Its block may still come.
     fn withdraw(&mut self, cid: &Cid, peers: &[Peer], env: &mut Env<'_, '_>) {
-        self.history.insert(cid, env.cx.now());
         for peer in peers {
             env.out.cancel(*peer, *cid);
             if let Some(link) = self.links.get_mut(peer) {

@@ -43,6 +43,8 @@ pub(crate) struct Want {
     pub(crate) phase: Phase,
     /// At whom a want-block is outstanding.
     pub(crate) asked: Option<Peer>,
+    /// Who has had a want-block for it. A cancel may have crossed the block.
+    pub(crate) asked_before: Peers,
     /// Whose wantlist has it.
     pub(crate) told: Peers,
     /// Who does not have it or failed, in this round.
@@ -57,6 +59,12 @@ pub(crate) struct Want {
 }
 
 impl Want {
+    /// Whether it takes its block from `peer`. A driver need not store a block from any other.
+    pub(crate) fn accepts(&self, peer: Peer) -> bool {
+        self.phase == Phase::Wanted
+            && (self.told.contains(&peer) || self.asked_before.contains(&peer))
+    }
+
     /// The place of a want where rare ones come first: the number of peers that said HAVE in the
     /// highest byte, and then the DAG order.
     fn rank(&self) -> u64 {
@@ -110,6 +118,7 @@ impl Wants {
             fetches: SmallVec::from_slice(&[fetch]),
             phase: Phase::Looking,
             asked: None,
+            asked_before: Peers::new(),
             told: Peers::new(),
             tried: Peers::new(),
             late: Peers::new(),

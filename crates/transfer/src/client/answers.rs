@@ -11,12 +11,13 @@ use crate::want::{self, Phase};
 use crate::{Block, Event, Message, RAW};
 
 impl Client {
-    /// Handles a block that the driver has hashed. Returns whether it was wanted.
+    /// Handles a block that the driver has hashed. Returns whether it was wanted from its sender.
     pub(crate) fn on_block(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) -> bool {
         let (now, config) = (env.cx.now(), env.config());
         env.ledger.received(from, block.size, now, config.ledger);
-        let is_wanted = self.is_wanted(&block.cid);
-        if !is_wanted && !self.history.contains(&block.cid) {
+        let want = self.wants.get(&block.cid);
+        let is_wanted = want.is_some_and(|it| it.accepts(from));
+        if want.is_none() && !self.history.contains(&block.cid) {
             self.corrupt(from, block, env);
             return false;
         }
@@ -106,7 +107,7 @@ impl Client {
         }
     }
 
-    /// The block is no longer wanted. That is waste, but no offence: a cancel may have crossed it.
+    /// The block is not wanted from its sender. That is waste, but no offence: a cancel may have crossed it.
     fn duplicate(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         if let Some(link) = self.links.get_mut(&from) {
             link.on_waste(block.size, env.cx.now(), env.config());

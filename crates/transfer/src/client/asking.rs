@@ -151,6 +151,7 @@ impl Client {
             return;
         };
         want.asked = Some(peer);
+        want::add(&mut want.asked_before, peer);
         want::add(&mut want.told, peer);
         let priority = link.next_priority(want.is_offered);
         env.out.want(peer, cid, WantKind::Block, priority, fresh);
