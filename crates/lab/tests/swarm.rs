@@ -179,7 +179,7 @@ fn the_last_receiver_finishes_near_the_bound_with_few_duplicates() {
             // Early receivers yield to latecomers, and so take longer.
             let most = match receivers {
                 30.. => 1.8,
-                _ if seconds_apart > 0.0 => 1.65,
+                _ if seconds_apart > 0.0 => 1.55,
                 _ => 1.5,
             };
             for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
@@ -213,7 +213,7 @@ fn new_blocks_do_not_wait_at_members_with_slow_uplinks() {
         let swarm = Swarm::of(receivers)
             .with(&format!("1..{half}"), -1.0, &throttle(5.0))
             .with(&format!("{half}..{all}"), -1.0, &throttle(40.0));
-        let most = if receivers < 30 { 1.4 } else { 1.6 };
+        let most = if receivers < 30 { 1.4 } else { 1.55 };
         for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
             assert_eq!(it.whole, receivers);
             assert!(it.longest < most && it.duplicates < 0.1, "{it:?}");
@@ -232,7 +232,7 @@ fn new_blocks_do_not_wait_at_newcomers_whose_uplinks_are_unknown() {
     let runs = Vec::from_iter((0..sized(2, 10)).map(|seed| swarm.run(seed)));
     let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
     assert!(runs.iter().all(|it| it.whole == 30), "{runs:?}");
-    assert!(mean < 1.4, "{runs:?}");
+    assert!(mean < 1.33, "{runs:?}");
 }
 
 #[test]
@@ -346,18 +346,28 @@ fn pauses_and_slow_drivers_make_no_honest_peer_an_offender() {
 }
 
 #[test]
-fn slow_uplinks_cost_at_most_a_tenth_more_than_the_sender_alone() {
-    for round_trip_ms in [1.0, 50.0] {
-        let [together, alone] = [true, false].map(|meet| {
-            let swarm = Swarm {
-                meet,
-                round_trip_ms,
-                ..Swarm::of(4).with("1..5", -1.0, &throttle(0.5))
-            };
-            swarm.run(1)
-        });
-        assert_eq!((together.whole, alone.whole), (4, 4));
-        assert!(together.longest < 1.1 * alone.longest, "{together:?}");
+fn a_swarm_of_slow_receivers_is_about_as_fast_as_the_sender_alone() {
+    let slow_uplinks = Swarm::of(4).with("1..5", -1.0, &throttle(0.5));
+    let slow_downlinks = Swarm {
+        down: 20.0,
+        ..Swarm::of(4).with("0..1", -1.0, &throttle(100.0))
+    };
+    for (swarm, most) in [(slow_uplinks, 1.02), (slow_downlinks, 1.15)] {
+        for round_trip_ms in [1.0, 50.0] {
+            let [together, alone] = [true, false].map(|meet| {
+                let swarm = Swarm {
+                    meet,
+                    round_trip_ms,
+                    ..swarm.clone()
+                };
+                swarm.run(1)
+            });
+            assert_eq!((together.whole, alone.whole), (4, 4));
+            assert!(
+                together.longest < most * alone.longest,
+                "{together:?} {alone:?}"
+            );
+        }
     }
 }
 

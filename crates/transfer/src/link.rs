@@ -133,6 +133,12 @@ impl Link {
         self.partial.map(|it| it.rate).or(self.pace.rate())
     }
 
+    /// Whether its rate is known, and is not that of a connection in slow start.
+    pub(crate) fn has_steady_rate(&self) -> bool {
+        let has_guess = self.pace.rate().is_some();
+        self.pace.is_measured() || self.partial.map_or(has_guess, |it| !it.is_rising)
+    }
+
     pub(crate) fn window(&self) -> u32 {
         self.window
     }

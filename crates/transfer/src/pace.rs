@@ -97,6 +97,8 @@ pub(crate) struct Partial {
     pub(crate) bytes: u64,
     /// Bytes a second, over the last few reports.
     pub(crate) rate: u64,
+    /// Whether the rate has just grown by a quarter, as it does in the transport's slow start.
+    pub(crate) is_rising: bool,
 }
 
 impl Partial {
@@ -110,6 +112,7 @@ impl Partial {
             at: now,
             bytes,
             rate,
+            is_rising: before.is_none_or(|it| rate > it.rate + it.rate / 4),
         }
     }
 }

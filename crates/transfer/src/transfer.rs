@@ -230,7 +230,8 @@ impl Transfer {
             .send(cx.now(), cx.config(), &mut self.ledger, &mut self.outbox);
         self.server.look_up(&mut self.lookups, cx);
         let is_sending = |peer| self.client.awaits_member(peer);
-        self.server.offer(is_sending, &mut self.outbox, cx);
+        let is_seeder = self.client.fetches() == 0;
+        (self.server).offer(is_seeder, is_sending, &mut self.outbox, cx);
         let held = self.outbox.flush(self.lookups.len() > 0, cx);
         if held && !core::mem::replace(&mut self.flushing, true) {
             cx.wake_in(cx.config().coalesce, Timer::Flush);

@@ -64,7 +64,7 @@ impl Client {
             Duration::MAX
         } else if is_overdue {
             usual.now.since(ask.at)
-        } else if link.rate().is_some() {
+        } else if link.has_steady_rate() {
             link.arrival(index, usual).since(usual.now)
         } else {
             // Only a measurement can show that a source is slow.
@@ -79,12 +79,14 @@ impl Client {
             // Without streams, a source has sent all its blocks before a cancel arrives.
             Some(cost(link.asks().len()))
         };
+        // A guess may be on its way until the first report of its bytes is overdue.
+        let may_move = want.moves < usual.config.moves && (is_overdue || !is_guess);
         let outstanding = Outstanding {
             source,
             left,
             is_overdue,
             duplicate_cost,
-            gain: match want.moves < usual.config.moves {
+            gain: match may_move {
                 true => usual.config.move_gain,
                 false => Duration::MAX,
             },

@@ -64,11 +64,13 @@ impl Server {
     /// Offers blocks while the uplink has room. A peer `is_sending` if we wait for a block from it.
     pub(crate) fn offer(
         &mut self,
+        is_seeder: bool,
         is_sending: impl Fn(Peer) -> bool,
         out: &mut Outbox,
         cx: &mut Cx<'_, Transfer>,
     ) {
         let (now, config) = (cx.now(), cx.config());
+        self.offers.uplink.is_seeder = is_seeder;
         self.offers.expire(now);
         while let Some(peer) = self.next(&is_sending, now, config) {
             let (blocks, is_busy) = (self.choose(peer), self.offers.is_crowded());

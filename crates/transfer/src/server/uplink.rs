@@ -8,6 +8,9 @@
 //! |---|---|---|
 //! | this peer's uplink | each takes longer, which lowers the gain | one or two |
 //! | latency, or the receivers' downlinks | the rate rises, and the pace with it | as many as fit |
+//!
+//! A seeder doubles its pace while that raises the rate, as in BBR's startup. Members do not: each
+//! would begin with overlapping uploads, just when the first blocks have to spread.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -32,7 +35,9 @@ const TIMEOUT: u32 = 4;
 /// After this many times the timeout, the measurement starts over, because links change.
 const LIFETIME: u32 = 16;
 /// From this [lead](Uplink::lead) on, members hardly pass blocks on.
-const LEAD: u8 = 4;
+const LEAD: u8 = 2;
+/// A seeder's startup lasts while its rate grows by this factor.
+const GROWTH: f64 = 1.25;
 
 #[derive(Clone, Debug)]
 pub(super) struct Uplink {
@@ -45,6 +50,8 @@ pub(super) struct Uplink {
     measured: Option<Measured>,
     /// Rises with each block that a member gets from us, and falls with those from elsewhere.
     lead: u8,
+    /// Whether this peer fetches nothing itself.
+    pub(super) is_seeder: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,6 +63,9 @@ struct Measured {
     gain: f64,
     /// The number of uploads that fill the uplink.
     uploads: f64,
+    /// The rate when it last grew by [`GROWTH`], and whether that was with the latest block.
+    plateau: u64,
+    is_growing: bool,
 }
 
 impl Default for Uplink {
@@ -66,6 +76,7 @@ impl Default for Uplink {
             samples: BTreeMap::new(),
             measured: None,
             lead: 0,
+            is_seeder: false,
         }
     }
 }
@@ -77,7 +88,7 @@ impl Uplink {
 
     /// `peer` has acknowledged `bytes` that were `offered` to it.
     pub(super) fn on_acknowledged(&mut self, peer: Peer, offered: Time, bytes: u64, now: Time) {
-        self.lead = (self.lead + 1).min(2 * LEAD);
+        self.lead = (self.lead + 1).min(4 * LEAD);
         let took = now.since(offered);
         // An offer and its want take one round trip, and the block and its acknowledgement another.
         let round_trips = self.round_trip.saturating_mul(2).min(took / 2);
@@ -105,6 +116,10 @@ impl Uplink {
         });
         it.rate = rates.fold(it.rate.max(single_rate), u64::max);
         it.single_rate = it.single_rate.max(single_rate);
+        it.is_growing = it.rate as f64 > GROWTH * it.plateau as f64;
+        if it.is_growing {
+            it.plateau = it.rate;
+        }
         let (alone, on_link) = (span(SLOT, it.single_rate), span(SLOT, it.rate));
         let speed = single_rate as f64 / it.single_rate as f64;
         // A far receiver takes round trips to reach its full rate, which is then measured too low.
@@ -121,7 +136,7 @@ impl Uplink {
 
     /// A member gets a block from another source.
     pub(super) fn on_cancel(&mut self) {
-        self.lead = self.lead.saturating_sub(2);
+        self.lead = self.lead.saturating_sub(1);
     }
 
     /// Offers have timed out. If the uplink is that slow, more uploads would make it worse. Members
@@ -138,18 +153,23 @@ impl Uplink {
         self.measured.map_or(self.timeout, paced)
     }
 
-    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast.
+    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast. The boost
+    /// counts twice, because acknowledgements wait behind the uploads of slow members.
     pub(super) fn limit(&self) -> u64 {
-        let uploads = self
-            .measured
-            .map_or(0.0, |it| 2.0 * self.boost() * it.uploads);
+        let boost = self.boost() * self.boost();
+        let uploads = self.measured.map_or(0.0, |it| 2.0 * boost * it.uploads);
         ((1.0 + uploads) * SLOT as f64) as u64
     }
 
-    /// Returns a factor on the pace and the limit. If members hardly pass blocks on, finishing one
-    /// early gains nothing, and only a full uplink counts.
+    /// Returns a factor on the pace, for a seeder's startup and for a swarm whose members hardly
+    /// pass blocks on. There, finishing a block early gains nothing, and only a full uplink counts.
     fn boost(&self) -> f64 {
-        if self.lead >= LEAD { 2.0 } else { 1.0 }
+        let is_starting = self.is_seeder && self.measured.is_some_and(|it| it.is_growing);
+        if is_starting || self.lead >= LEAD {
+            2.0
+        } else {
+            1.0
+        }
     }
 
     /// Returns how long a [`SLOT`] takes on the uplink. On a slow one, the first offers time out
