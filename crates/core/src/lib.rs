@@ -53,6 +53,8 @@ pub mod describe;
 pub mod effect;
 #[doc(hidden)]
 pub mod escape;
+#[doc(hidden)]
+pub mod internal;
 pub mod key;
 pub mod layout;
 pub mod message;

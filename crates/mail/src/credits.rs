@@ -26,12 +26,14 @@ use self::attempt::Attempts;
 use self::spent::Spent;
 pub use self::ticket::{AccessTicket, InvalidTicket};
 pub use self::wire::Redemption;
-use crate::endpoint::{self, Endpoint, Event, Tag};
 use crate::keys::Public;
+use crate::layer;
 use crate::ledger::Ledger;
 pub use crate::ledger::allowance::Allowance;
 pub use crate::ledger::{CALLS, FORWARDED, HELD};
+use crate::mail::Mail;
 use crate::sample::Sample;
+use crate::talk::Tag;
 
 /// What the application asks of this layer.
 #[derive(Clone, Debug)]
@@ -93,14 +95,30 @@ pub(crate) struct Credits {
     attempts: Attempts,
 }
 
-impl Endpoint {
-    pub(crate) fn start_credits(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+impl Credits {
+    pub(crate) fn sample(&self, mail: &Mail, samples: &mut Vec<Sample>) {
+        mail.ledger.sample(samples);
+        let (help, accepted) = ("Access tickets accepted", self.spent.accepted());
+        samples.push(Sample::counter("tickets_accepted", help, accepted as f64));
+    }
+}
+
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Credits> {
+    fn timer(timer: Timer) -> Self::Timer;
+    fn reply(tag: Tag, reply: Reply) -> Self::Event;
+}
+
+type Layer<'a, P> = layer::Layer<'a, Credits, P>;
+
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn start(&mut self, saved: &Saved, cx: &mut Cx<'_, P>) {
         self.mail.ledger = Ledger::restore(saved, cx.now());
-        self.credits.spent = Spent::restore(saved);
+        self.state.spent = Spent::restore(saved);
     }
 
-    pub(crate) fn on_credits_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, Self>) {
-        let mail = &mut self.mail;
+    pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
+        let mail = &mut *self.mail;
         let outcome = match request {
             Request::SetAllowance(name, allowance) => {
                 return mail.ledger.set_allowance(&name, allowance, true, cx);
@@ -134,35 +152,10 @@ impl Endpoint {
         };
         reply(tag, outcome, cx);
     }
-
-    /// Charges `who` for `amount` of a resource, if its balance covers that.
-    ///
-    /// The error is the time after which it will, or [`Duration::MAX`] for never. A resource
-    /// without an allowance is free.
-    pub(crate) fn charge(
-        &mut self,
-        who: Public,
-        resource: &str,
-        amount: u64,
-        cx: &mut Cx<'_, Self>,
-    ) -> Result<(), Duration> {
-        let payer = self.mail.payer(who);
-        let charged = self.mail.ledger.charge(payer, resource, amount, cx);
-        if charged.is_err() {
-            self.mail.note_overflow("credit", cx);
-        }
-        charged.map_err(|wait| wait.unwrap_or(Duration::MAX))
-    }
-
-    pub(crate) fn sample_credits(&self, samples: &mut Vec<Sample>) {
-        self.mail.ledger.sample(samples);
-        let (help, accepted) = ("Access tickets accepted", self.credits.spent.accepted());
-        samples.push(Sample::counter("tickets_accepted", help, accepted as f64));
-    }
 }
 
-fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
-    cx.emit(Event::Reply(tag, endpoint::Reply::Credits(reply)));
+fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
+    cx.emit(P::reply(tag, reply));
 }
 
 impl Describe for Request {

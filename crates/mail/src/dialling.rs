@@ -27,13 +27,14 @@ use self::pins::Pins;
 pub use self::requests::{Failure, Reply, Request, Timer};
 use crate::arriving::{Arriving, Came};
 use crate::card::{Card, Hint};
-use crate::endpoint::{self, Endpoint, Headers, Tag};
 use crate::frame::{Frame, Message};
+use crate::headers::Headers;
 use crate::keys::Public;
+use crate::layer;
 use crate::mail::Mail;
 use crate::parcel::{Id, Item, Parcel};
 use crate::paths::Path;
-use crate::talk::Config;
+use crate::talk::{Config, Tag};
 
 /// Minimum interval between the attempts of a dial.
 const RETRY: Duration = Duration::from_millis(250);
@@ -88,11 +89,19 @@ impl Dialling {
     }
 }
 
-impl Endpoint {
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Dialling> {
+    fn timer(timer: Timer) -> Self::Timer;
+    fn reply(tag: Tag, reply: Reply) -> Self::Event;
+}
+
+type Layer<'a, P> = layer::Layer<'a, Dialling, P>;
+
+impl<P: Host> Layer<'_, P> {
     /// Restores the pins. A contact's card may lack the address at which it was dialled.
-    pub(crate) fn start_dialling(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
-        self.dialling.pins = Pins::restore(saved);
-        for (key, hint) in self.dialling.pins.addresses() {
+    pub(crate) fn start(&mut self, saved: &Saved, cx: &mut Cx<'_, P>) {
+        self.state.pins = Pins::restore(saved);
+        for (key, hint) in self.state.pins.addresses() {
             if let Some(paths) = self.mail.people.paths_mut(key)
                 && let Some(path) = cx.config().places.find(hint)
             {
@@ -101,12 +110,7 @@ impl Endpoint {
         }
     }
 
-    pub(crate) fn on_dialling_request(
-        &mut self,
-        tag: Tag,
-        request: Request,
-        cx: &mut Cx<'_, Self>,
-    ) {
+    pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
         match request {
             Request::Dial {
                 name,
@@ -114,7 +118,7 @@ impl Endpoint {
                 timeout,
             } => self.start_dial(tag, name, hints, timeout, cx),
             Request::Forget(name) => {
-                let was_pinned = self.dialling.pins.remove(&name, cx);
+                let was_pinned = self.state.pins.remove(&name, cx);
                 reply(tag, Reply::Forgotten(was_pinned), cx);
             }
             Request::Add(card) => self.with_mail(cx, |mail, cx| mail.adopt(card, None, cx)),
@@ -123,16 +127,16 @@ impl Endpoint {
             Request::MaxKeys(max) => self.mail.finished.max_keys = Some(max),
             Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
             Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
-            Request::Carriers => reply(tag, self.dialling.carriers(cx.config()), cx),
+            Request::Carriers => reply(tag, self.state.carriers(cx.config()), cx),
             Request::Card { is_private } => {
                 let has_it = !is_private || cx.config().has_private();
                 let card = has_it.then(|| self.mail.identity.card(is_private).clone());
                 reply(tag, Reply::Card(card), cx);
             }
-            Request::Unavailable(name, why) => self.dialling.unavailable.push((name, why)),
-            Request::CarrierStatus(at, Some(why)) => drop(self.dialling.down.insert(at, why)),
+            Request::Unavailable(name, why) => self.state.unavailable.push((name, why)),
+            Request::CarrierStatus(at, Some(why)) => drop(self.state.down.insert(at, why)),
             Request::CarrierStatus(at, None) => {
-                self.dialling.down.remove(&at);
+                self.state.down.remove(&at);
                 // Private work has had no other carrier, and must not wait out its backoff.
                 if cx.config().carrier(at).is_some_and(|it| it.is_private) {
                     self.with_mail(cx, |mail, cx| {
@@ -142,12 +146,12 @@ impl Endpoint {
                     });
                 }
             }
-            Request::DialFailed(path, why) => self.dialling.note_failure(path, &why),
+            Request::DialFailed(path, why) => self.state.note_failure(path, &why),
         }
     }
 
-    pub(crate) fn on_dialling_timer(&mut self, Timer::Retry(tag): Timer, cx: &mut Cx<'_, Self>) {
-        match self.dialling.dials.get(&tag) {
+    pub(crate) fn on_timer(&mut self, Timer::Retry(tag): Timer, cx: &mut Cx<'_, P>) {
+        match self.state.dials.get(&tag) {
             Some(dial) if cx.now() < dial.deadline => self.attempt_dial(tag, cx),
             Some(dial) => self.finish_dial(tag, Err(dial.timed_out()), cx),
             None => {}
@@ -155,15 +159,15 @@ impl Endpoint {
     }
 
     /// Sees every frame from a carrier, and returns those that are for the delivery layer.
-    pub(crate) fn intercept_for_dialling(
+    pub(crate) fn intercept(
         &mut self,
         from: Peer,
         message: Message,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Option<Message> {
         let (carrier, peer) = (message.carrier, from);
         let path = Path { carrier, peer };
-        let dials = self.dialling.dials.iter();
+        let dials = self.state.dials.iter();
         let tags = dials.filter_map(|(tag, dial)| dial.uses(path).then_some(*tag));
         let mut is_withheld = false;
         for tag in tags.collect::<Vec<_>>() {
@@ -185,14 +189,14 @@ impl Endpoint {
         name: String,
         hints: Vec<Hint>,
         timeout: Duration,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let find = |hint: Hint| cx.config().places.find(&hint).map(|path| (hint, path));
         let candidates: Vec<_> = hints.into_iter().filter_map(find).collect();
         if candidates.is_empty() {
             return reply(tag, Reply::Dialled(Err(Failure::NoCarrier)), cx);
         }
-        let pinned = self.dialling.pins.key(&name);
+        let pinned = self.state.pins.key(&name);
         let contact = pinned.and_then(|key| self.mail.people.get(key));
         let dial = Dial {
             name,
@@ -205,17 +209,17 @@ impl Endpoint {
             arriving: Arriving::default(),
             failures: BTreeMap::new(),
         };
-        self.dialling.dials.insert(tag, dial);
+        self.state.dials.insert(tag, dial);
         self.attempt_dial(tag, cx);
     }
 
     /// Asks for the card, repeats the challenge, and schedules the next attempt.
-    fn attempt_dial(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        let Some(dial) = self.dialling.dials.get(&tag) else {
+    fn attempt_dial(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        let Some(dial) = self.state.dials.get(&tag) else {
             return;
         };
         let delay = dial.retry_delay(cx.now(), cx.config());
-        cx.wake_in(delay, endpoint::Timer::Dialling(Timer::Retry(tag)));
+        cx.wake_in(delay, P::timer(Timer::Retry(tag)));
         let paths: Vec<Path> = dial.paths().collect();
         let (card, id) = (dial.card.clone(), dial.challenge);
         self.with_mail(cx, |mail, cx| {
@@ -228,8 +232,8 @@ impl Endpoint {
         });
     }
 
-    fn on_card_shown(&mut self, tag: Tag, card: &Card, path: Path, cx: &mut Cx<'_, Self>) {
-        let Some(dial) = self.dialling.dials.get_mut(&tag) else {
+    fn on_card_shown(&mut self, tag: Tag, card: &Card, path: Path, cx: &mut Cx<'_, P>) {
+        let Some(dial) = self.state.dials.get_mut(&tag) else {
             return;
         };
         if card.key == self.mail.identity.key() {
@@ -239,7 +243,7 @@ impl Endpoint {
             }
             return;
         }
-        if let Err(failure) = self.dialling.pins.check(&dial.name, card.key) {
+        if let Err(failure) = self.state.pins.check(&dial.name, card.key) {
             return self.finish_dial(tag, Err(failure), cx);
         }
         dial.is_card_shown = true;
@@ -251,36 +255,35 @@ impl Endpoint {
     }
 
     /// Completes the dial if `frame` completes the proof.
-    fn check_proof(&mut self, tag: Tag, frame: &Frame, path: Path, cx: &mut Cx<'_, Self>) {
-        let Some(dial) = self.dialling.dials.get_mut(&tag) else {
+    fn check_proof(&mut self, tag: Tag, frame: &Frame, path: Path, cx: &mut Cx<'_, P>) {
+        let Some(dial) = self.state.dials.get_mut(&tag) else {
             return;
         };
         let (Some(sealed), Some(card)) = (dial.reassemble(frame, path), dial.card.clone()) else {
             return;
         };
-        if !is_proof(&mut self.mail, &sealed, card.key, dial.challenge) {
+        if !is_proof(self.mail, &sealed, card.key, dial.challenge) {
             return;
         }
         // Another dial may have pinned the name in the meantime.
         let key = card.key;
-        let checked = self.dialling.pins.check(&dial.name, key);
+        let checked = self.state.pins.check(&dial.name, key);
         if checked.is_ok() {
             let hints = dial.hints_of(path.carrier);
-            self.dialling.pins.insert(&dial.name, key, hints, cx);
+            self.state.pins.insert(&dial.name, key, hints, cx);
             self.with_mail(cx, |mail, cx| mail.adopt(card, Some(path), cx));
         }
         self.finish_dial(tag, checked.map(|()| key), cx);
     }
 
-    fn finish_dial(&mut self, tag: Tag, result: Result<Public, Failure>, cx: &mut Cx<'_, Self>) {
-        self.dialling.dials.remove(&tag);
+    fn finish_dial(&mut self, tag: Tag, result: Result<Public, Failure>, cx: &mut Cx<'_, P>) {
+        self.state.dials.remove(&tag);
         reply(tag, Reply::Dialled(result), cx);
     }
 }
 
-fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
-    let reply = endpoint::Reply::Dialling(reply);
-    cx.emit(endpoint::Event::Reply(tag, reply));
+fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
+    cx.emit(P::reply(tag, reply));
 }
 
 impl Dial {

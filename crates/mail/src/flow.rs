@@ -7,10 +7,10 @@ use core::time::Duration;
 
 use peerglass_core::{Cx, Describe, Fields, Time};
 
-use crate::endpoint::{self, Endpoint, Tag};
 use crate::keys::Public;
-use crate::mail::Mail;
+use crate::layer;
 pub use crate::mail::admission::Outgoing;
+use crate::talk::Tag;
 
 /// What the application asks for.
 #[derive(Clone, Debug)]
@@ -48,8 +48,20 @@ pub enum Timer {
     Redeliver(u64),
 }
 
-impl Endpoint {
-    pub(crate) fn on_flow_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
+/// This layer has no state of its own.
+pub(crate) struct Flow;
+
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Flow> {
+    fn timer(timer: Timer) -> Self::Timer;
+    /// Reports the message with this number as done, if it is a job.
+    fn finish_job(layer: &mut Layer<'_, Self>, number: u64, cx: &mut Cx<'_, Self>);
+}
+
+type Layer<'a, P> = layer::Layer<'a, Flow, P>;
+
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn on_command(&mut self, command: Command, cx: &mut Cx<'_, P>) {
         match command {
             Command::Send {
                 ticket,
@@ -73,14 +85,14 @@ impl Endpoint {
                 let is_dead = dead_letter.is_some();
                 self.with_mail(cx, |mail, cx| mail.reject(number, dead_letter, cx));
                 if is_dead {
-                    self.finish_job(number, cx);
+                    P::finish_job(self, number, cx);
                 }
-                cx.wake_in(delay, endpoint::Timer::Flow(Timer::Redeliver(number)));
+                cx.wake_in(delay, P::timer(Timer::Redeliver(number)));
             }
         }
     }
 
-    pub(crate) fn on_flow_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, P>) {
         match timer {
             Timer::StopWaiting(at) => {
                 self.with_mail(cx, |mail, cx| mail.time_out_sends(at, cx));
@@ -90,17 +102,10 @@ impl Endpoint {
         }
     }
 
-    fn watch_waiting_sends(&mut self, cx: &mut Cx<'_, Self>) {
+    fn watch_waiting_sends(&mut self, cx: &mut Cx<'_, P>) {
         if let Some(at) = self.mail.admission.next_timer() {
-            let timer = endpoint::Timer::Flow(Timer::StopWaiting(at));
+            let timer = P::timer(Timer::StopWaiting(at));
             cx.wake_in(at.since(cx.now()), timer);
-        }
-    }
-
-    /// Gives the room that a handler has freed to the sends that wait for it.
-    pub(crate) fn after_mail_for_flow(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.mail.next_admitted(cx.config()).is_some() {
-            self.with_mail(cx, Mail::admit_sends);
         }
     }
 }

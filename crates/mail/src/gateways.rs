@@ -37,18 +37,20 @@ mod wire;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Cx, Describe, Fields, Operation, Peer};
+use bytes::Bytes;
+use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Time};
 
 use self::clients::Gateway;
 pub use self::policy::{Allow, Federation, FederationError};
 use self::uplinks::Uplink;
 use self::wire::Packet;
 pub use self::wire::{MAX_HOPS, reencode};
-use crate::endpoint::{self, Endpoint, Tag};
 use crate::keys::Public;
+use crate::layer;
 use crate::mail::control::Control;
 use crate::paths::is_route;
 use crate::sample::Sample;
+use crate::talk::Tag;
 
 /// What the application asks for.
 #[derive(Clone, Debug)]
@@ -157,47 +159,62 @@ impl Gateways {
     }
 }
 
-impl Endpoint {
-    pub(crate) fn on_gateways_request(
-        &mut self,
-        tag: Tag,
-        request: Request,
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Gateways> {
+    fn timer(timer: Timer) -> Self::Timer;
+    fn reply(tag: Tag, reply: Reply) -> Self::Event;
+    /// Passes on a signed service record that the gateway `via` has sent.
+    fn learn_service(
+        layer: &mut Layer<'_, Self>,
+        via: Public,
+        record: Bytes,
         cx: &mut Cx<'_, Self>,
-    ) {
+    );
+    /// Returns the service records for clients, each with its provider, name and counter.
+    fn forwardable_services(
+        layer: &Layer<'_, Self>,
+        is_private: bool,
+        now: Time,
+    ) -> Vec<(Public, String, u64, Bytes)>;
+}
+
+type Layer<'a, P> = layer::Layer<'a, Gateways, P>;
+
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
         let reply = match request {
             Request::Start(policy) => Reply::Started(self.start_gateway(policy, cx)),
             Request::Stop => return self.stop_gateway(cx),
             Request::Use(gateway) => return self.use_gateway(gateway, cx),
             Request::Leave(gateway) => return self.leave_gateway(gateway, cx),
-            Request::Routes => Reply::Routes(self.gateways.routes()),
+            Request::Routes => Reply::Routes(self.state.routes()),
         };
-        let reply = endpoint::Reply::Gateways(reply);
-        cx.emit(endpoint::Event::Reply(tag, reply));
+        cx.emit(P::reply(tag, reply));
     }
 
-    pub(crate) fn on_gateways_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, P>) {
         match timer {
             Timer::Hello(gateway, number) => self.keep_alive(gateway, number, cx),
             Timer::Check(gateway) => self.check_uplink(gateway, cx),
             Timer::Retry(gateway) => self.with_mail(cx, |mail, cx| mail.retry_routes(gateway, cx)),
             Timer::Advertise => {
-                self.gateways.is_advertise_due = false;
+                self.state.is_advertise_due = false;
                 self.advertise(cx);
             }
             Timer::Sweep => {
-                self.gateways.is_sweep_due = false;
+                self.state.is_sweep_due = false;
                 self.sweep_clients(cx);
             }
         }
     }
 
-    pub(crate) fn on_gateways_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_control(&mut self, control: Control, cx: &mut Cx<'_, P>) {
         // A tunnel inside a route would escape the hop limit.
         let Some(path) = control.path.filter(|path| !is_route(path.carrier)) else {
             return;
         };
         let from = control.from;
-        if let Some(uplink) = self.gateways.uplinks.get_mut(&from) {
+        if let Some(uplink) = self.state.uplinks.get_mut(&from) {
             uplink.check = None;
         }
         match Packet::decode(&control.body) {
@@ -223,17 +240,17 @@ impl Endpoint {
     }
 
     /// Tells clients and gateways that this peer is closing.
-    pub(crate) fn close_gateways(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn close(&mut self, cx: &mut Cx<'_, P>) {
         self.stop_gateway(cx);
-        while let Some(gateway) = self.gateways.uplinks.keys().next() {
+        while let Some(gateway) = self.state.uplinks.keys().next() {
             self.leave_gateway(*gateway, cx);
         }
     }
 
     /// Follows up on a call into the delivery layer.
-    pub(crate) fn after_mail_for_gateways(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn after_mail(&mut self, cx: &mut Cx<'_, P>) {
         let contacts = self.mail.people.revision();
-        if core::mem::replace(&mut self.gateways.contacts, contacts) != contacts {
+        if core::mem::replace(&mut self.state.contacts, contacts) != contacts {
             self.remove_former_contacts(cx);
             self.offer_routes(cx);
         }

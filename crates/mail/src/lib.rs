@@ -40,12 +40,13 @@
 //!
 //! # Modules
 //!
-//! Each level imports only those below it.
+//! Each level imports only those below it, and no layer imports another.
 //!
 //! | level | module | contents |
 //! |---|---|---|
-//! | layers | `endpoint` | [`Mail`] with the layers |
-//! | | `dialling`, `services`, `subscriptions`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
+//! | endpoint | `endpoint` | [`Mail`] with the layers, and the calls between them |
+//! | layers | `dialling`, `services`, `subscriptions`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
+//! | | `layer` | how a layer borrows delivery |
 //! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
 //! | | `admission`, `room` | sends that wait for room in the outbox, and in the receiver's inbox |
@@ -83,6 +84,7 @@ pub mod gateways;
 mod headers;
 mod keys;
 mod labels;
+mod layer;
 mod ledger;
 mod mail;
 mod outbox;

@@ -31,6 +31,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Peer, Protocol, Save, Saved, Time};
 
 use self::admission::Admission;
@@ -84,7 +85,7 @@ pub struct Mail {
     /// How many items found no room, by their kind.
     overflows: BTreeMap<&'static str, u64>,
     /// When the next upkeep is due.
-    upkeep: Option<Time>,
+    upkeep: Alarm,
     /// The ids of the copies for this peer's own subscriptions.
     local_ids: Sequence,
 }
@@ -108,7 +109,7 @@ impl Mail {
             arriving: Arriving::default(),
             requests: Requests::default(),
             overflows: BTreeMap::new(),
-            upkeep: None,
+            upkeep: Alarm::default(),
             local_ids: Sequence::default(),
         }
     }
@@ -247,7 +248,7 @@ impl Mail {
     }
 
     fn keep_up_if_due(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.upkeep.is_some_and(|upkeep| upkeep <= cx.now()) {
+        if self.upkeep.is_due(cx.now()) {
             self.keep_up(cx);
         }
     }
@@ -256,7 +257,7 @@ impl Mail {
     fn keep_up(&mut self, cx: &mut Cx<'_, Self>) {
         let now = self.date(cx);
         cx.save(Calendar::ROW, self.calendar.save());
-        self.upkeep = None;
+        self.upkeep = Alarm::default();
         while let Some((number, is_over)) = self.outbox.ended(now) {
             if is_over {
                 self.forget_draft(number, cx);
@@ -279,10 +280,7 @@ impl Mail {
         let key_end = self.identity.ring().next_end(cx.config().key_life());
         let ends = [self.outbox.next_end(), key_end].into_iter().flatten();
         let next = now + ends.map(|end| end.since(date)).fold(UPKEEP, Duration::min);
-        if self.upkeep.is_none_or(|upkeep| next < upkeep) {
-            self.upkeep = Some(next);
-            cx.wake_in(next.since(now), Timer::Upkeep);
-        }
+        self.upkeep.set(next, Timer::Upkeep, cx);
     }
 
     /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a

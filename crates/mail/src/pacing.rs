@@ -1,13 +1,13 @@
 //! Pacing: diverts the frames for slow carriers into the queues of `mail::pacer`, and releases them
 //! at the rate that the driver reports.
 
-use peerglass_core::{Cx, Describe, Effect, Fields, Peer};
+use peerglass_core::{Cx, Describe, Effect, Fields, Protocol};
 
-use crate::endpoint::{self, Endpoint, collect};
-use crate::frame::Message;
+use crate::layer::collect;
 use crate::mail::Mail;
 use crate::mail::pacer::Scope;
 pub use crate::mail::pacer::Timer;
+use crate::talk::Config;
 
 /// What a driver reports about a carrier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,63 +54,49 @@ impl Describe for Report {
     }
 }
 
-impl Endpoint {
-    pub(crate) fn on_link(&mut self, report: Report, cx: &mut Cx<'_, Self>) {
-        self.with_mail(cx, |mail, _| match report {
-            Report::Rate { carrier, rate } => mail.pacer.set_rate(Scope::Carrier(carrier), rate),
-            Report::Room { carrier, has_room } => mail.pacer.set_room(carrier, has_room),
-        });
-    }
-
-    /// Cuts the next frames for one address to `size` bytes, until it is reported as unreachable.
-    pub fn set_frame_size(&mut self, to: Peer, size: usize) {
-        self.mail.pacer.set_frame_size(to, Some(size));
-    }
-
-    /// Counts and logs the items for which a carrier had no room.
-    pub fn note_overflows(&mut self, item: &'static str, count: u64, cx: &mut Cx<'_, Self>) {
-        self.mail.note_overflows(item, count, cx);
-    }
-
-    /// Takes back a frame for which its carrier had no room, as if that had been reported before.
-    pub fn requeue(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        self.with_mail(cx, |mail, cx| mail.requeue(to, message, cx));
-    }
-
-    /// Moves the frames for slow carriers from `effects` into their queues, and adds the frames
-    /// whose turn has come.
-    pub(crate) fn pace(
-        &mut self,
-        effects: Vec<Effect<Mail>>,
-        cx: &mut Cx<'_, Self>,
-    ) -> Vec<Effect<Mail>> {
-        if self.mail.pacer.is_idle() {
-            return effects;
+impl Report {
+    pub(crate) fn apply(self, mail: &mut Mail) {
+        match self {
+            Self::Rate { carrier, rate } => mail.pacer.set_rate(Scope::Carrier(carrier), rate),
+            Self::Room { carrier, has_room } => mail.pacer.set_room(carrier, has_room),
         }
-        let mut kept = Vec::new();
-        let (timers, released) = collect(cx, cx.config(), |cx| {
-            for effect in effects {
-                match effect {
-                    Effect::Send { to, message } => {
-                        let message = self.mail.enqueue(to, message, cx);
-                        kept.extend(message.map(|message| Effect::Send { to, message }));
-                    }
-                    other => kept.push(other),
+    }
+}
+
+/// Moves the frames for slow carriers from `effects` into their queues, and adds the frames
+/// whose turn has come.
+pub(crate) fn pace<P: Protocol<Config = Config>>(
+    mail: &mut Mail,
+    effects: Vec<Effect<Mail>>,
+    wrap: fn(Timer) -> P::Timer,
+    cx: &mut Cx<'_, P>,
+) -> Vec<Effect<Mail>> {
+    if mail.pacer.is_idle() {
+        return effects;
+    }
+    let mut kept = Vec::new();
+    let (timers, released) = collect(cx, cx.config(), |cx| {
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message } => {
+                    let message = mail.enqueue(to, message, cx);
+                    kept.extend(message.map(|message| Effect::Send { to, message }));
                 }
+                other => kept.push(other),
             }
-            self.mail.release(cx)
-        });
-        for (delay, timer) in timers {
-            cx.wake_in(delay, endpoint::Timer::Pacing(timer));
         }
-        kept.extend(released);
-        kept
+        mail.release(cx)
+    });
+    for (delay, timer) in timers {
+        cx.wake_in(delay, wrap(timer));
     }
+    kept.extend(released);
+    kept
 }
 
 #[cfg(test)]
 mod tests {
-    use peerglass_core::Protocol;
+    use peerglass_core::Peer;
 
     use super::*;
     use crate::credits::tests::machine::Machine;

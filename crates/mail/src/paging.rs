@@ -5,14 +5,11 @@
 //! the simulator, which never does it, runs the same protocol.
 
 use core::fmt;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use peerglass_core::Name;
 use peerglass_core::wire::FieldReader;
-
-use crate::endpoint::Endpoint;
 
 /// Shorter bodies stay in memory, because their place on disk would take as much.
 const MIN_PAGED: usize = 128;
@@ -81,6 +78,15 @@ impl Body {
         }
     }
 
+    /// Returns whether paging it out would free memory.
+    pub(crate) fn is_pageable(&self) -> bool {
+        self.length >= MIN_PAGED && self.resident().is_some()
+    }
+
+    pub(crate) fn page_out(&self, rows: &Arc<dyn Rows>, place: Place) {
+        *self.lock() = State::Paged(Arc::clone(rows), place);
+    }
+
     /// Tells the clones that the row is about to be replaced.
     pub(crate) fn discard(&self) {
         let mut state = self.lock();
@@ -91,28 +97,6 @@ impl Body {
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Endpoint {
-    /// Returns the bytes that [`Self::page_out`] would free.
-    #[must_use]
-    pub fn pageable_bytes(&self) -> usize {
-        // Copies that share a row share their bytes.
-        let lengths = self.pageable().map(|(body, place)| (place, body.len()));
-        BTreeMap::from_iter(lengths).values().sum()
-    }
-
-    /// Frees the bodies that wait. All saves so far must be in `rows`.
-    pub fn page_out(&self, rows: &Arc<dyn Rows>) {
-        for (body, place) in self.pageable() {
-            *body.lock() = State::Paged(Arc::clone(rows), place);
-        }
-    }
-
-    fn pageable(&self) -> impl Iterator<Item = (&Body, Place)> {
-        let all = self.mail.bodies().chain(self.subscriptions.bodies());
-        all.filter(|(body, _)| body.len() >= MIN_PAGED && body.resident().is_some())
     }
 }
 

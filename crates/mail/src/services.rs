@@ -44,6 +44,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time};
 
 pub use self::breaker::CircuitBreaker;
@@ -53,10 +54,15 @@ pub use self::query::{Change, Provider, Query};
 pub use self::record::Service;
 pub use self::retry::Retry;
 pub use self::wire::check_decoders;
-use crate::endpoint::{self, Endpoint, Headers, Tag};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::labels::TOPIC;
+use crate::layer;
 use crate::sample::Sample;
+use crate::talk::Tag;
+
+/// The longest delay of a timer.
+const LONGEST_ALARM: Duration = Duration::from_secs(3600);
 
 /// The state of this layer.
 #[derive(Clone, Debug, Default)]
@@ -84,64 +90,71 @@ impl Services {
     }
 }
 
-impl Endpoint {
-    pub(crate) fn start_services(&mut self, saved: &Saved, _: &mut Cx<'_, Self>) {
-        self.services.serving = serving::Serving::restore(saved);
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Services> {
+    fn timer(timer: Timer) -> Self::Timer;
+    fn reply(tag: Tag, reply: Reply) -> Self::Event;
+    /// Wraps an event for the application.
+    fn event(event: crate::Event) -> Self::Event;
+    /// Tells a gateway that [`Services::forwardable`] has changed.
+    fn services_changed(layer: &mut Layer<'_, Self>, cx: &mut Cx<'_, Self>);
+}
+
+type Layer<'a, P> = layer::Layer<'a, Services, P>;
+
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn start(&mut self, saved: &Saved, _: &mut Cx<'_, P>) {
+        self.state.serving = serving::Serving::restore(saved);
         self.mail.upcalls.busy = Some(decline_as_busy);
     }
 
-    pub(crate) fn on_services_request(
-        &mut self,
-        tag: Tag,
-        request: Request,
-        cx: &mut Cx<'_, Self>,
-    ) {
+    pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
         match request {
             Request::Serve(service) => {
                 let result = self.serve(tag, service, cx);
                 reply(tag, Reply::Serving(result), cx);
             }
-            Request::Taken { server, number } => self.services.serving.taken(server, number),
+            Request::Taken { server, number } => self.state.serving.taken(server, number),
             Request::Health { server, is_healthy } => self.set_health(server, is_healthy, cx),
             Request::Find(query) => self.watch(tag, query, cx),
             Request::NextChange { watch } => self.await_change(watch, cx),
             Request::Call(query, body, content_type) => {
                 self.start_call(tag, query, body, content_type, cx);
             }
-            Request::Retry(retry) => self.services.retry = retry,
-            Request::Breaker(breaker) => self.services.circuits.configure(breaker),
+            Request::Retry(retry) => self.state.retry = retry,
+            Request::Breaker(breaker) => self.state.circuits.configure(breaker),
         }
     }
 
-    pub(crate) fn abandon_for_services(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        self.services.calls.abandon(tag);
-        self.services.discovery.abandon(tag);
+    pub(crate) fn abandon(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        self.state.calls.abandon(tag);
+        self.state.discovery.abandon(tag);
         self.stop_serving(tag, cx);
     }
 
-    pub(crate) fn on_services_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, P>) {
         match timer {
             Timer::Publish => self.publish_due(cx),
-            Timer::Backlog => self.services.serving.expire_calls(cx),
+            Timer::Backlog => self.state.serving.expire_calls(cx),
             Timer::Search => self.search_due(cx),
             Timer::Call(tag) => self.on_call_timer(tag, cx),
             Timer::Request(tag) => self.attempt_request(tag, cx),
-            Timer::Cooldown => self.services.circuits.cool_down(cx.now()),
+            Timer::Cooldown => self.state.circuits.cool_down(cx.now()),
         }
     }
 
     /// Exchanges records with a contact that was silent until now, or has just become trusted.
-    pub(crate) fn on_reachable_for_services(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         self.publish_to(who, None, false, cx);
         self.search_at(who, cx);
     }
 
     /// Sees every event of the delivery layer, and returns those that are for the application.
-    pub(crate) fn intercept_for_services(
+    pub(crate) fn intercept(
         &mut self,
         event: crate::Event,
         headers: Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Option<(crate::Event, Headers)> {
         match event {
             crate::Event::Asked {
@@ -173,29 +186,12 @@ fn decline_as_busy(topic: &str, call: &Bytes) -> Option<String> {
     Some(wire::Decline::Busy.encode(prefix.token))
 }
 
-fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
-    let reply = endpoint::Reply::Services(reply);
-    cx.emit(endpoint::Event::Reply(tag, reply));
+fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
+    cx.emit(P::reply(tag, reply));
 }
 
-/// A timer that is set only if none fires earlier, because timers cannot be cancelled.
-#[derive(Clone, Copy, Debug, Default)]
-struct Alarm(Option<Time>);
-
-impl Alarm {
-    /// A replaced timer stays until it fires, so a later alarm fires early and is set again.
-    const LONGEST: Duration = Duration::from_secs(3600);
-
-    fn set(&mut self, at: Time, timer: Timer, cx: &mut Cx<'_, Endpoint>) {
-        let at = at.min(cx.now() + Self::LONGEST);
-        if self.0.is_none_or(|set| at < set) {
-            self.0 = Some(at);
-            cx.wake_in(at.since(cx.now()), endpoint::Timer::Services(timer));
-        }
-    }
-
-    /// Clears the alarm if it is due. Returns false for a timer that an earlier one has replaced.
-    fn fire(&mut self, now: Time) -> bool {
-        self.0.take_if(|set| *set <= now).is_some()
-    }
+/// Sets an alarm. A replaced timer stays until it fires, so a distant alarm fires early and is set
+/// again.
+fn set_alarm<P: Host>(alarm: &mut Alarm, at: Time, timer: Timer, cx: &mut Cx<'_, P>) {
+    alarm.set(at.min(cx.now() + LONGEST_ALARM), P::timer(timer), cx);
 }

@@ -47,16 +47,33 @@ pub use self::error::{TopicError, TopicErrorKind};
 pub use self::streams::cost;
 use self::waiting::Call;
 pub use self::wire::check_decoder;
-use crate::endpoint::{self, Endpoint, Tag};
+use crate::headers::Headers;
+use crate::keys::Public;
+use crate::layer;
+use crate::mail::Mail;
 use crate::paging::{Body, Place};
+use crate::parcel::{Id, Refusal};
 use crate::sample::Sample;
-use crate::{Id, Public, Refusal, State};
+use crate::talk::{State, Tag};
 
 /// The most warnings between two announcements.
 const MAX_WARNINGS: usize = 16;
 
 /// A subscription and its peer. At a subscriber, the peer is a publisher.
 type Member = (Public, u64);
+
+/// The timers of this layer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Timer {
+    /// The exchange with this contact is due for review.
+    Exchange(Public),
+    /// Waiting publications may have timed out at this time.
+    Publication(Time),
+    /// The members of work queues may be due for a poll.
+    Jobs,
+    /// Waiting transient publications are due for a probe or a timeout.
+    Transient,
+}
 
 /// The state of this layer.
 #[derive(Clone, Debug, Default)]
@@ -92,7 +109,7 @@ impl Subscriptions {
         }
     }
 
-    pub(crate) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, Endpoint>) {
+    pub(crate) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
         self.jobs.postpone(delay, cx);
     }
 
@@ -101,12 +118,35 @@ impl Subscriptions {
         self.jobs.bodies()
     }
 
+    pub(crate) fn sample(&self, mail: &Mail, samples: &mut Vec<Sample>) {
+        let mut copies = BTreeMap::<u64, usize>::new();
+        (mail.unaccepted_copies()).for_each(|it| *copies.entry(it).or_default() += 1);
+        let backlog = |id| copies.get(&id).unwrap_or(&0) + self.incoming.unread(id);
+        self.own.sample(backlog, samples);
+        self.jobs.sample(samples);
+        self.outgoing.sample(samples);
+        let waiting = (self.waiting.len() + self.outgoing.waiting()) as f64;
+        let help = "Publications that wait for room";
+        samples.push(Sample::gauge("publications_waiting", help, waiting));
+        let help = "Publications that have arrived for this peer's subscriptions";
+        samples.push(Sample::counter(
+            "publications_received",
+            help,
+            self.received as f64,
+        ));
+        let help = "Publications that were refused, or did not reach a subscription";
+        for (reason, count) in &self.missed {
+            let sample = Sample::counter("publications_missed", help, *count as f64);
+            samples.push(sample.with("reason", *reason));
+        }
+    }
+
     /// Returns whether lists are exchanged with each new contact.
     fn is_in_use(&self) -> bool {
         self.own.has_subscribed || self.has_published
     }
 
-    fn note_missed(&mut self, reason: &'static str, count: usize, cx: &mut Cx<'_, Endpoint>) {
+    fn note_missed<P: Host>(&mut self, reason: &'static str, count: usize, cx: &mut Cx<'_, P>) {
         if count == 0 {
             return;
         }
@@ -120,53 +160,33 @@ impl Subscriptions {
     }
 
     /// Warns the application, once for each reason and topic between two announcements.
-    fn warn(
+    fn warn<P: Host>(
         &mut self,
         reason: &'static str,
         topic: &str,
-        cx: &mut Cx<'_, Endpoint>,
+        cx: &mut Cx<'_, P>,
         text: impl FnOnce() -> String,
     ) {
         if self.warned.len() < MAX_WARNINGS && self.warned.insert((reason, topic.to_owned())) {
-            cx.emit(endpoint::Event::Warning(text()));
+            cx.emit(P::warning(text()));
         }
     }
 }
 
-impl Endpoint {
-    pub(crate) fn sample_subscriptions(&self, samples: &mut Vec<Sample>) {
-        let layer = &self.subscriptions;
-        let mut copies = BTreeMap::<u64, usize>::new();
-        (self.mail.unaccepted_copies()).for_each(|it| *copies.entry(it).or_default() += 1);
-        let backlog = |id| copies.get(&id).unwrap_or(&0) + layer.incoming.unread(id);
-        layer.own.sample(backlog, samples);
-        layer.jobs.sample(samples);
-        layer.outgoing.sample(samples);
-        let waiting = (layer.waiting.len() + layer.outgoing.waiting()) as f64;
-        let help = "Publications that wait for room";
-        samples.push(Sample::gauge("publications_waiting", help, waiting));
-        let help = "Publications that have arrived for this peer's subscriptions";
-        samples.push(Sample::counter(
-            "publications_received",
-            help,
-            layer.received as f64,
-        ));
-        let help = "Publications that were refused, or did not reach a subscription";
-        for (reason, count) in &layer.missed {
-            let sample = Sample::counter("publications_missed", help, *count as f64);
-            samples.push(sample.with("reason", *reason));
-        }
-    }
+/// What this layer needs from the protocol that hosts it.
+pub(crate) trait Host: layer::Host<Subscriptions> {
+    fn timer(timer: Timer) -> Self::Timer;
+    fn reply(tag: Tag, reply: Reply) -> Self::Event;
+    fn warning(text: String) -> Self::Event;
+}
 
-    pub(crate) fn on_subscriptions_request(
-        &mut self,
-        tag: Tag,
-        request: Request,
-        cx: &mut Cx<'_, Self>,
-    ) {
+type Layer<'a, P> = layer::Layer<'a, Subscriptions, P>;
+
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
         match request {
             Request::Subscribe(options) => match self.subscribe(tag, options, cx) {
-                Ok(()) => self.subscriptions.subscribing.push((tag, cx.now())),
+                Ok(()) => self.state.subscribing.push((tag, cx.now())),
                 Err(why) => reply(tag, Reply::Subscribed(Err(why)), cx),
             },
             Request::Unsubscribe(name) => {
@@ -179,54 +199,63 @@ impl Endpoint {
                 }
                 self.link_for_publishing(publish.draft.is_private, cx);
                 let call = (tag, cx.now(), publish);
-                self.subscriptions.publishing.push_back(call);
+                self.state.publishing.push_back(call);
             }
             Request::Read(receipt) => self.on_read(receipt, cx),
-            Request::Begun(number) => self.subscriptions.slots.begin(number),
+            Request::Begun(number) => self.state.slots.begin(number),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
         }
         self.resume_waiting(cx);
     }
 
+    pub(crate) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, P>) {
+        match timer {
+            Timer::Exchange(who) => self.on_exchange_timer(who, cx),
+            Timer::Publication(at) => self.time_out_publications(at, cx),
+            Timer::Jobs => self.on_jobs_timer(cx),
+            Timer::Transient => self.on_transient_timer(cx),
+        }
+    }
+
     /// Does the periodic work, at the start and at each announcement.
-    pub(crate) fn review_subscriptions(&mut self, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.warned.clear();
+    pub(crate) fn review(&mut self, cx: &mut Cx<'_, P>) {
+        self.state.warned.clear();
         self.review_streams();
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
-        self.subscriptions.turns.retain(&members);
-        self.subscriptions.outgoing.retain(&members);
+        self.state.turns.retain(&members);
+        self.state.outgoing.retain(&members);
         self.review_jobs(cx);
         self.resume_waiting(cx);
     }
 
     /// Uses the room and the slots that an input may have freed.
-    pub(crate) fn after_input_for_subscriptions(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn after_input(&mut self, cx: &mut Cx<'_, P>) {
         self.admit_publications(cx);
         self.dispatch_jobs(cx);
     }
 
-    pub(crate) fn abandon_for_subscriptions(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.subscribing.retain(|it| it.0 != tag);
-        self.subscriptions.publishing.retain(|it| it.0 != tag);
-        self.subscriptions.waiting.remove(tag);
-        self.subscriptions.outgoing.abandon(tag);
+    pub(crate) fn abandon(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        self.state.subscribing.retain(|it| it.0 != tag);
+        self.state.publishing.retain(|it| it.0 != tag);
+        self.state.waiting.remove(tag);
+        self.state.outgoing.abandon(tag);
         self.close_subscriptions(|reader| reader == tag, cx);
     }
 
     /// Sees every event of the delivery layer, and returns those that are not copies.
-    pub(crate) fn intercept_for_subscriptions(
+    pub(crate) fn intercept(
         &mut self,
-        (event, mut headers): (crate::Event, endpoint::Headers),
-        cx: &mut Cx<'_, Self>,
-    ) -> Option<(crate::Event, endpoint::Headers)> {
+        (event, mut headers): (crate::Event, Headers),
+        cx: &mut Cx<'_, P>,
+    ) -> Option<(crate::Event, Headers)> {
         match event {
             crate::Event::Letter(letter) if headers.subscription.is_some() => {
                 self.take_copy(letter, headers, cx);
                 return None;
             }
             crate::Event::Letter(ref letter) => {
-                let mut own = self.subscriptions.own.interests();
+                let mut own = self.state.own.interests();
                 headers.has_subscriber = own.any(|it| pattern::matches(&it.pattern, &letter.topic));
             }
             crate::Event::Progress { to, id, state } => self.note_progress(to, id, state, cx),
@@ -236,22 +265,22 @@ impl Endpoint {
     }
 
     /// Counts the copies that have failed, because no caller watches them.
-    fn note_progress(&mut self, to: Public, id: Id, state: State, cx: &mut Cx<'_, Self>) {
+    fn note_progress(&mut self, to: Public, id: Id, state: State, cx: &mut Cx<'_, P>) {
         let reason = match state {
-            State::Delivered => return self.subscriptions.links.heard(to, cx.now()),
+            State::Delivered => return self.state.links.heard(to, cx.now()),
             State::Expired => "expired",
             State::Refused(Refusal::TooLong) => "too_long",
             _ => return,
         };
         let message = self.mail.outbox().by_id(to, id);
         if message.is_some_and(|it| it.headers.plain_copy().is_some()) {
-            self.subscriptions.note_missed(reason, 1, cx);
+            self.state.note_missed(reason, 1, cx);
         }
     }
 
-    fn note_misdirected(&mut self, topic: &str, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.note_missed("misdirected", 1, cx);
-        self.subscriptions.warn("misdirected", topic, cx, || {
+    fn note_misdirected(&mut self, topic: &str, cx: &mut Cx<'_, P>) {
+        self.state.note_missed("misdirected", 1, cx);
+        self.state.warn("misdirected", topic, cx, || {
             format!(
                 "an item on {topic:?} waits unread, because this peer receives only another kind on \
                  that topic: a subscription gets what is published, and a handler what is sent"
@@ -260,15 +289,15 @@ impl Endpoint {
     }
 
     /// Completes the calls for which all contacts have answered or timed out.
-    fn resume_waiting(&mut self, cx: &mut Cx<'_, Self>) {
-        let (now, layer) = (cx.now(), &mut self.subscriptions);
+    fn resume_waiting(&mut self, cx: &mut Cx<'_, P>) {
+        let (now, layer) = (cx.now(), &mut *self.state);
         let is_due = |it: &mut (Tag, Time)| !layer.links.delay_subscribing(it.1, now);
         for (tag, _) in Vec::from_iter(layer.subscribing.extract_if(.., is_due)) {
             self.start_reading(tag, cx);
         }
-        while let Some((_, since, _)) = self.subscriptions.publishing.front()
-            && !self.subscriptions.links.delay_publishing(*since, now)
-            && let Some((tag, _, publish)) = self.subscriptions.publishing.pop_front()
+        while let Some((_, since, _)) = self.state.publishing.front()
+            && !self.state.links.delay_publishing(*since, now)
+            && let Some((tag, _, publish)) = self.state.publishing.pop_front()
         {
             // This handler may have changed the audiences at which earlier calls wait.
             self.admit_publications(cx);
@@ -277,12 +306,11 @@ impl Endpoint {
                 true => self.try_publish(tag, Call { publish, deadline }, cx),
                 false => self.publish_transient(tag, Call { publish, deadline }, cx),
             }
-            self.subscriptions.waiting.set_timer(cx);
+            self.state.waiting.set_timer(cx);
         }
     }
 }
 
-fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
-    let reply = endpoint::Reply::Subscriptions(reply);
-    cx.emit(endpoint::Event::Reply(tag, reply));
+fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
+    cx.emit(P::reply(tag, reply));
 }

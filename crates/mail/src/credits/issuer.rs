@@ -8,16 +8,16 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::ticket::{AccessTicket, InvalidTicket};
-use crate::endpoint::Endpoint;
+use super::{Host, Layer};
 use crate::keys::Public;
 use crate::parcel::Id;
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn issue_ticket(
         &mut self,
         grant: (&str, u64),
         life: Duration,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<AccessTicket, InvalidTicket> {
         let expiry = self.ticket_date(cx) + life;
         let id = Id::of(&[&self.mail.identity.draw(cx.rng())]);
@@ -29,7 +29,7 @@ impl Endpoint {
         &mut self,
         ticket: &AccessTicket,
         holder: Option<Public>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {
         if ticket.issuer() != self.mail.identity.key() {
             return Err(InvalidTicket::Foreign);
@@ -37,7 +37,7 @@ impl Endpoint {
         if ticket.expiry <= self.ticket_date(cx) {
             return Err(InvalidTicket::Expired);
         }
-        self.credits.spent.check(ticket, holder)
+        self.state.spent.check(ticket, holder)
     }
 
     /// Spends a ticket, and credits its amount to `holder`.
@@ -46,11 +46,11 @@ impl Endpoint {
         ticket: &AccessTicket,
         holder: Option<Public>,
         attempt: u64,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {
         self.check_ticket(ticket, holder, cx)?;
         let date = self.ticket_date(cx);
-        let spent = &mut self.credits.spent;
+        let spent = &mut self.state.spent;
         spent.forget_expired(date, cx);
         spent.insert(ticket, holder, attempt, cx);
         if let Some(holder) = holder {
@@ -61,8 +61,8 @@ impl Endpoint {
     }
 
     /// Returns the current time on the scale of expiries.
-    fn ticket_date(&mut self, cx: &mut Cx<'_, Self>) -> Time {
+    fn ticket_date(&mut self, cx: &mut Cx<'_, P>) -> Time {
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
-        date.max(self.credits.spent.horizon())
+        date.max(self.state.spent.horizon())
     }
 }

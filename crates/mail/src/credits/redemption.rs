@@ -15,19 +15,19 @@ use peerglass_core::Cx;
 use super::attempt::Attempt;
 use super::ticket::{AccessTicket, InvalidTicket};
 use super::wire::Redemption;
-use super::{Reply, Timer, reply};
-use crate::endpoint::{self, Endpoint, Tag};
+use super::{Host, Layer, Reply, Timer, reply};
 use crate::keys::Public;
 use crate::mail::control::Control;
 use crate::parcel::Channel;
+use crate::talk::Tag;
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn redeem(
         &mut self,
         tag: Tag,
         ticket: AccessTicket,
         timeout: Duration,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         if !self.mail.people.has(ticket.issuer()) {
             return reply(tag, Reply::NoContact, cx);
@@ -35,26 +35,26 @@ impl Endpoint {
         let attempt = Attempt::new(tag, ticket, cx.now() + timeout);
         // Zero marks a ticket that its issuer has accepted locally.
         let number = cx.rng().bits().max(1);
-        self.credits.attempts.insert(number, attempt);
+        self.state.attempts.insert(number, attempt);
         self.retry_redemption(number, cx);
     }
 
     /// Sends an attempt, unless it is answered or its time is over.
-    pub(crate) fn retry_redemption(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
-        let Some(attempt) = self.credits.attempts.get_mut(&number) else {
+    pub(crate) fn retry_redemption(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        let Some(attempt) = self.state.attempts.get_mut(&number) else {
             return;
         };
         let Some(wait) = attempt.next_wait(cx.now()) else {
             reply(attempt.tag, Reply::Unanswered, cx);
-            self.credits.attempts.remove(&number);
+            self.state.attempts.remove(&number);
             return;
         };
-        cx.wake_in(wait, endpoint::Timer::Credits(Timer::Redeem(number)));
+        cx.wake_in(wait, P::timer(Timer::Redeem(number)));
         let (issuer, raw) = (attempt.ticket.issuer(), attempt.ticket.raw.clone());
         self.send_redemption(issuer, &Redemption::Request(number, raw), cx);
     }
 
-    pub(crate) fn on_credits_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_control(&mut self, control: Control, cx: &mut Cx<'_, P>) {
         let from = control.from;
         match Redemption::decode(&control.body) {
             Some(Redemption::Request(attempt, raw)) => {
@@ -62,10 +62,10 @@ impl Endpoint {
                 self.send_redemption(from, &Redemption::Verdict(attempt, verdict), cx);
             }
             Some(Redemption::Verdict(number, verdict)) => {
-                let attempt = self.credits.attempts.get(&number);
+                let attempt = self.state.attempts.get(&number);
                 if let Some(attempt) = attempt.filter(|it| it.ticket.issuer() == from) {
                     reply(attempt.tag, Reply::Verdict(verdict), cx);
-                    self.credits.attempts.remove(&number);
+                    self.state.attempts.remove(&number);
                 }
             }
             None => {}
@@ -77,17 +77,17 @@ impl Endpoint {
         raw: &[u8],
         holder: Public,
         attempt: u64,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {
         let ticket = AccessTicket::read(raw)?;
-        if self.credits.spent.is_spent_by(&ticket, holder, attempt) {
+        if self.state.spent.is_spent_by(&ticket, holder, attempt) {
             return Ok(());
         }
         self.accept_ticket(&ticket, Some(holder), attempt, cx)
     }
 
     /// If there is no path now, the holder's next retransmission may find one.
-    fn send_redemption(&mut self, to: Public, item: &Redemption, cx: &mut Cx<'_, Self>) {
+    fn send_redemption(&mut self, to: Public, item: &Redemption, cx: &mut Cx<'_, P>) {
         let body = item.encode().into();
         self.with_mail(cx, |mail, cx| {
             mail.send_control(to, Channel::Credits, body, false, cx)

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use self::machine::{DAY, Machine};
 use super::*;
 use crate::Strangers;
+use crate::endpoint;
 use crate::frame::Message;
 use crate::mail::charging::FREE_COPIES;
 use crate::mail::presence::here;
@@ -27,7 +28,7 @@ impl Machine {
     }
 
     fn charge(&mut self, who: Public, resource: &str, amount: u64) -> Result<(), Duration> {
-        self.call(|endpoint, cx| endpoint.charge(who, resource, amount, cx))
+        self.call(|endpoint, cx| endpoint.mail.charge(who, resource, amount, cx))
             .unwrap()
     }
 
@@ -144,9 +145,8 @@ fn a_repeated_request_to_hold_is_free_unless_the_parcel_has_grown() {
     let (from, request) = (sender.key(), (crate::Id([1; 16]), fresh_key(0)));
     host.allow(HELD, Allowance::new(10_000));
     for (length, left) in [(1100, 8900), (1100, 8900), (300, 8900), (5000, 3900)] {
-        let charge = |mail: &mut crate::Mail, cx: &mut Cx<'_, _>| {
-            mail.charge_holding(from, request, length, cx)
-        };
+        let charge =
+            |mail: &mut Mail, cx: &mut Cx<'_, _>| mail.charge_holding(from, request, length, cx);
         assert_eq!(host.call(|it, cx| it.with_mail(cx, charge)), Some(Ok(())));
         host.restart(host.now);
         assert_eq!(host.balance(from, HELD), Some(left));
@@ -160,9 +160,8 @@ fn one_charge_does_not_pay_for_endless_parcels_under_one_id() {
     host.allow(HELD, Allowance::new(3_000));
     let held = (0..20).filter(|_| {
         host.restart(host.now);
-        let charge = |mail: &mut crate::Mail, cx: &mut Cx<'_, _>| {
-            mail.charge_holding(from, request, 1_000, cx)
-        };
+        let charge =
+            |mail: &mut Mail, cx: &mut Cx<'_, _>| mail.charge_holding(from, request, 1_000, cx);
         host.call(|it, cx| it.with_mail(cx, charge)) == Some(Ok(()))
     });
     assert_eq!(held.count(), 3 + usize::from(FREE_COPIES));

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Cx, Time};
 
-use super::Timer;
 use super::adverts::{Candidates, link, steady};
 use super::feed::Feed;
 use super::policy::{Federation, FederationError};
 use super::wire::{Hello, Packet, Update};
-use crate::endpoint::{self, Endpoint};
+use super::{Host, Layer, Timer};
 use crate::keys::Public;
+use crate::mail::Mail;
 use crate::mail::routed::Advert;
 use crate::paths::Path;
 
@@ -58,18 +58,18 @@ pub(super) struct Client {
     feed: Feed,
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn start_gateway(
         &mut self,
         policy: Option<Box<Federation>>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), FederationError> {
         if let Some(policy) = &policy {
             let carriers = cx.config().carriers.iter();
             policy.check(&carriers.map(|it| it.name.clone()).collect::<Vec<_>>())?;
         }
-        let is_new = self.gateways.gateway.is_none();
-        self.gateways.gateway.get_or_insert_default().policy = policy;
+        let is_new = self.state.gateway.is_none();
+        self.state.gateway.get_or_insert_default().policy = policy;
         self.table_changed(cx);
         if is_new {
             // Clients that have been waiting answer an announcement with a hello.
@@ -78,22 +78,16 @@ impl Endpoint {
         Ok(())
     }
 
-    pub(super) fn stop_gateway(&mut self, cx: &mut Cx<'_, Self>) {
-        let clients = self.gateways.gateway.take().unwrap_or_default().clients;
+    pub(super) fn stop_gateway(&mut self, cx: &mut Cx<'_, P>) {
+        let clients = self.state.gateway.take().unwrap_or_default().clients;
         for (key, Client { path, feed, .. }) in clients {
             let session = feed.session;
             self.send_packet(key, path, &Packet::Bye { session }, cx);
         }
     }
 
-    pub(super) fn on_hello(
-        &mut self,
-        from: Public,
-        path: Path,
-        hello: &Hello,
-        cx: &mut Cx<'_, Self>,
-    ) {
-        let Some(gateway) = &mut self.gateways.gateway else {
+    pub(super) fn on_hello(&mut self, from: Public, path: Path, hello: &Hello, cx: &mut Cx<'_, P>) {
+        let Some(gateway) = &mut self.state.gateway else {
             return;
         };
         // Keys cost nothing, so strangers must not keep contacts out.
@@ -122,7 +116,7 @@ impl Endpoint {
             self.send_packet(from, path, &Packet::Update(unknown), cx);
             return;
         }
-        let mut link = link(&self.mail, path, cx.config());
+        let mut link = link(self.mail, path, cx.config());
         link.rtt = steady(None, hello.rtt);
         let carrier = cx.config().carrier(path.carrier).map(|it| it.name.clone());
         let carrier = carrier.unwrap_or_default();
@@ -153,8 +147,8 @@ impl Endpoint {
     }
 
     /// Tells a client when its allowance will cover a frame, unless that is never.
-    pub(super) fn refuse(&mut self, key: Public, wait: Duration, cx: &mut Cx<'_, Self>) {
-        let gateway = self.gateways.gateway.as_mut();
+    pub(super) fn refuse(&mut self, key: Public, wait: Duration, cx: &mut Cx<'_, P>) {
+        let gateway = self.state.gateway.as_mut();
         if let Some(client) = gateway.and_then(|gateway| gateway.clients.get_mut(&key))
             && (wait < Duration::MAX && client.next_refusal <= cx.now())
         {
@@ -173,15 +167,15 @@ impl Endpoint {
         }
     }
 
-    pub(super) fn on_client_bye(&mut self, from: Public, session: u64, cx: &mut Cx<'_, Self>) {
+    pub(super) fn on_client_bye(&mut self, from: Public, session: u64, cx: &mut Cx<'_, P>) {
         self.retain_clients(|_, key, it| key != from || it.feed.session != session, cx);
     }
 
-    pub(super) fn remove_former_contacts(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn remove_former_contacts(&mut self, cx: &mut Cx<'_, P>) {
         self.retain_clients(|mail, key, _| mail.people.has(key), cx);
     }
 
-    pub(super) fn sweep_clients(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn sweep_clients(&mut self, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         self.retain_clients(|_, _, client| client.expires > now, cx);
         self.advertise(cx);
@@ -190,48 +184,43 @@ impl Endpoint {
 
     fn retain_clients(
         &mut self,
-        keep: impl Fn(&crate::Mail, Public, &Client) -> bool,
-        cx: &mut Cx<'_, Self>,
+        keep: impl Fn(&Mail, Public, &Client) -> bool,
+        cx: &mut Cx<'_, P>,
     ) {
-        let Some(Gateway { clients, .. }) = &mut self.gateways.gateway else {
+        let Some(Gateway { clients, .. }) = &mut self.state.gateway else {
             return;
         };
         let before = clients.len();
-        clients.retain(|key, client| keep(&self.mail, *key, client));
+        clients.retain(|key, client| keep(self.mail, *key, client));
         if clients.len() != before {
             self.table_changed(cx);
         }
     }
 
-    fn set_sweep(&mut self, cx: &mut Cx<'_, Self>) {
-        let gateway = self.gateways.gateway.as_ref();
-        if gateway.is_some_and(|it| !it.clients.is_empty()) && !self.gateways.is_sweep_due {
-            self.gateways.is_sweep_due = true;
-            cx.wake_in(SWEEP, endpoint::Timer::Gateways(Timer::Sweep));
+    fn set_sweep(&mut self, cx: &mut Cx<'_, P>) {
+        let gateway = self.state.gateway.as_ref();
+        if gateway.is_some_and(|it| !it.clients.is_empty()) && !self.state.is_sweep_due {
+            self.state.is_sweep_due = true;
+            cx.wake_in(SWEEP, P::timer(Timer::Sweep));
         }
     }
 
-    /// Tells a gateway that [`Self::forwardable_services`] has changed.
-    pub(crate) fn services_changed(&mut self, cx: &mut Cx<'_, Self>) {
-        self.table_changed(cx);
-    }
-
     /// Schedules advertisements, because what clients should know may have changed.
-    pub(super) fn table_changed(&mut self, cx: &mut Cx<'_, Self>) {
-        let Some(gateway) = &mut self.gateways.gateway else {
+    pub(crate) fn table_changed(&mut self, cx: &mut Cx<'_, P>) {
+        let Some(gateway) = &mut self.state.gateway else {
             return;
         };
         for client in gateway.clients.values_mut() {
             client.feed.is_stale = true;
         }
-        if !core::mem::replace(&mut self.gateways.is_advertise_due, true) {
-            cx.wake_in(COLLECT, endpoint::Timer::Gateways(Timer::Advertise));
+        if !core::mem::replace(&mut self.state.is_advertise_due, true) {
+            cx.wake_in(COLLECT, P::timer(Timer::Advertise));
         }
     }
 
     /// Sends a page to each client that can take one. If it is lost, the next hello fetches it.
-    pub(super) fn advertise(&mut self, cx: &mut Cx<'_, Self>) {
-        let clients = self.gateways.gateway.iter();
+    pub(super) fn advertise(&mut self, cx: &mut Cx<'_, P>) {
+        let clients = self.state.gateway.iter();
         let clients: Vec<Public> = clients.flat_map(|it| it.clients.keys().copied()).collect();
         for client in self.start_pages(&clients, cx.now()) {
             self.send_update(client, 0, cx);
@@ -240,7 +229,7 @@ impl Endpoint {
 
     /// Starts the next page for those of these clients that need one, and returns them.
     fn start_pages(&mut self, clients: &[Public], now: Time) -> Vec<Public> {
-        let Some(gateway) = &self.gateways.gateway else {
+        let Some(gateway) = &self.state.gateway else {
             return Vec::new();
         };
         let is_ready = |key: &Public| {
@@ -257,12 +246,12 @@ impl Endpoint {
         let records = [false, true].map(|is_private| {
             let mut clients = ready.iter().filter_map(|key| gateway.clients.get(key));
             let is_needed = clients.any(|client| client.is_private == is_private);
-            let records = is_needed.then(|| self.forwardable_services(is_private, now));
+            let records = is_needed.then(|| P::forwardable_services(self, is_private, now));
             records.unwrap_or_default()
         });
-        let uplinks = &self.gateways.uplinks;
+        let uplinks = &self.state.uplinks;
         let candidates = Candidates::new(gateway, uplinks);
-        if let Some(gateway) = &mut self.gateways.gateway {
+        if let Some(gateway) = &mut self.state.gateway {
             ready.retain(|key| {
                 let table = candidates.table(gateway, *key, uplinks.contains_key(key));
                 let client = gateway.clients.get_mut(key);
@@ -275,8 +264,8 @@ impl Endpoint {
         ready
     }
 
-    fn send_update(&mut self, to: Public, echo: u64, cx: &mut Cx<'_, Self>) {
-        let gateway = self.gateways.gateway.as_ref();
+    fn send_update(&mut self, to: Public, echo: u64, cx: &mut Cx<'_, P>) {
+        let gateway = self.state.gateway.as_ref();
         if let Some(client) = gateway.and_then(|gateway| gateway.clients.get(&to)) {
             let (path, update) = (client.path, client.feed.update(echo));
             self.send_packet(to, path, &update, cx);

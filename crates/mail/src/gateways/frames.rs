@@ -5,20 +5,20 @@
 
 use peerglass_core::{Cx, Peer};
 
-use super::OPERATION;
 use super::adverts::is_simple;
 use super::wire::{Envelope, Packet};
-use crate::endpoint::{Endpoint, Priority};
+use super::{Host, Layer, OPERATION};
 use crate::frame::{Frame, Message, UNIT, units};
+use crate::headers::Priority;
 use crate::keys::Public;
 use crate::ledger::FORWARDED;
 use crate::mail::pacer::Share;
 use crate::parcel::Channel;
 use crate::paths::{Path, is_route};
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Sends a frame of the delivery layer, through a gateway if its path is a route.
-    pub(crate) fn route(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn route(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, P>) {
         if !is_route(message.carrier) {
             return cx.send(to, message);
         }
@@ -27,7 +27,7 @@ impl Endpoint {
         };
         let (gateway, (label, priority)) = (known.hops[0], self.mail.marks(known, &message.frame));
         // The frame would be dropped, or use up the credit that the refused one waits for.
-        if priority != Priority::Urgent && self.gateways.is_refused(gateway, cx.now()) {
+        if priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
             return;
         }
         let envelope = Envelope {
@@ -48,11 +48,11 @@ impl Endpoint {
         from: Public,
         mut envelope: Envelope,
         bytes: usize,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let (me, is_relayed) = (self.mail.identity.key(), !envelope.behind.is_empty());
         envelope.behind.push(from);
-        let outcome = if is_relayed && !self.gateways.uplinks.contains_key(&from) {
+        let outcome = if is_relayed && !self.state.uplinks.contains_key(&from) {
             Err("unknown_gateway")
         } else if !is_simple(&[&envelope.behind, &[me], &envelope.ahead]) {
             Err("loop")
@@ -64,7 +64,7 @@ impl Endpoint {
             Err("no_route")
         };
         if let Err(reason) = outcome {
-            *self.gateways.dropped.entry(reason).or_default() += 1;
+            *self.state.dropped.entry(reason).or_default() += 1;
             cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());
                 step.with("why", reason)
@@ -77,9 +77,9 @@ impl Endpoint {
         from: Public,
         mut envelope: Envelope,
         bytes: u64,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), &'static str> {
-        let gateway = self.gateways.gateway.as_ref();
+        let gateway = self.state.gateway.as_ref();
         let gateway = gateway.filter(|gateway| gateway.clients.contains_key(&from));
         let gateway = gateway.ok_or("unknown_client")?;
         let ends = (envelope.behind[0], envelope.ahead[envelope.ahead.len() - 1]);
@@ -95,20 +95,20 @@ impl Endpoint {
             return Err("queue_full");
         }
         // The neighbour pays, because it alone is authenticated here.
-        if let Err(wait) = self.charge(from, FORWARDED, bytes, cx) {
+        if let Err(wait) = self.mail.charge(from, FORWARDED, bytes, cx) {
             self.refuse(from, wait, cx);
             return Err("credits");
         }
         if !self.send_envelope(next, path, envelope, cx) {
             return Err("queue_full");
         }
-        self.gateways.forwarded_frames += 1;
-        self.gateways.forwarded_bytes += bytes;
+        self.state.forwarded_frames += 1;
+        self.state.forwarded_bytes += bytes;
         Ok(())
     }
 
     /// Hands a frame that has reached its destination to the delivery layer.
-    fn deliver(&mut self, envelope: Envelope, cx: &mut Cx<'_, Self>) -> Result<(), &'static str> {
+    fn deliver(&mut self, envelope: Envelope, cx: &mut Cx<'_, P>) -> Result<(), &'static str> {
         let (mut hops, label, frame) = (envelope.behind, envelope.label, envelope.frame);
         if let Frame::Here { card, .. } = &frame
             && ![hops[0], self.mail.identity.key()].contains(&card.key)
@@ -129,7 +129,7 @@ impl Endpoint {
         to: Public,
         path: Path,
         envelope: Envelope,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> bool {
         self.expect_reply(to, cx);
         let size = self.mail.pacer.frame_size(path, cx.config());
@@ -153,7 +153,7 @@ impl Endpoint {
         to: Public,
         path: Path,
         packet: &Packet,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> bool {
         // A busy link must not look dead.
         let share = match packet {

@@ -125,7 +125,11 @@ impl Star {
         let to = self.key(to);
         self.call(from, |peer, cx| {
             let path = peer.with_mail(cx, |mail, cx| mail.direct_path(to, cx));
-            assert!(peer.send_packet(to, path.unwrap(), packet, cx));
+            assert!(
+                peer.stack()
+                    .gateways()
+                    .send_packet(to, path.unwrap(), packet, cx)
+            );
         });
     }
 
@@ -255,7 +259,9 @@ fn a_page_from_before_a_restart_does_not_leave_a_client_with_a_wrong_table() {
     let person = star.peers[ALICE].mail.people.get(gateway).unwrap();
     let path = person.paths.iter().next().unwrap().path;
     star.call(ALICE, |peer, cx| {
-        peer.heard_for_gateways(gateway, path, true, cx)
+        peer.stack()
+            .gateways()
+            .on_announcement(gateway, path, true, cx)
     });
     assert!(star.peers[ALICE].gateways.uplinks[&gateway].is_up());
     assert_eq!(star.peers[ALICE].gateways.routes(), []);
@@ -296,7 +302,9 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
         // The real gateway would disown these pages, so it must not hear of them.
         star.step(ALICE, |peer, cx| {
             let path = peer.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx));
-            peer.on_update(gateway, path.unwrap(), update, cx);
+            peer.stack()
+                .gateways()
+                .on_update(gateway, path.unwrap(), update, cx);
         });
     }
     assert_eq!(star.peers[ALICE].gateways.routes().len(), MAX_ROUTES);
@@ -311,7 +319,11 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
                 units: Vec::new(),
             },
         };
-        star.step(ALICE, |peer, cx| peer.on_envelope(gateway, envelope, 0, cx));
+        star.step(ALICE, |peer, cx| {
+            peer.stack()
+                .gateways()
+                .on_envelope(gateway, envelope, 0, cx)
+        });
     }
     // Those to bob and mallory stay.
     assert_eq!(star.peers[ALICE].mail.routed.known().len(), 1_024 + 2);
@@ -333,7 +345,9 @@ fn a_contact_displaces_a_stranger_from_a_full_gateway() {
         let path = full.mail.people.get(bob).unwrap().paths.iter().next();
         let path = path.unwrap().path;
         star.step(GATEWAY, |it, cx| {
-            it.on_hello(bob, path, &Hello::default(), cx)
+            it.stack()
+                .gateways()
+                .on_hello(bob, path, &Hello::default(), cx)
         });
         let clients = &star.peers[GATEWAY]
             .gateways

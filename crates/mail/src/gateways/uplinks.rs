@@ -13,8 +13,7 @@ use peerglass_core::{Cx, Peer, Time, backoff};
 
 use super::adverts::{MAX_ROUTES, is_simple, link, steady};
 use super::wire::{Change, EXCHANGE, Hello, Packet, Update};
-use super::{Gateways, OPERATION, Route, Timer};
-use crate::endpoint::{self, Endpoint};
+use super::{Gateways, Host, Layer, OPERATION, Route, Timer};
 use crate::keys::Public;
 use crate::mail::routed::{Advert, Known};
 use crate::paths::Path;
@@ -104,17 +103,17 @@ impl Gateways {
     }
 }
 
-impl Endpoint {
-    pub(super) fn use_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
-        if gateway != self.mail.identity.key() && !self.gateways.uplinks.contains_key(&gateway) {
-            self.gateways.uplinks.insert(gateway, Uplink::default());
+impl<P: Host> Layer<'_, P> {
+    pub(super) fn use_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+        if gateway != self.mail.identity.key() && !self.state.uplinks.contains_key(&gateway) {
+            self.state.uplinks.insert(gateway, Uplink::default());
             self.reset_uplink(gateway, cx);
             self.send_hello(gateway, cx);
         }
     }
 
-    pub(super) fn leave_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
-        let Some(Uplink { session, .. }) = self.gateways.uplinks.remove(&gateway) else {
+    pub(super) fn leave_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+        let Some(Uplink { session, .. }) = self.state.uplinks.remove(&gateway) else {
             return;
         };
         if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
@@ -123,34 +122,34 @@ impl Endpoint {
         self.routes_changed(cx);
     }
 
-    pub(super) fn on_gateway_bye(&mut self, gateway: Public, session: u64, cx: &mut Cx<'_, Self>) {
-        let uplink = self.gateways.uplinks.get(&gateway);
+    pub(super) fn on_gateway_bye(&mut self, gateway: Public, session: u64, cx: &mut Cx<'_, P>) {
+        let uplink = self.state.uplinks.get(&gateway);
         if uplink.is_some_and(|uplink| uplink.session == session) {
             self.reset_uplink(gateway, cx);
         }
     }
 
     /// Handles an announcement. One that asks for an answer may mean that its sender has restarted.
-    pub(crate) fn heard_for_gateways(
+    pub(crate) fn on_announcement(
         &mut self,
         who: Public,
         path: Path,
         asks: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let is_private = |path| cx.config().is_private(path);
         // A search on a private path must have no echo on a plain one.
         let is_apart = |it: &Uplink| is_private(path) && it.tried.is_some_and(|it| !is_private(it));
-        let uplink = self.gateways.uplinks.get(&who);
+        let uplink = self.state.uplinks.get(&who);
         if uplink.is_some_and(|uplink| asks && !is_apart(uplink) || !uplink.is_up()) {
             self.send_hello(who, cx);
         }
     }
 
     /// Checks at once on the gateways at an address that a carrier has lost.
-    pub(crate) fn unreachable_for_gateways(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, P>) {
         let is_lost = |it: &Uplink| !it.is_waiting && it.tried.is_some_and(|it| it.peer == peer);
-        let uplinks = self.gateways.uplinks.iter();
+        let uplinks = self.state.uplinks.iter();
         let lost = uplinks.filter_map(|(gateway, uplink)| is_lost(uplink).then_some(*gateway));
         for gateway in lost.collect::<Vec<_>>() {
             self.send_hello(gateway, cx);
@@ -159,20 +158,20 @@ impl Endpoint {
 
     /// Notes that a frame goes to a gateway. Keepalives on a slow link are too rare to notice in
     /// time that it has died.
-    pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
-        if let Some(uplink) = self.gateways.uplinks.get_mut(&gateway)
+    pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+        if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
             && let Some(interval) = uplink.link.as_ref().map(interval)
             && (interval > SHORTEST_INTERVAL && uplink.check.is_none())
         {
             let (delay, timer) = (interval / SOONER, Timer::Check(gateway));
             uplink.check = Some(cx.now() + delay);
-            cx.wake_in(delay, endpoint::Timer::Gateways(timer));
+            cx.wake_in(delay, P::timer(timer));
         }
     }
 
-    pub(super) fn check_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn check_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
         let is_due = |it: &Uplink| !it.is_waiting && it.check.is_some_and(|at| at <= cx.now());
-        if self.gateways.uplinks.get(&gateway).is_some_and(is_due) {
+        if self.state.uplinks.get(&gateway).is_some_and(is_due) {
             self.send_hello(gateway, cx);
         }
     }
@@ -183,15 +182,15 @@ impl Endpoint {
         gateway: Public,
         (session, echo): (u64, u64),
         wait: Duration,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        if let Some(uplink) = self.gateways.uplinks.get_mut(&gateway)
+        if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
             && (uplink.session == session && echo >= uplink.answered)
             && uplink.refused_until <= cx.now()
         {
             let wait = wait.min(LONGEST_REFUSAL);
             uplink.refused_until = cx.now() + wait;
-            cx.wake_in(wait, endpoint::Timer::Gateways(Timer::Retry(gateway)));
+            cx.wake_in(wait, P::timer(Timer::Retry(gateway)));
             cx.step(OPERATION, |step| {
                 let step = step.named("refused").with("who", gateway.short());
                 step.with("retry_after", wait)
@@ -200,8 +199,8 @@ impl Endpoint {
     }
 
     /// Handles the timer of a link: a keepalive is due, or the last one has timed out.
-    pub(super) fn keep_alive(&mut self, gateway: Public, number: u64, cx: &mut Cx<'_, Self>) {
-        let uplink = self.gateways.uplinks.get_mut(&gateway);
+    pub(super) fn keep_alive(&mut self, gateway: Public, number: u64, cx: &mut Cx<'_, P>) {
+        let uplink = self.state.uplinks.get_mut(&gateway);
         let Some(uplink) = uplink.filter(|uplink| uplink.timer.0 == number) else {
             return;
         };
@@ -219,15 +218,15 @@ impl Endpoint {
     }
 
     /// Sends a hello, and starts its timeout unless one is running.
-    fn send_hello(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+    fn send_hello(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
         let path = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx));
-        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+        let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
         };
         let (mut timeout, mut properties) = (Duration::from_secs(1), Advert::default());
         if let Some((path, person)) = path.zip(self.mail.people.get(gateway)) {
             timeout = person.paths.patience(path, cx.config());
-            properties = link(&self.mail, path, cx.config());
+            properties = link(self.mail, path, cx.config());
         }
         let interval = interval(&properties);
         uplink.stamp = cx.now().as_nanos().max(uplink.stamp + 1);
@@ -260,9 +259,9 @@ impl Endpoint {
         gateway: Public,
         path: Path,
         update: Update,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let uplink = self.gateways.uplinks.get_mut(&gateway);
+        let uplink = self.state.uplinks.get_mut(&gateway);
         let Some(uplink) = uplink.filter(|uplink| uplink.session == update.session) else {
             return;
         };
@@ -276,7 +275,7 @@ impl Endpoint {
             let rtt = cx.now().since(Time::from_nanos(update.echo));
             is_changed = self.on_answer(gateway, path, rtt, cx);
         }
-        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+        let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
         };
         let follows = match uplink.page {
@@ -311,7 +310,7 @@ impl Endpoint {
             self.offer_routes(cx);
         }
         for record in records {
-            self.learn_service(gateway, record, cx);
+            P::learn_service(self, gateway, record, cx);
         }
     }
 
@@ -321,10 +320,10 @@ impl Endpoint {
         gateway: Public,
         path: Path,
         rtt: Duration,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> bool {
-        let mut link = link(&self.mail, path, cx.config());
-        let uplink = self.gateways.uplinks.get_mut(&gateway);
+        let mut link = link(self.mail, path, cx.config());
+        let uplink = self.state.uplinks.get_mut(&gateway);
         let Some((uplink, paths)) = uplink.zip(self.mail.people.paths_mut(gateway)) else {
             return false;
         };
@@ -342,8 +341,8 @@ impl Endpoint {
     }
 
     /// Forgets a gateway's routes, and draws a new session.
-    fn reset_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
-        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+    fn reset_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+        let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
         };
         (uplink.session, uplink.page) = (cx.rng().bits(), 0);
@@ -354,18 +353,18 @@ impl Endpoint {
         }
     }
 
-    fn routes_changed(&mut self, cx: &mut Cx<'_, Self>) {
+    fn routes_changed(&mut self, cx: &mut Cx<'_, P>) {
         self.offer_routes(cx);
         self.table_changed(cx);
     }
 
     /// Gives the delivery layer the best routes to its contacts, and takes the others away.
-    pub(super) fn offer_routes(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.gateways.uplinks.is_empty() && self.mail.routed.known().is_empty() {
+    pub(super) fn offer_routes(&mut self, cx: &mut Cx<'_, P>) {
+        if self.state.uplinks.is_empty() && self.mail.routed.known().is_empty() {
             return;
         }
         let offers = self.best_routes();
-        let uplinks = self.gateways.uplinks.iter();
+        let uplinks = self.state.uplinks.iter();
         let up = uplinks.filter_map(|(gateway, uplink)| uplink.is_up().then_some(*gateway));
         let up: BTreeSet<Public> = up.collect();
         self.with_mail(cx, |mail, cx| {
@@ -384,7 +383,7 @@ impl Endpoint {
     /// one gateway cannot displace the others by its claims.
     fn best_routes(&self) -> BTreeMap<Vec<Public>, Advert> {
         let mut by_contact = BTreeMap::<Public, Vec<_>>::new();
-        for (gateway, uplink) in &self.gateways.uplinks {
+        for (gateway, uplink) in &self.state.uplinks {
             let is_wanted = |hops: &[Public]| self.mail.people.has(hops[hops.len() - 1]);
             let routes = uplink.routes(*gateway).filter(|(hops, _)| is_wanted(hops));
             let mut routes: Vec<_> = routes.collect();
@@ -410,13 +409,13 @@ impl Endpoint {
     }
 }
 
-fn set_timer(uplink: &mut Uplink, gateway: Public, delay: Duration, cx: &mut Cx<'_, Endpoint>) {
+fn set_timer<P: Host>(uplink: &mut Uplink, gateway: Public, delay: Duration, cx: &mut Cx<'_, P>) {
     uplink.timer = (cx.rng().bits(), delay);
     let timer = Timer::Hello(gateway, uplink.timer.0);
-    cx.wake_in(delay, endpoint::Timer::Gateways(timer));
+    cx.wake_in(delay, P::timer(timer));
 }
 
-fn note(what: &'static str, gateway: Public, cx: &mut Cx<'_, Endpoint>) {
+fn note<P: Host>(what: &'static str, gateway: Public, cx: &mut Cx<'_, P>) {
     cx.step(OPERATION, |step| {
         step.named(what).with("who", gateway.short())
     });

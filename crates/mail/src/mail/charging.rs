@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Cx, Time};
+use peerglass_core::{Cx, Protocol, Time};
 
 use super::Mail;
 use super::holding::hold_id;
@@ -22,6 +22,25 @@ impl Mail {
     pub(crate) fn payer(&self, key: Public) -> Payer {
         let is_stranger = self.people.get(key).is_none_or(|person| person.is_welcomed);
         Payer { key, is_stranger }
+    }
+
+    /// Charges `who` for `amount` of a resource, if its balance covers that.
+    ///
+    /// The error is the time after which it will, or [`Duration::MAX`] for never. A resource
+    /// without an allowance is free.
+    pub(crate) fn charge(
+        &mut self,
+        who: Public,
+        resource: &str,
+        amount: u64,
+        cx: &mut Cx<'_, impl Protocol>,
+    ) -> Result<(), Duration> {
+        let payer = self.payer(who);
+        let charged = self.ledger.charge(payer, resource, amount, cx);
+        if charged.is_err() {
+            self.note_overflow("credit", cx);
+        }
+        charged.map_err(|wait| wait.unwrap_or(Duration::MAX))
     }
 
     /// Charges like [`crate::ledger::Ledger::charge`], unless `key` was charged before.

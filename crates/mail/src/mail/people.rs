@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time};
 
@@ -86,7 +87,7 @@ pub(crate) struct Person {
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
     pub(super) pending: PendingAcks,
-    pub(super) alarm: Option<Time>,
+    pub(super) alarm: Alarm,
 }
 
 impl Person {
@@ -125,7 +126,7 @@ impl Person {
             live: VecDeque::new(),
             flights: BTreeMap::new(),
             pending: PendingAcks::default(),
-            alarm: None,
+            alarm: Alarm::default(),
         }
     }
 
@@ -288,7 +289,7 @@ impl People {
     pub(super) fn deactivate_idle(&mut self, now: Time, announce: Duration) {
         self.active.retain(|who| {
             self.known.get_mut(who).is_some_and(|it| {
-                let has_work = it.is_wanted() || !it.open.is_empty() || it.alarm.is_some();
+                let has_work = it.is_wanted() || !it.open.is_empty() || it.alarm.is_set();
                 it.is_active = has_work || it.is_friend || it.is_near(now, announce);
                 it.is_active
             })

@@ -17,8 +17,7 @@ use super::calls::Call;
 use super::directory::Entry;
 use super::instance::{Choice, Instance};
 use super::record::Status;
-use super::{Query, ServiceError, ServiceErrorKind as Kind, Timer};
-use crate::endpoint::{self, Endpoint};
+use super::{Host, Layer, Query, ServiceError, ServiceErrorKind as Kind, Timer};
 use crate::keys::Public;
 
 /// The weight of a new measurement in the moving average of the latency.
@@ -32,19 +31,19 @@ const MIN_LATENCY: Duration = Duration::from_micros(100);
 const DEFAULT_PATIENCE: Duration = Duration::from_secs(2);
 const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Chooses a provider for a call, and adds those that have to pass a probe first to `probes`.
     pub(super) fn choose(
         &self,
         call: &Call,
         probes: &mut Vec<Instance>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Choice {
         let (now, query, round) = (cx.now(), &call.query, &call.round);
         let (mut ready, mut rejections, mut may_recover) = (Vec::new(), Vec::new(), false);
-        for entry in self.services.directory.live(&query.name, now) {
+        for entry in self.state.directory.live(&query.name, now) {
             let (provider, record) = (entry.record.provider, &entry.record);
-            if !query.selects(record, &self.mail) || record.status != Status::Healthy {
+            if !query.selects(record, self.mail) || record.status != Status::Healthy {
                 continue;
             }
             let instance = Instance::of(entry);
@@ -60,7 +59,7 @@ impl Endpoint {
             } else if let Some(until) = round.limited.get(&provider) {
                 let wait = (*until < Time::MAX).then(|| until.since(now));
                 rejections.push((Kind::RateLimited, wait));
-            } else if let Some(wait) = self.services.circuits.wait(&instance.target, now) {
+            } else if let Some(wait) = self.state.circuits.wait(&instance.target, now) {
                 rejections.push((Kind::CircuitOpen, Some(wait)));
             } else if entry.observed.is_down || !is_near {
                 may_recover |= !entry.observed.is_down;
@@ -84,12 +83,9 @@ impl Endpoint {
     /// Returns whether an instance can be expected to answer.
     pub(super) fn is_up(&self, instance: &Instance, now: Time) -> bool {
         let (provider, name) = &instance.target;
-        self.services
-            .directory
-            .get(*provider, name)
-            .is_some_and(|it| {
-                it.record.instance == instance.number && it.is_live(now) && !it.observed.is_down
-            })
+        self.state.directory.get(*provider, name).is_some_and(|it| {
+            it.record.instance == instance.number && it.is_live(now) && !it.observed.is_down
+        })
     }
 
     /// Probes an instance if it has shown no sign of life for a while. `sent` is the time of an
@@ -99,11 +95,11 @@ impl Endpoint {
         to: Instance,
         sent: Option<Time>,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let (now, is_up) = (cx.now(), self.is_up(&to, cx.now()));
         let patience = self.patience_with(to.target.0, is_up, cx);
-        let Some(entry) = to.entry_mut(&mut self.services.directory) else {
+        let Some(entry) = to.entry_mut(&mut self.state.directory) else {
             return;
         };
         let observed = &mut entry.observed;
@@ -122,7 +118,7 @@ impl Endpoint {
     ///
     /// For a path without a measurement, the delivery layer waits longer than most calls last. So
     /// its carrier's typical round trip counts, until the provider has failed a probe.
-    fn patience_with(&self, who: Public, is_up: bool, cx: &Cx<'_, Self>) -> Duration {
+    fn patience_with(&self, who: Public, is_up: bool, cx: &Cx<'_, P>) -> Duration {
         let patience = self.mail.people.get(who).and_then(|person| {
             let heard = person.paths.iter().filter(|known| known.heard.is_some());
             let patience = heard.map(|known| {
@@ -145,14 +141,14 @@ impl Endpoint {
         to: &Instance,
         tag: u64,
         (is_answered, took): (bool, Option<Duration>),
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let entry = to.entry_mut(&mut self.services.directory);
+        let entry = to.entry_mut(&mut self.state.directory);
         // The failure of an instance says nothing about the one that has replaced it.
         if is_answered || entry.is_none() {
-            self.services.circuits.succeed(&to.target);
-        } else if let Some(cooldown) = self.services.circuits.fail(&to.target, tag, cx.now()) {
-            cx.wake_in(cooldown, endpoint::Timer::Services(Timer::Cooldown));
+            self.state.circuits.succeed(&to.target);
+        } else if let Some(cooldown) = self.state.circuits.fail(&to.target, tag, cx.now()) {
+            cx.wake_in(cooldown, P::timer(Timer::Cooldown));
         }
         let Some(Entry { observed, .. }) = entry else {
             return;
@@ -171,7 +167,7 @@ impl Endpoint {
     }
 
     pub(super) fn observe_probe(&mut self, to: &Instance, is_answered: bool, now: Time) {
-        if let Some(Entry { observed, .. }) = to.entry_mut(&mut self.services.directory) {
+        if let Some(Entry { observed, .. }) = to.entry_mut(&mut self.state.directory) {
             observed.is_probed = false;
             observed.is_down = !is_answered;
             observed.checked = Some(now);
@@ -180,7 +176,7 @@ impl Endpoint {
 
     /// Expires the record of an instance if its provider has stated that it is gone.
     pub(super) fn observe_if_gone(&mut self, to: &Instance, is_gone: bool, now: Time) {
-        if is_gone && let Some(entry) = to.entry_mut(&mut self.services.directory) {
+        if is_gone && let Some(entry) = to.entry_mut(&mut self.state.directory) {
             entry.expires = now;
         }
     }
@@ -188,10 +184,10 @@ impl Endpoint {
     /// Returns why no provider has taken a call within its timeout.
     pub(super) fn explain_absence(&self, query: &Query, now: Time) -> ServiceError {
         let (mut matching, mut trusted, mut all) = (0, 0, 0);
-        for Entry { record, .. } in self.services.directory.live(&query.name, now) {
+        for Entry { record, .. } in self.state.directory.live(&query.name, now) {
             all += 1;
             matching += usize::from(query.matches(&record.service));
-            trusted += usize::from(query.selects(record, &self.mail));
+            trusted += usize::from(query.selects(record, self.mail));
         }
         let (kind, cause) = if trusted > 0 {
             let cause = "all are unreachable, unhealthy or busy; try again later";

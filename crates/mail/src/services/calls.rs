@@ -14,6 +14,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::plain::one_line;
 use peerglass_core::{Cx, Time};
 
@@ -21,12 +22,14 @@ use super::instance::{Choice, Instance};
 use super::query::Search;
 use super::record::millis;
 use super::wire::{Decline, Prefix};
-use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, Timer, reply};
-use crate::endpoint::{Endpoint, Headers, Tag};
+use super::{
+    Host, Layer, Query, Reply, ServiceError, ServiceErrorKind as Kind, Timer, reply, set_alarm,
+};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::labels::TOPIC;
 use crate::parcel::Id;
-use crate::talk::{Command, Unanswered};
+use crate::talk::{Command, Tag, Unanswered};
 
 /// Marks the tags of this layer's requests to the delivery layer.
 const OWN_TAG: u64 = 1 << 63;
@@ -113,14 +116,14 @@ impl Call {
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn start_call(
         &mut self,
         tag: Tag,
         query: Query,
         body: Bytes,
         content_type: Option<String>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let (length, limit) = (
             body.len(),
@@ -155,19 +158,19 @@ impl Endpoint {
             },
             alarm: Alarm::default(),
         };
-        self.services.calls.calls.insert(tag, call);
+        self.state.calls.calls.insert(tag, call);
         self.advance_call(tag, cx);
     }
 
-    pub(super) fn on_call_timer(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        let call = self.services.calls.calls.get_mut(&tag);
+    pub(super) fn on_call_timer(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        let call = self.state.calls.calls.get_mut(&tag);
         if call.is_some_and(|call| call.alarm.fire(cx.now())) {
             self.advance_call(tag, cx);
         }
     }
 
-    pub(super) fn advance_calls(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
-        let calls = self.services.calls.calls.iter();
+    pub(super) fn advance_calls(&mut self, name: &str, cx: &mut Cx<'_, P>) {
+        let calls = self.state.calls.calls.iter();
         let named = calls.filter(|(_, call)| call.query.name == name);
         for tag in named.map(|(tag, _)| *tag).collect::<Vec<_>>() {
             self.advance_call(tag, cx);
@@ -175,21 +178,21 @@ impl Endpoint {
     }
 
     /// Does what a call needs now. Requests come last, because their results may re-enter.
-    fn advance_call(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+    fn advance_call(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         let now = cx.now();
-        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+        let Some(call) = self.state.calls.calls.get_mut(&tag) else {
             return;
         };
         if now < call.round.start {
-            return call.alarm.set(call.round.start, Timer::Call(tag), cx);
+            return set_alarm(&mut call.alarm, call.round.start, Timer::Call(tag), cx);
         }
         let is_late = now >= call.deadline();
         if !is_late {
             let busy = call.round.busy.values().copied().filter(|end| *end > now);
             let next = busy.fold(call.deadline().min(now + CHECK_INTERVAL), Time::min);
-            call.alarm.set(next, Timer::Call(tag), cx);
+            set_alarm(&mut call.alarm, next, Timer::Call(tag), cx);
         }
-        let call = &self.services.calls.calls[&tag];
+        let call = &self.state.calls.calls[&tag];
         // An open attempt reports at the deadline whether it has left.
         if call.round.open.is_empty() && (is_late || !call.may_repeat()) {
             let error = self.timeout_error(call, now);
@@ -215,15 +218,15 @@ impl Endpoint {
         }
     }
 
-    fn act_on(&mut self, tag: Tag, choice: Choice, cx: &mut Cx<'_, Self>) {
-        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+    fn act_on(&mut self, tag: Tag, choice: Choice, cx: &mut Cx<'_, P>) {
+        let Some(call) = self.state.calls.calls.get_mut(&tag) else {
             return;
         };
         call.round.is_waiting = !matches!(choice, Choice::Send(_));
         match choice {
             Choice::Send(to) => {
                 if core::mem::replace(&mut call.round.has_sent, true) {
-                    self.services.counters.count_failover();
+                    self.state.counters.count_failover();
                 }
                 call.round.open.push((to.clone(), cx.now()));
                 let (timeout, is_private) =
@@ -232,7 +235,7 @@ impl Endpoint {
             }
             Choice::Fail(error) if call.round.open.is_empty() => {
                 if error.kind() == Kind::CircuitOpen {
-                    self.services.counters.count_short_circuit();
+                    self.state.counters.count_short_circuit();
                 }
                 self.fail_round(tag, error, cx);
             }
@@ -250,9 +253,9 @@ impl Endpoint {
         to: Instance,
         timeout: Duration,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let services = &mut self.services;
+        let services = &mut *self.state;
         services.calls.next += 1;
         let (tag, start) = (services.calls.next | OWN_TAG, cx.now());
         let (token, body, mut headers, is_repeatable) =
@@ -296,9 +299,9 @@ impl Endpoint {
         tag: u64,
         answer: Result<Bytes, Unanswered>,
         headers: Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let Some(attempt) = self.services.calls.attempts.remove(&tag) else {
+        let Some(attempt) = self.state.calls.attempts.remove(&tag) else {
             return;
         };
         let decline = match &answer {
@@ -330,9 +333,9 @@ impl Endpoint {
         decline: Option<Decline>,
         answer: Result<Bytes, Unanswered>,
         headers: Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+        let Some(call) = self.state.calls.calls.get_mut(&tag) else {
             return;
         };
         let (now, provider) = (cx.now(), from.target.0);
@@ -385,13 +388,13 @@ impl Endpoint {
     }
 
     /// Schedules another round if the retry policy allows it, or ends the call.
-    fn fail_round(&mut self, tag: Tag, mut error: ServiceError, cx: &mut Cx<'_, Self>) {
-        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+    fn fail_round(&mut self, tag: Tag, mut error: ServiceError, cx: &mut Cx<'_, P>) {
+        let Some(call) = self.state.calls.calls.get_mut(&tag) else {
             return;
         };
         let never = (error.kind() == Kind::RateLimited).then_some(Duration::MAX);
         let wait = error.retry_after.or(never).unwrap_or_default();
-        let retry = self.services.retry.filter(|_| call.may_repeat());
+        let retry = self.state.retry.filter(|_| call.may_repeat());
         let Some(delay) = retry.and_then(|it| it.next_delay(call.retries, wait, cx.rng())) else {
             error.may_have_run = call.may_have_run;
             return self.end_call(tag, Err(error), cx);
@@ -401,20 +404,20 @@ impl Endpoint {
             start: cx.now() + delay,
             ..Round::default()
         };
-        call.alarm.set(call.round.start, Timer::Call(tag), cx);
-        self.services.counters.count_retry();
+        set_alarm(&mut call.alarm, call.round.start, Timer::Call(tag), cx);
+        self.state.counters.count_retry();
     }
 
     fn end_call(
         &mut self,
         tag: Tag,
         result: Result<(Bytes, Headers), ServiceError>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let id = self.services.calls.calls.remove(&tag).and_then(|it| it.id);
+        let id = self.state.calls.calls.remove(&tag).and_then(|it| it.id);
         let error = result.as_ref().err();
         let outcome = error.map_or("answered", |error| error.kind().name());
-        self.services.counters.count_call(outcome);
+        self.state.counters.count_call(outcome);
         reply(tag, Reply::Answered(id, result), cx);
     }
 }

@@ -7,16 +7,18 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time, backoff};
 
 use super::query::Search;
 use super::record::Rejection;
 use super::wire::{Advert, Notice};
-use super::{Alarm, Change, Provider, Query, Reply, Timer, reply};
-use crate::endpoint::{Endpoint, Tag};
+use super::{Change, Host, Layer, Provider, Query, Reply, Services, Timer, reply, set_alarm};
 use crate::keys::Public;
+use crate::mail::Mail;
 use crate::mail::control::Control;
 use crate::parcel::Channel;
+use crate::talk::Tag;
 
 /// The first interval between searches, and the longest while a call waits or otherwise.
 const FIRST_INTERVAL: Duration = Duration::from_millis(250);
@@ -66,51 +68,23 @@ impl Watch {
     }
 }
 
-impl Endpoint {
-    pub(crate) fn on_services_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
-        let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
-        match Notice::decode(&control.body) {
-            Ok(Some(Notice::Search(name))) => {
-                self.publish_to(control.from, Some(&name), is_private, cx);
-            }
-            Ok(Some(Notice::Advert(advert))) if advert.record.provider == control.from => {
-                if let Some(later) = self.services.directory.superseding(&advert.record) {
-                    let notice = Notice::Superseded(later.clone().into());
-                    self.send_notice(control.from, &notice, is_private, cx);
-                }
-                self.learn(control.from, *advert, cx);
-            }
-            Ok(Some(Notice::Superseded(record))) => self.supersede(&record, cx),
-            Ok(Some(Notice::Advert(_))) => self.services.counters.reject(Rejection::Forged),
-            Ok(None) => {}
-            Err(why) => self.services.counters.reject(why),
-        }
-    }
-
-    /// Takes a signed record that the gateway `via` has passed on.
-    pub(crate) fn learn_service(&mut self, via: Public, record: Bytes, cx: &mut Cx<'_, Self>) {
-        match Advert::decode(&record) {
-            Ok(advert) if advert.record.service.is_public => self.learn(via, advert, cx),
-            Ok(_) => self.services.counters.reject(Rejection::Private),
-            Err(why) => self.services.counters.reject(why),
-        }
-    }
-
+impl Services {
     /// Returns the signed records that a gateway may pass on, each with its provider, name and
     /// counter. `is_private`: they go over private paths.
-    pub(crate) fn forwardable_services(
+    pub(crate) fn forwardable(
         &self,
+        mail: &Mail,
         is_private: bool,
         now: Time,
     ) -> Vec<(Public, String, u64, Bytes)> {
-        let own = self.services.serving.adverts(now).map(|advert| Advert {
-            card: Some(self.mail.identity.card(is_private).clone()),
+        let own = self.serving.adverts(now).map(|advert| Advert {
+            card: Some(mail.identity.card(is_private).clone()),
             ..advert
         });
-        let learned = self.services.directory.unexpired(now);
+        let learned = self.directory.unexpired(now);
         let learned = learned.map(|entry| {
             let (record, left) = (entry.record.clone(), entry.expires.since(now));
-            let contact = self.mail.people.get(record.provider);
+            let contact = mail.people.get(record.provider);
             // The provider shows its plain card on routes. With the other, a stranger has both.
             let card = contact.map(|it| it.card_to_pass(false));
             let card = card.or(entry.card.as_ref()).cloned();
@@ -124,51 +98,82 @@ impl Endpoint {
         };
         public.map(row).collect()
     }
+}
 
-    fn learn(&mut self, via: Public, advert: Advert, cx: &mut Cx<'_, Self>) {
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn on_control(&mut self, control: Control, cx: &mut Cx<'_, P>) {
+        let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
+        match Notice::decode(&control.body) {
+            Ok(Some(Notice::Search(name))) => {
+                self.publish_to(control.from, Some(&name), is_private, cx);
+            }
+            Ok(Some(Notice::Advert(advert))) if advert.record.provider == control.from => {
+                if let Some(later) = self.state.directory.superseding(&advert.record) {
+                    let notice = Notice::Superseded(later.clone().into());
+                    self.send_notice(control.from, &notice, is_private, cx);
+                }
+                self.learn(control.from, *advert, cx);
+            }
+            Ok(Some(Notice::Superseded(record))) => self.supersede(&record, cx),
+            Ok(Some(Notice::Advert(_))) => self.state.counters.reject(Rejection::Forged),
+            Ok(None) => {}
+            Err(why) => self.state.counters.reject(why),
+        }
+    }
+
+    /// Takes a signed record that the gateway `via` has passed on.
+    pub(crate) fn learn_service(&mut self, via: Public, record: Bytes, cx: &mut Cx<'_, P>) {
+        match Advert::decode(&record) {
+            Ok(advert) if advert.record.service.is_public => self.learn(via, advert, cx),
+            Ok(_) => self.state.counters.reject(Rejection::Private),
+            Err(why) => self.state.counters.reject(why),
+        }
+    }
+
+    fn learn(&mut self, via: Public, advert: Advert, cx: &mut Cx<'_, P>) {
         let (provider, service) = (advert.record.provider, &advert.record.service);
         if provider == self.mail.identity.key() {
             return;
         }
         let (name, is_public) = (service.name.clone(), service.is_public);
-        let (directory, people) = (&mut self.services.directory, &self.mail.people);
+        let (directory, people) = (&mut self.state.directory, &self.mail.people);
         let is_known = |who| people.has(who);
         match directory.insert(advert, (!is_known(provider)).then_some(via), cx.now()) {
             Ok(true) => {}
             Ok(false) => return,
             Err(why) => {
                 self.mail.note_overflow("service_record", cx);
-                return self.services.counters.reject(why);
+                return self.state.counters.reject(why);
             }
         }
         if directory.trim(people.len(), is_known) {
             self.mail.note_overflow("service_record", cx);
         }
         if is_public {
-            self.services_changed(cx);
+            P::services_changed(self, cx);
         }
         self.providers_changed(&name, cx);
     }
 
     /// Lets the watches and calls of a name react to a change of its providers.
-    pub(super) fn providers_changed(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+    pub(super) fn providers_changed(&mut self, name: &str, cx: &mut Cx<'_, P>) {
         self.report_changes(Some(name), cx);
         self.advance_calls(name, cx);
     }
 
-    pub(super) fn watch(&mut self, tag: Tag, query: Query, cx: &mut Cx<'_, Self>) {
+    pub(super) fn watch(&mut self, tag: Tag, query: Query, cx: &mut Cx<'_, P>) {
         let search = query.search();
         let watch = Watch {
             query,
             reported: BTreeMap::new(),
             is_awaited: false,
         };
-        self.services.discovery.watches.insert(tag, watch);
+        self.state.discovery.watches.insert(tag, watch);
         self.search(&search, cx);
     }
 
-    pub(super) fn await_change(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        if let Some(watch) = self.services.discovery.watches.get_mut(&tag) {
+    pub(super) fn await_change(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        if let Some(watch) = self.state.discovery.watches.get_mut(&tag) {
             watch.is_awaited = true;
             let name = watch.query.name.clone();
             self.report_changes(Some(&name), cx);
@@ -176,19 +181,19 @@ impl Endpoint {
     }
 
     /// Gives each awaited watch of a name, or of any name, its next change.
-    fn report_changes(&mut self, name: Option<&str>, cx: &mut Cx<'_, Self>) {
-        let Discovery { watches, alarm, .. } = &mut self.services.discovery;
+    fn report_changes(&mut self, name: Option<&str>, cx: &mut Cx<'_, P>) {
+        let Discovery { watches, alarm, .. } = &mut self.state.discovery;
         for (tag, watch) in watches {
             let query = &watch.query;
             if !watch.is_awaited || name.is_some_and(|name| name != query.name) {
                 continue;
             }
             let mut current = BTreeMap::new();
-            for entry in self.services.directory.live(&query.name, cx.now()) {
+            for entry in self.state.directory.live(&query.name, cx.now()) {
                 let record = &entry.record;
-                if query.selects(record, &self.mail) {
+                if query.selects(record, self.mail) {
                     current.insert(record.provider, Provider::of(record));
-                    alarm.set(entry.expires, Timer::Search, cx);
+                    set_alarm(alarm, entry.expires, Timer::Search, cx);
                 }
             }
             if let Some(change) = watch.next_change(current) {
@@ -199,16 +204,16 @@ impl Endpoint {
     }
 
     /// Starts a search, unless one for this name was sent a moment ago.
-    pub(super) fn search(&mut self, search: &Search, cx: &mut Cx<'_, Self>) {
-        let running = self.services.discovery.searches.get(search);
+    pub(super) fn search(&mut self, search: &Search, cx: &mut Cx<'_, P>) {
+        let running = self.state.discovery.searches.get(search);
         if running.is_none_or(|(_, interval)| *interval > URGENT_INTERVAL) {
             self.send_search(search, FIRST_INTERVAL, cx);
         }
     }
 
     /// Sends all running searches to one contact.
-    pub(super) fn search_at(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let searches: Vec<Search> = self.services.discovery.searches.keys().cloned().collect();
+    pub(super) fn search_at(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let searches: Vec<Search> = self.state.discovery.searches.keys().cloned().collect();
         for Search { name, is_private } in searches {
             self.send_notice(who, &Notice::Search(name.clone()), is_private, cx);
             // A gateway may have brought its record before it was a contact.
@@ -216,15 +221,15 @@ impl Endpoint {
         }
     }
 
-    pub(super) fn search_due(&mut self, cx: &mut Cx<'_, Self>) {
-        if !self.services.discovery.alarm.fire(cx.now()) {
+    pub(super) fn search_due(&mut self, cx: &mut Cx<'_, P>) {
+        if !self.state.discovery.alarm.fire(cx.now()) {
             return;
         }
-        for (search, (due, interval)) in self.services.discovery.searches.clone() {
-            let discovery = &mut self.services.discovery;
+        for (search, (due, interval)) in self.state.discovery.searches.clone() {
+            let discovery = &mut self.state.discovery;
             if due > cx.now() {
-                discovery.alarm.set(due, Timer::Search, cx);
-            } else if self.services.calls.lacks_provider(&search) {
+                set_alarm(&mut discovery.alarm, due, Timer::Search, cx);
+            } else if self.state.calls.lacks_provider(&search) {
                 self.send_search(&search, backoff::delay(interval, 1, URGENT_INTERVAL), cx);
             } else if discovery
                 .watches
@@ -239,10 +244,10 @@ impl Endpoint {
         self.report_changes(None, cx);
     }
 
-    fn send_search(&mut self, search: &Search, interval: Duration, cx: &mut Cx<'_, Self>) {
-        let (due, discovery) = (cx.now() + interval, &mut self.services.discovery);
+    fn send_search(&mut self, search: &Search, interval: Duration, cx: &mut Cx<'_, P>) {
+        let (due, discovery) = (cx.now() + interval, &mut self.state.discovery);
         discovery.searches.insert(search.clone(), (due, interval));
-        discovery.alarm.set(due, Timer::Search, cx);
+        set_alarm(&mut discovery.alarm, due, Timer::Search, cx);
         let notice = Notice::Search(search.name.clone());
         for who in self.reachable_contacts() {
             self.send_notice(who, &notice, search.is_private, cx);
@@ -253,8 +258,8 @@ impl Endpoint {
     }
 
     /// Asks silent contacts for a sign of life. Records are exchanged when it comes.
-    pub(super) fn look_for_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, Self>) {
-        let next = &mut self.services.discovery.next_broadcast;
+    pub(super) fn look_for_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
+        let next = &mut self.state.discovery.next_broadcast;
         let people = &self.mail.people;
         let silent = people.select(|it| it.is_silent() && !it.is_introduced);
         if silent.is_empty() || cx.now() < *next {
@@ -278,7 +283,7 @@ impl Endpoint {
         to: Public,
         notice: &Notice,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let body = notice.encode();
         self.with_mail(cx, |mail, cx| {

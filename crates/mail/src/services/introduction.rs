@@ -3,15 +3,14 @@
 
 use peerglass_core::{Cx, Time};
 
-use super::Query;
 use super::instance::Instance;
-use crate::endpoint::Endpoint;
+use super::{Host, Layer, Query};
 use crate::keys::Public;
 
 /// The maximum number of strangers that are kept as contacts in order to call them.
 pub(super) const MAX_INTRODUCED: usize = 64;
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Makes contacts of the strangers in `providers`, and removes those for which there is no
     /// room.
     ///
@@ -22,14 +21,14 @@ impl Endpoint {
         providers: &mut Vec<Instance>,
         query: &Query,
         is_waiting: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let (mut may_displace, mut is_full) = (is_waiting, false);
         providers.retain(|instance| {
             if self.mail.people.has(instance.target.0) {
                 return true;
             }
-            let entry = instance.entry_mut(&mut self.services.directory);
+            let entry = instance.entry_mut(&mut self.state.directory);
             let Some(card) = entry.filter(|_| !is_full).and_then(|it| it.card.clone()) else {
                 return false;
             };
@@ -54,12 +53,12 @@ impl Endpoint {
     /// Returns an introduced peer for which no call or message waits: one that provides nothing any
     /// more, or else one that the `displacing` query does not select.
     fn idle_provider(&self, displacing: Option<&Query>, now: Time) -> Option<Public> {
-        let directory = &self.services.directory;
+        let directory = &self.state.directory;
         let mut idle = self.introduced().filter(|who| {
             let person = self.mail.people.get(*who);
             person.is_none_or(|it| it.open.is_empty())
                 && !self.mail.admission.has_any(*who)
-                && !self.services.calls.awaits(*who)
+                && !self.state.calls.awaits(*who)
         });
         let unused = idle.clone().find(|who| !directory.provides_any(*who, now));
         unused.or_else(|| {
@@ -68,7 +67,7 @@ impl Endpoint {
                 let entry = directory
                     .get(*who, &query.name)
                     .filter(|it| it.is_live(now));
-                !entry.is_some_and(|it| query.selects(&it.record, &self.mail))
+                !entry.is_some_and(|it| query.selects(&it.record, self.mail))
             })
         })
     }

@@ -8,9 +8,9 @@ use core::time::Duration;
 use bytes::Bytes;
 use peerglass_core::Cx;
 
-use super::Timer;
 use super::breaker::Target;
-use crate::endpoint::{self, Endpoint, Event, Headers};
+use super::{Host, Layer, Timer};
+use crate::headers::Headers;
 use crate::talk::{Command, Unanswered};
 
 /// A request that has no final result yet.
@@ -25,15 +25,15 @@ pub(super) struct Pending {
     retries: u32,
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Takes a request that a policy applies to, and returns every other command.
     pub(crate) fn with_policy(
         &mut self,
         command: Command,
         headers: Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Option<(Command, Headers)> {
-        let services = &mut self.services;
+        let services = &mut *self.state;
         let Command::Ask {
             tag,
             to,
@@ -65,21 +65,21 @@ impl Endpoint {
         None
     }
 
-    pub(super) fn attempt_request(&mut self, tag: u64, cx: &mut Cx<'_, Self>) {
-        let Some(pending) = self.services.requests.get(&tag) else {
+    pub(super) fn attempt_request(&mut self, tag: u64, cx: &mut Cx<'_, P>) {
+        let Some(pending) = self.state.requests.get(&tag) else {
             return;
         };
-        let (circuits, now) = (&mut self.services.circuits, cx.now());
+        let (circuits, now) = (&mut self.state.circuits, cx.now());
         if circuits.wait(&pending.target, now).is_none() {
             circuits.begin(&pending.target, tag, now, pending.timeout);
             let (command, headers) = (pending.command.clone(), pending.headers.clone());
             return self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
         }
-        self.services.counters.count_short_circuit();
+        self.state.counters.count_short_circuit();
         if let Some(why) = self.retry_request(tag, cx) {
             let answer = Err(why);
             let answered = crate::Event::Answered { tag, answer };
-            cx.emit(Event::Mail(answered, Headers::default()));
+            cx.emit(P::event(answered));
         }
     }
 
@@ -88,26 +88,26 @@ impl Endpoint {
         &mut self,
         tag: u64,
         answer: Result<Bytes, Unanswered>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Option<Result<Bytes, Unanswered>> {
-        let Some(pending) = self.services.requests.get_mut(&tag) else {
+        let Some(pending) = self.state.requests.get_mut(&tag) else {
             return Some(answer);
         };
         if let Ok(_) | Err(Unanswered::Refused(_)) = answer {
-            self.services.circuits.succeed(&pending.target);
-            self.services.requests.remove(&tag);
+            self.state.circuits.succeed(&pending.target);
+            self.state.requests.remove(&tag);
             return Some(answer);
         }
         pending.may_have_run |= answer == Err(Unanswered::MayHaveRun);
-        if let Some(cooldown) = self.services.circuits.fail(&pending.target, tag, cx.now()) {
-            cx.wake_in(cooldown, endpoint::Timer::Services(Timer::Cooldown));
+        if let Some(cooldown) = self.state.circuits.fail(&pending.target, tag, cx.now()) {
+            cx.wake_in(cooldown, P::timer(Timer::Cooldown));
         }
         self.retry_request(tag, cx).map(Err)
     }
 
     /// Schedules the next attempt, or ends the request and returns its error.
-    fn retry_request(&mut self, tag: u64, cx: &mut Cx<'_, Self>) -> Option<Unanswered> {
-        let services = &mut self.services;
+    fn retry_request(&mut self, tag: u64, cx: &mut Cx<'_, P>) -> Option<Unanswered> {
+        let services = &mut *self.state;
         let mut pending = services.requests.remove(&tag)?;
         let is_safe = pending.is_repeatable || !pending.may_have_run;
         let wait = services.circuits.wait(&pending.target, cx.now());
@@ -123,7 +123,7 @@ impl Endpoint {
         pending.retries += 1;
         services.requests.insert(tag, pending);
         services.counters.count_retry();
-        cx.wake_in(delay, endpoint::Timer::Services(Timer::Request(tag)));
+        cx.wake_in(delay, P::timer(Timer::Request(tag)));
         None
     }
 }

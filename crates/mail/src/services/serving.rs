@@ -8,17 +8,18 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time};
 
 use super::directory::PER_PROVIDER;
 use super::query::is_contact;
 use super::record::{Record, Service, Status};
 use super::wire::{Advert, Decline, Notice, Prefix};
-use super::{Alarm, Reply, ServiceError, Timer, reply};
-use crate::endpoint::{Endpoint, Headers, Tag};
+use super::{Host, Layer, Reply, ServiceError, Timer, reply, set_alarm};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::ledger::CALLS;
-use crate::talk::Command;
+use crate::talk::{Command, Tag};
 
 /// The saved counter of the latest record. The suffix is the version of the format.
 const COUNTER: &str = "services/counter-v1";
@@ -94,7 +95,7 @@ impl Serving {
 
     /// Reports the waiting calls whose callers have given up. They count towards the backlog until
     /// the application has skipped them, because they are still in its queue.
-    pub(super) fn expire_calls(&mut self, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn expire_calls<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
         if !self.expiry.fire(cx.now()) {
             return;
         }
@@ -103,7 +104,7 @@ impl Serving {
                 if call.deadline.take_if(|at| *at <= cx.now()).is_some() {
                     reply(offer.tag, Reply::Expired(call.number), cx);
                 } else if let Some(deadline) = call.deadline {
-                    self.expiry.set(deadline, Timer::Backlog, cx);
+                    set_alarm(&mut self.expiry, deadline, Timer::Backlog, cx);
                 }
             }
         }
@@ -114,7 +115,7 @@ impl Serving {
         offers.find(|offer| offer.tag == tag && offer.is_running())
     }
 
-    fn next_counter(&mut self, cx: &mut Cx<'_, Endpoint>) -> u64 {
+    fn next_counter<P: Host>(&mut self, cx: &mut Cx<'_, P>) -> u64 {
         // By the time, so that a peer restored from a backup does not fall behind its own past.
         self.counter = (self.counter + 1).max(cx.now().as_nanos() / 1_000_000);
         cx.save(COUNTER, self.counter.to_be_bytes());
@@ -122,15 +123,15 @@ impl Serving {
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn serve(
         &mut self,
         tag: Tag,
         service: Service,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), ServiceError> {
         service.check(self.mail.identity.secret())?;
-        let (serving, name) = (&mut self.services.serving, &service.name);
+        let (serving, name) = (&mut self.state.serving, &service.name);
         if serving.offers.get(name).is_some_and(Offer::is_running) {
             return Err(ServiceError::invalid(format!(
                 "this peer serves {name:?} already: stop that service first, or use another name"
@@ -153,12 +154,12 @@ impl Endpoint {
         };
         serving.offers.insert(service.name.clone(), offer);
         self.publish(&service.name, cx);
-        self.services_changed(cx);
+        P::services_changed(self, cx);
         self.look_for_silent_contacts(false, cx);
         Ok(())
     }
 
-    pub(super) fn set_health(&mut self, server: Tag, is_healthy: bool, cx: &mut Cx<'_, Self>) {
+    pub(super) fn set_health(&mut self, server: Tag, is_healthy: bool, cx: &mut Cx<'_, P>) {
         let status = if is_healthy {
             Status::Healthy
         } else {
@@ -168,8 +169,8 @@ impl Endpoint {
     }
 
     /// Withdraws a service. The calls in its backlog have not run, and move to other providers.
-    pub(super) fn stop_serving(&mut self, server: Tag, cx: &mut Cx<'_, Self>) {
-        let Some(offer) = self.services.serving.running(server) else {
+    pub(super) fn stop_serving(&mut self, server: Tag, cx: &mut Cx<'_, P>) {
+        let Some(offer) = self.state.serving.running(server) else {
             return;
         };
         let backlog = core::mem::take(&mut offer.backlog);
@@ -181,15 +182,15 @@ impl Endpoint {
 
     /// Withdraws all services of a peer that closes. Their backlogs are not declined, because the
     /// application can still take those calls.
-    pub(crate) fn withdraw_services(&mut self, cx: &mut Cx<'_, Self>) {
-        let offers = self.services.serving.offers.values();
+    pub(crate) fn withdraw(&mut self, cx: &mut Cx<'_, P>) {
+        let offers = self.state.serving.offers.values();
         for server in offers.map(|offer| offer.tag).collect::<Vec<_>>() {
             self.set_status(server, Status::Withdrawn, cx);
         }
     }
 
-    fn set_status(&mut self, server: Tag, status: Status, cx: &mut Cx<'_, Self>) {
-        let offer = self.services.serving.running(server);
+    fn set_status(&mut self, server: Tag, status: Status, cx: &mut Cx<'_, P>) {
+        let offer = self.state.serving.running(server);
         if let Some(offer) = offer.filter(|offer| offer.record.status != status) {
             (offer.record.status, offer.sent) = (status, 0);
             let name = offer.record.service.name.clone();
@@ -200,8 +201,8 @@ impl Endpoint {
 
     /// Publishes all services above the counter of a record that this peer has signed and, being
     /// restored from a backup, does not remember.
-    pub(super) fn supersede(&mut self, record: &Record, cx: &mut Cx<'_, Self>) {
-        let serving = &mut self.services.serving;
+    pub(super) fn supersede(&mut self, record: &Record, cx: &mut Cx<'_, P>) {
+        let serving = &mut self.state.serving;
         if record.provider != self.mail.identity.key() || record.counter <= serving.counter {
             return;
         }
@@ -213,18 +214,18 @@ impl Endpoint {
     }
 
     /// Signs a record again, with a new counter.
-    fn renew(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
-        let counter = self.services.serving.next_counter(cx);
-        if let Some(offer) = self.services.serving.offers.get_mut(name) {
+    fn renew(&mut self, name: &str, cx: &mut Cx<'_, P>) {
+        let counter = self.state.serving.next_counter(cx);
+        if let Some(offer) = self.state.serving.offers.get_mut(name) {
             let (old, secret) = (&offer.record, self.mail.identity.secret());
             offer.record = Record::sign(secret, &old.service, (counter, old.instance), old.status);
             offer.signed = cx.now();
         }
-        self.services_changed(cx);
+        P::services_changed(self, cx);
     }
 
-    pub(super) fn publish_due(&mut self, cx: &mut Cx<'_, Self>) {
-        let (now, serving) = (cx.now(), &mut self.services.serving);
+    pub(super) fn publish_due(&mut self, cx: &mut Cx<'_, P>) {
+        let (now, serving) = (cx.now(), &mut self.state.serving);
         if !serving.alarm.fire(now) {
             return;
         }
@@ -235,7 +236,7 @@ impl Endpoint {
             if offer.due <= now {
                 due.push((name.clone(), now >= renewal(offer)));
             } else {
-                serving.alarm.set(offer.due, Timer::Publish, cx);
+                set_alarm(&mut serving.alarm, offer.due, Timer::Publish, cx);
             }
         }
         for (name, is_old) in due {
@@ -247,15 +248,15 @@ impl Endpoint {
     }
 
     /// Sends a record to all contacts, and schedules the next time.
-    fn publish(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
-        let serving = &mut self.services.serving;
+    fn publish(&mut self, name: &str, cx: &mut Cx<'_, P>) {
+        let serving = &mut self.state.serving;
         let Some(offer) = serving.offers.get_mut(name) else {
             return;
         };
         let repeat = REPEATS.get(offer.sent).map(|delay| cx.now() + *delay);
         offer.due = repeat.unwrap_or(Time::MAX).min(renewal(offer));
         offer.sent += 1;
-        serving.alarm.set(offer.due, Timer::Publish, cx);
+        set_alarm(&mut serving.alarm, offer.due, Timer::Publish, cx);
         for who in self.reachable_contacts() {
             self.publish_to(who, Some(name), false, cx);
         }
@@ -267,10 +268,10 @@ impl Endpoint {
         who: Public,
         name: Option<&str>,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let is_contact = is_contact(who, &self.mail);
-        let offers = self.services.serving.offers.iter();
+        let is_contact = is_contact(who, self.mail);
+        let offers = self.state.serving.offers.iter();
         let offers = offers.filter(|(other, offer)| {
             name.is_none_or(|name| name == *other) && (is_contact || offer.record.service.is_public)
         });
@@ -287,7 +288,7 @@ impl Endpoint {
         name: &str,
         call: &Bytes,
         headers: Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let Some((prefix, body)) = Prefix::split(call) else {
             let why = "this topic is reserved for services: use `call`".to_owned();
@@ -296,23 +297,20 @@ impl Endpoint {
         let admission = self.check_call(from, name, prefix, cx);
         if prefix.token != Prefix::PROBE {
             let outcome = admission.map_or_else(Decline::name, |()| "accepted");
-            self.services.counters.count_received(outcome);
+            self.state.counters.count_received(outcome);
         }
         if let Err(decline) = admission {
             self.answer_call(number, Err(decline.encode(prefix.token)), cx);
         } else if prefix.token == Prefix::PROBE {
             self.answer_call(number, Ok(Bytes::new()), cx);
-        } else if let Some(offer) = self.services.serving.offers.get_mut(name) {
+        } else if let Some(offer) = self.state.serving.offers.get_mut(name) {
             let deadline = cx.now() + Duration::from_millis(prefix.timeout.into());
             offer.backlog.push_back(Waiting {
                 number,
                 token: prefix.token,
                 deadline: Some(deadline),
             });
-            self.services
-                .serving
-                .expiry
-                .set(deadline, Timer::Backlog, cx);
+            set_alarm(&mut self.state.serving.expiry, deadline, Timer::Backlog, cx);
             let called = Reply::Called {
                 number,
                 from,
@@ -329,10 +327,10 @@ impl Endpoint {
         from: Public,
         name: &str,
         prefix: Prefix,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), Decline> {
-        let offer = self.services.serving.offers.get(name).filter(|offer| {
-            let is_visible = offer.record.service.is_public || is_contact(from, &self.mail);
+        let offer = self.state.serving.offers.get(name).filter(|offer| {
+            let is_visible = offer.record.service.is_public || is_contact(from, self.mail);
             offer.is_running() && offer.record.instance == prefix.instance && is_visible
         });
         let offer = offer.ok_or(Decline::Gone)?;
@@ -346,11 +344,11 @@ impl Endpoint {
         if offer.record.status != Status::Healthy {
             return Err(Decline::Busy);
         }
-        let charged = self.charge(from, CALLS, 1, cx);
+        let charged = self.mail.charge(from, CALLS, 1, cx);
         charged.map_err(|wait| Decline::RateLimited(Some(wait).filter(|it| *it < Duration::MAX)))
     }
 
-    fn answer_call(&mut self, number: u64, answer: Result<Bytes, String>, cx: &mut Cx<'_, Self>) {
+    fn answer_call(&mut self, number: u64, answer: Result<Bytes, String>, cx: &mut Cx<'_, P>) {
         let command = Command::Answer { number, answer };
         self.with_mail(cx, |mail, cx| mail.execute(command, Headers::default(), cx));
     }

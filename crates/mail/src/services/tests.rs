@@ -49,7 +49,7 @@ impl Caller {
     }
 
     fn hear_via(&mut self, gateway: Public, bytes: Bytes) {
-        self.run(|it, cx| it.learn_service(gateway, bytes, cx));
+        self.run(|it, cx| it.stack().services().learn_service(gateway, bytes, cx));
     }
 
     fn hear(&mut self, advert: &Advert) {
@@ -122,9 +122,11 @@ fn a_replayed_record_neither_extends_a_life_nor_revives_a_service() {
 fn a_forwarded_record_expires_when_the_original_does() {
     let (mut gateway, mut caller) = (Caller::new(), Caller::new());
     gateway.hear(&healthy(&secret(1), "weather", 1));
-    let passed = gateway
-        .endpoint
-        .forwardable_services(false, Time::from_secs(80));
+    let passed =
+        gateway
+            .endpoint
+            .services
+            .forwardable(&gateway.endpoint.mail, false, Time::from_secs(80));
     caller.hear_via(GATEWAY, passed[0].3.clone());
     caller.now = Time::from_secs(9);
     assert_eq!(caller.live("weather").len(), 1);
@@ -133,7 +135,8 @@ fn a_forwarded_record_expires_when_the_original_does() {
     assert_eq!(
         gateway
             .endpoint
-            .forwardable_services(false, Time::from_secs(90)),
+            .services
+            .forwardable(&gateway.endpoint.mail, false, Time::from_secs(90)),
         []
     );
 }
@@ -160,7 +163,7 @@ fn records_in_another_peers_name_are_refused() {
         channel: Channel::Services,
         body: Notice::Advert(healthy(&bob, "weather", 1).into()).encode(),
     };
-    caller.run(|it, cx| it.on_services_control(control, cx));
+    caller.run(|it, cx| it.stack().services().on_control(control, cx));
     assert_eq!((caller.stored(), caller.refused("forged")), (0, 3.0));
 }
 
@@ -230,9 +233,13 @@ fn a_flood_of_providers_adds_few_contacts_and_does_not_lock_out_a_trusted_key() 
         });
     }
     let call = |caller: &mut Caller, tag, query| {
-        caller.run(|it, cx| it.start_call(tag, query, Bytes::new(), None, cx));
+        caller.run(|it, cx| {
+            it.stack()
+                .services()
+                .start_call(tag, query, Bytes::new(), None, cx)
+        });
         assert_eq!(caller.endpoint.mail.people.len(), MAX_INTRODUCED);
-        Vec::from_iter(caller.endpoint.introduced())
+        Vec::from_iter(caller.endpoint.stack().services().introduced())
     };
     let query = || Query::new("weather", "1").unwrap();
     let first = call(&mut caller, 1, query().trust_anyone());

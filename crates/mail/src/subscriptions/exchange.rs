@@ -16,11 +16,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
 use super::wire::{Interest, Notice, Version};
-use crate::endpoint::{Endpoint, Timer};
+use super::{Host, Layer, Timer};
 use crate::keys::Public;
 use crate::mail::control::Control;
 use crate::parcel::Channel;
@@ -61,7 +62,7 @@ pub(super) struct Link {
     query: Option<Query>,
     /// Whether a query that timed out was restarted since the contact's last notice.
     has_restarted: bool,
-    alarm: Option<Time>,
+    alarm: Alarm,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -130,7 +131,7 @@ impl Links {
     }
 
     /// Has a contact probed unless it acknowledges its copies soon.
-    pub(super) fn watch(&mut self, who: Public, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn watch<P: Host>(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         if let Some(link) = self.all.get_mut(&who) {
             link.set_alarm(who, cx.now() + PROBE, cx);
         }
@@ -147,22 +148,22 @@ impl Links {
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Queries the contacts that lack this peer's list, or that may be dead.
-    pub(super) fn review_links(&mut self, cx: &mut Cx<'_, Self>) {
-        for who in Vec::from_iter(self.subscriptions.links.all.keys().copied()) {
+    pub(super) fn review_links(&mut self, cx: &mut Cx<'_, P>) {
+        for who in Vec::from_iter(self.state.links.all.keys().copied()) {
             self.review_link(who, cx);
         }
-        if self.subscriptions.is_in_use() {
+        if self.state.is_in_use() {
             self.link_contacts(false, cx);
         }
     }
 
     /// Asks for the lists that a publication needs, on the carriers that it may take.
-    pub(super) fn link_for_publishing(&mut self, is_private: bool, cx: &mut Cx<'_, Self>) {
+    pub(super) fn link_for_publishing(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         if !is_private {
-            self.subscriptions.has_published = true;
-            let links = self.subscriptions.links.all.iter();
+            self.state.has_published = true;
+            let links = self.state.links.all.iter();
             for who in Vec::from_iter(links.filter(|it| it.1.is_private).map(|it| *it.0)) {
                 self.set_privacy(who, false, cx);
                 self.review_link(who, cx);
@@ -172,9 +173,9 @@ impl Endpoint {
     }
 
     /// Starts an exchange with each contact that has had none.
-    fn link_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, Self>) {
+    fn link_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         for who in self.mail.people.select(|_| true) {
-            if self.subscriptions.links.get(who).is_none() && self.may_link(who, cx) {
+            if self.state.links.get(who).is_none() && self.may_link(who, cx) {
                 self.set_privacy(who, is_private, cx);
                 self.review_link(who, cx);
             }
@@ -182,8 +183,8 @@ impl Endpoint {
     }
 
     /// Makes an exchange plain, or private unless plain work depends on it.
-    pub(super) fn set_privacy(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
-        let link = self.subscriptions.links.entry(who);
+    pub(super) fn set_privacy(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+        let link = self.state.links.entry(who);
         let has_plain_work = || link.query.is_some() || self.mail.has_plain_copies(who);
         if link.is_private != is_private && !(is_private && has_plain_work()) {
             (link.is_private, link.query) = (is_private, None);
@@ -191,8 +192,8 @@ impl Endpoint {
         }
     }
 
-    pub(crate) fn on_reachable_for_subscriptions(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let layer = &mut self.subscriptions;
+    pub(crate) fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let layer = &mut *self.state;
         layer.outgoing.revive(who);
         if layer.is_in_use() || layer.links.get(who).is_some() {
             let link = layer.links.entry(who);
@@ -206,29 +207,28 @@ impl Endpoint {
     }
 
     /// Handles an announcement. Delivery reports only the return of a contact that it has missed.
-    pub(crate) fn heard_for_subscriptions(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let link = self.subscriptions.links.all.get_mut(&who);
+    pub(crate) fn on_announcement(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let link = self.state.links.all.get_mut(&who);
         if link.is_some_and(|it| it.restart_query(cx.now())) {
             self.review_link(who, cx);
         }
     }
 
-    pub(crate) fn on_subscriptions_timer(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let link = self.subscriptions.links.get(who);
-        // Timers cannot be cancelled, so an earlier one may have replaced this.
-        if link.is_some_and(|it| it.alarm.is_some_and(|alarm| alarm <= cx.now())) {
+    pub(super) fn on_exchange_timer(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let link = self.state.links.get(who);
+        if link.is_some_and(|it| it.alarm.is_due(cx.now())) {
             self.review_link(who, cx);
         }
         self.resume_waiting(cx);
     }
 
-    pub(crate) fn on_subscriptions_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_notice(&mut self, control: Control, cx: &mut Cx<'_, P>) {
         let (who, own) = (control.from, self.list_version());
         let notice = Notice::decode(&control.body).ok();
         let Some(notice) = notice.filter(|_| self.may_link(who, cx)) else {
             return;
         };
-        let link = self.subscriptions.links.entry(who);
+        let link = self.state.links.entry(who);
         if notice.version < link.version {
             return;
         }
@@ -249,27 +249,27 @@ impl Endpoint {
             self.cancel_copies(who, |_| true, "ended", cx);
             self.hurry_workers(who, cx);
         }
-        self.subscriptions.links.watch(who, cx);
-        self.subscriptions.outgoing.revive(who);
+        self.state.links.watch(who, cx);
+        self.state.outgoing.revive(who);
         self.resume_waiting(cx);
     }
 
     /// A provider that only a gateway has reported was never admitted by the application.
-    pub(super) fn may_link(&self, who: Public, cx: &Cx<'_, Self>) -> bool {
+    pub(super) fn may_link(&self, who: Public, cx: &Cx<'_, P>) -> bool {
         let person = self.mail.people.get(who);
         person.is_some_and(|it| !it.is_introduced || cx.config().strangers == Strangers::Welcome)
     }
 
     pub(super) fn list_version(&self) -> Version {
         let edition = self.mail.identity.card(false).number;
-        (edition, self.subscriptions.own.changes)
+        (edition, self.state.own.changes)
     }
 
     /// Removes the link of a former contact, or queries the contact if there is a reason.
-    fn review_link(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    fn review_link(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         let (now, own) = (cx.now(), self.list_version());
         let Some(person) = self.mail.people.get(who).filter(|_| self.may_link(who, cx)) else {
-            if let Some(link) = self.subscriptions.links.all.remove(&who) {
+            if let Some(link) = self.state.links.all.remove(&who) {
                 cx.unsave((ROW, link.row));
             }
             return;
@@ -278,12 +278,12 @@ impl Endpoint {
             person.is_near(now, cx.config().announce),
             person.is_welcomed,
         );
-        let lacks_list = self.subscriptions.links.entry(who).acknowledged != Some(own);
-        if lacks_list && self.subscriptions.own.has_subscribed {
+        let lacks_list = self.state.links.entry(who).acknowledged != Some(own);
+        if lacks_list && self.state.own.has_subscribed {
             self.set_privacy(who, false, cx);
         }
-        let link = self.subscriptions.links.entry(who);
-        link.alarm.take_if(|alarm| *alarm <= now);
+        let link = self.state.links.entry(who);
+        link.alarm.fire(now);
         let has_copies = match link.is_private {
             true => self.mail.waiting_copies(who).next().is_some(),
             false => self.mail.has_plain_copies(who),
@@ -298,10 +298,10 @@ impl Endpoint {
     }
 
     /// Starts or continues a query. After its timeout, only a contact that `is_expected` is asked.
-    fn query(&mut self, who: Public, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, Self>) {
+    fn query(&mut self, who: Public, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, P>) {
         let (now, own) = (cx.now(), self.list_version());
         let timeout = self.mail.exchange_timeout(who, cx.config());
-        let link = self.subscriptions.links.entry(who);
+        let link = self.state.links.entry(who);
         let (has_left, is_private) = (is_visitor && !is_expected, link.is_private);
         let query = link.query.get_or_insert(Query {
             since: now,
@@ -336,8 +336,8 @@ impl Endpoint {
         }
     }
 
-    fn send_list(&mut self, who: Public, asks: bool, is_private: bool, cx: &mut Cx<'_, Self>) {
-        let (version, layer) = (self.list_version(), &mut self.subscriptions);
+    fn send_list(&mut self, who: Public, asks: bool, is_private: bool, cx: &mut Cx<'_, P>) {
+        let (version, layer) = (self.list_version(), &mut *self.state);
         let link = layer.links.entry(who);
         let lacks_list = link.acknowledged.is_some_and(|it| it != version);
         let notice = Notice {
@@ -353,8 +353,8 @@ impl Endpoint {
     }
 
     /// Suspends the subscriptions of a contact that are not durable, and cancels their copies.
-    pub(super) fn lapse(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let link = self.subscriptions.links.entry(who);
+    pub(super) fn lapse(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let link = self.state.links.entry(who);
         if !link.has_lapsed && link.list.iter().any(|it| !it.is_durable) {
             (link.has_lapsed, link.is_current) = (true, false);
             link.save(who, cx);
@@ -368,13 +368,13 @@ impl Endpoint {
         who: Public,
         keeps: fn(&Interest) -> bool,
         reason: &'static str,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let link = self.subscriptions.links.entry(who);
+        let link = self.state.links.entry(who);
         let is_kept = |id| link.list.iter().any(|it| it.id == id && keeps(it));
         let copies = self.mail.waiting_copies(who).filter(|it| !is_kept(it.1));
         for (number, _) in Vec::from_iter(copies) {
-            self.subscriptions.note_missed(reason, 1, cx);
+            self.state.note_missed(reason, 1, cx);
             self.with_mail(cx, |mail, cx| mail.advance(number, State::Cancelled, cx));
         }
     }
@@ -413,7 +413,7 @@ impl Link {
             .filter(|it| it.since <= called && now < it.deadline)
     }
 
-    fn learn(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, Endpoint>) {
+    fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) {
         let before = (self.version, self.has_lapsed);
         if let Some(list) = notice.list {
             (self.list, self.version) = (list, notice.version);
@@ -427,14 +427,11 @@ impl Link {
         }
     }
 
-    fn set_alarm(&mut self, who: Public, at: Time, cx: &mut Cx<'_, Endpoint>) {
-        if self.alarm.is_none_or(|set| at < set) {
-            self.alarm = Some(at);
-            cx.wake_in(at.since(cx.now()), Timer::Subscriptions(who));
-        }
+    fn set_alarm<P: Host>(&mut self, who: Public, at: Time, cx: &mut Cx<'_, P>) {
+        self.alarm.set(at, P::timer(Timer::Exchange(who)), cx);
     }
 
-    fn save(&self, who: Public, cx: &mut Cx<'_, Endpoint>) {
+    fn save<P: Host>(&self, who: Public, cx: &mut Cx<'_, P>) {
         let notice = Notice {
             version: self.version,
             list: Some(self.list.clone()),

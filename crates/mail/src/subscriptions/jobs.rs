@@ -17,13 +17,14 @@ mod job;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time};
 
 use self::job::{Job, Lease, Table};
 use super::slots::{Outcome, Report};
 use super::wire::Interest;
-use super::{Member, Publish, pattern};
-use crate::endpoint::{Endpoint, Headers, Timer};
+use super::{Host, Layer, Member, Publish, Timer, pattern};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::admission::fits_share;
 use crate::paging::{Body, Place};
@@ -46,7 +47,7 @@ pub(super) struct Jobs {
     table: Table,
     /// The members that hold a job, or have had no slot for one.
     workers: BTreeMap<Member, Worker>,
-    timer: Option<Time>,
+    alarm: Alarm,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -81,7 +82,7 @@ impl Jobs {
         Self {
             table,
             workers,
-            timer: None,
+            alarm: Alarm::default(),
         }
     }
 
@@ -114,19 +115,19 @@ impl Jobs {
             && (has_share || count == 1 && is_present)
     }
 
-    pub(super) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
         self.table.postpone(delay, cx);
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Saves a job. `key` is the id that its idempotency key gives it.
     pub(super) fn add_job(
         &mut self,
         group: &str,
         key: Option<Id>,
         publish: &Publish,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let life = cx.config().life_of(publish.draft.life);
         let until = self.with_mail(cx, |mail, cx| mail.date(cx) + life);
@@ -135,19 +136,19 @@ impl Endpoint {
         }
         let mut job = Job::new(group, publish, until);
         job.headers.job = Some(key.unwrap_or_else(|| Id::draw(cx.rng())));
-        self.subscriptions.jobs.table.add(job, cx);
+        self.state.jobs.table.add(job, cx);
     }
 
     /// Removes the waiting jobs that have expired, and retries dead letters that had no room.
-    pub(super) fn review_jobs(&mut self, cx: &mut Cx<'_, Self>) {
-        for number in Vec::from_iter(self.subscriptions.jobs.table.waiting(None)) {
+    pub(super) fn review_jobs(&mut self, cx: &mut Cx<'_, P>) {
+        for number in Vec::from_iter(self.state.jobs.table.waiting(None)) {
             self.end_if_hopeless(number, cx);
         }
         self.poll_workers(cx);
     }
 
     /// Leases waiting jobs while a member has a free slot for one.
-    pub(super) fn dispatch_jobs(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn dispatch_jobs(&mut self, cx: &mut Cx<'_, P>) {
         while let Some((member, number)) = self.next_lease(cx) {
             if !self.end_if_hopeless(number, cx) {
                 self.lease(member, number, cx);
@@ -156,8 +157,8 @@ impl Endpoint {
     }
 
     /// Chooses the free member with the fewest jobs, and among those the one whose turn it is.
-    fn next_lease(&self, cx: &Cx<'_, Self>) -> Option<(Member, u64)> {
-        let (jobs, turns) = (&self.subscriptions.jobs, &self.subscriptions.turns);
+    fn next_lease(&self, cx: &Cx<'_, P>) -> Option<(Member, u64)> {
+        let (jobs, turns) = (&self.state.jobs, &self.state.turns);
         jobs.table.waiting(None).next()?;
         let offers = self.interests().filter_map(|(who, interest)| {
             let member = (who, interest.id);
@@ -172,31 +173,31 @@ impl Endpoint {
     }
 
     /// Returns the first waiting job that a member may take.
-    fn job_for(&self, who: Public, interest: &Interest, cx: &Cx<'_, Self>) -> Option<(u64, &Job)> {
-        let table = &self.subscriptions.jobs.table;
+    fn job_for(&self, who: Public, interest: &Interest, cx: &Cx<'_, P>) -> Option<(u64, &Job)> {
+        let table = &self.state.jobs.table;
         let waiting = table.waiting(Some(interest.queue.as_deref()?));
         let mut jobs = waiting.filter_map(|number| Some((number, table.get(number)?)));
         (self.is_working(who, interest, cx))
             .then(|| jobs.find(|(_, job)| self.may_take(who, interest, job, cx)))?
     }
 
-    fn is_working(&self, who: Public, interest: &Interest, cx: &Cx<'_, Self>) -> bool {
-        let worker = self.subscriptions.jobs.workers.get(&(who, interest.id));
+    fn is_working(&self, who: Public, interest: &Interest, cx: &Cx<'_, P>) -> bool {
+        let worker = self.state.jobs.workers.get(&(who, interest.id));
         interest.prefetch > 0
             && self.is_present(who, interest, false, cx)
             && !worker.is_some_and(|it| it.is_silent(cx.now()))
     }
 
-    fn may_take(&self, who: Public, interest: &Interest, job: &Job, cx: &Cx<'_, Self>) -> bool {
+    fn may_take(&self, who: Public, interest: &Interest, job: &Job, cx: &Cx<'_, P>) -> bool {
         job.failures < MAX_FAILURES
             && pattern::matches(&interest.pattern, &job.topic)
             && (job.is_public || !self.is_visitor(who))
             && self.is_present(who, interest, job.is_private, cx)
     }
 
-    fn lease(&mut self, member @ (to, subscription): Member, number: u64, cx: &mut Cx<'_, Self>) {
+    fn lease(&mut self, member @ (to, subscription): Member, number: u64, cx: &mut Cx<'_, P>) {
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
-        let Some(job) = self.subscriptions.jobs.table.get(number) else {
+        let Some(job) = self.state.jobs.table.get(number) else {
             return;
         };
         let (draft, is_private) = (job.draft(date), job.is_private);
@@ -208,7 +209,7 @@ impl Endpoint {
         };
         let id = self.mail.next_copy_id(to, is_private, cx.rng());
         let next_poll = cx.now() + self.mail.exchange_timeout(to, cx.config());
-        let jobs = &mut self.subscriptions.jobs;
+        let jobs = &mut self.state.jobs;
         jobs.table
             .update(number, cx, |job| job.lease = Some(Lease { member, id }));
         let worker = jobs.workers.entry(member).or_default();
@@ -217,19 +218,19 @@ impl Endpoint {
         }
         worker.is_private |= is_private;
         worker.leases.push((id, number));
-        self.subscriptions.turns.take(member);
+        self.state.turns.take(member);
         self.watch_workers(next_poll, cx);
         // Last, because this peer's own subscription may answer at once.
         self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));
     }
 
-    pub(super) fn on_job_report(&mut self, who: Public, report: &Report, cx: &mut Cx<'_, Self>) {
+    pub(super) fn on_job_report(&mut self, who: Public, report: &Report, cx: &mut Cx<'_, P>) {
         let member = (who, report.subscription);
         for (id, outcome) in &report.jobs {
             self.end_lease(member, *id, *outcome, true, cx);
         }
         self.take_back(member, &self.stranded(member), cx);
-        let Some(worker) = self.subscriptions.jobs.workers.get_mut(&member) else {
+        let Some(worker) = self.state.jobs.workers.get_mut(&member) else {
             return;
         };
         let was_busy = core::mem::replace(&mut worker.is_busy, !report.is_free);
@@ -246,9 +247,9 @@ impl Endpoint {
         id: Id,
         outcome: Outcome,
         has_arrived: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let jobs = &mut self.subscriptions.jobs;
+        let jobs = &mut self.state.jobs;
         let leases = jobs.workers.get_mut(&member).map(|it| &mut it.leases);
         let Some(leases) = leases.filter(|_| outcome != Outcome::Held) else {
             return;
@@ -271,7 +272,7 @@ impl Endpoint {
     }
 
     /// Takes back jobs, the youngest first so that only the oldest counts as failed.
-    fn take_back(&mut self, member: Member, leases: &[(Id, u64)], cx: &mut Cx<'_, Self>) {
+    fn take_back(&mut self, member: Member, leases: &[(Id, u64)], cx: &mut Cx<'_, P>) {
         for &(id, _) in leases.iter().rev() {
             // An outage must not make a dead letter of a job that no member has acknowledged.
             let has_arrived = !self.mail.outbox().is_open(member.0, id);
@@ -282,12 +283,9 @@ impl Endpoint {
     }
 
     /// Removes a waiting job that has expired or failed too often, and returns whether it did.
-    fn end_if_hopeless(&mut self, number: u64, cx: &mut Cx<'_, Self>) -> bool {
+    fn end_if_hopeless(&mut self, number: u64, cx: &mut Cx<'_, P>) -> bool {
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
-        let (me, job) = (
-            self.mail.identity.key(),
-            self.subscriptions.jobs.table.get(number),
-        );
+        let (me, job) = (self.mail.identity.key(), self.state.jobs.table.get(number));
         let reason = match job {
             Some(job) if job.until <= date => "expired",
             Some(job)
@@ -300,14 +298,14 @@ impl Endpoint {
             }
             _ => return false,
         };
-        self.subscriptions.jobs.table.remove(number, cx);
-        self.subscriptions.note_missed(reason, 1, cx);
+        self.state.jobs.table.remove(number, cx);
+        self.state.note_missed(reason, 1, cx);
         true
     }
 
-    fn bury(&mut self, job: Job, cx: &mut Cx<'_, Self>) {
+    fn bury(&mut self, job: Job, cx: &mut Cx<'_, P>) {
         let (me, Job { topic, group, .. }) = (self.mail.identity.key(), &job);
-        self.subscriptions.warn("dead_letter", topic, cx, || {
+        self.state.warn("dead_letter", topic, cx, || {
             format!(
                 "workers of the queue group {group:?} have lost a job on {topic:?} {MAX_FAILURES} \
                  times: it is now in this peer's inbox, on the topic {DEAD_LETTERS:?}"
@@ -328,26 +326,19 @@ impl Endpoint {
         self.with_mail(cx, |mail, cx| mail.send_copy(me, id, draft, headers, cx));
     }
 
-    pub(crate) fn on_jobs_timer(&mut self, cx: &mut Cx<'_, Self>) {
-        // Timers cannot be cancelled, so an earlier one may have replaced this.
-        if self
-            .subscriptions
-            .jobs
-            .timer
-            .take_if(|at| *at <= cx.now())
-            .is_some()
-        {
+    pub(super) fn on_jobs_timer(&mut self, cx: &mut Cx<'_, P>) {
+        if self.state.jobs.alarm.fire(cx.now()) {
             self.poll_workers(cx);
         }
     }
 
     /// Takes back the jobs of members that have left or are silent, and polls those that are due.
-    pub(super) fn poll_workers(&mut self, cx: &mut Cx<'_, Self>) {
-        for member in Vec::from_iter(self.subscriptions.jobs.workers.keys().copied()) {
+    pub(super) fn poll_workers(&mut self, cx: &mut Cx<'_, P>) {
+        for member in Vec::from_iter(self.state.jobs.workers.keys().copied()) {
             self.take_back(member, &self.forfeited(member, cx), cx);
             let has_left = self.has_left(member);
             let is_wanted = self.wants(member, cx);
-            let workers = &mut self.subscriptions.jobs.workers;
+            let workers = &mut self.state.jobs.workers;
             let Some(worker) = workers.get(&member) else {
                 continue;
             };
@@ -358,7 +349,7 @@ impl Endpoint {
                 self.poll(member, cx);
             }
         }
-        let workers = self.subscriptions.jobs.workers.values();
+        let workers = self.state.jobs.workers.values();
         if let Some(next) = workers.map(|it| it.next_poll).min() {
             self.watch_workers(next, cx);
         }
@@ -367,8 +358,8 @@ impl Endpoint {
     /// Returns the leases that a member loses. A silent one keeps those that no other could take,
     /// because it may still be working on them. One that has left and answers accounts for its own:
     /// it may be open again when a copy arrives.
-    fn forfeited(&self, member: Member, cx: &Cx<'_, Self>) -> Vec<(Id, u64)> {
-        let jobs = &self.subscriptions.jobs;
+    fn forfeited(&self, member: Member, cx: &Cx<'_, P>) -> Vec<(Id, u64)> {
+        let jobs = &self.state.jobs;
         let has_left = self.has_left(member);
         let worker = jobs.workers.get(&member);
         let is_removed = member.0 != self.mail.identity.key() && !self.mail.people.has(member.0);
@@ -388,7 +379,7 @@ impl Endpoint {
     /// Returns the leases of a member that has left and answers, whose copies it has not
     /// acknowledged. They have found no path, or no room in its inbox.
     fn stranded(&self, member: Member) -> Vec<(Id, u64)> {
-        let worker = self.subscriptions.jobs.workers.get(&member);
+        let worker = self.state.jobs.workers.get(&member);
         let leases = worker
             .filter(|_| self.has_left(member))
             .into_iter()
@@ -403,15 +394,15 @@ impl Endpoint {
         self.interest_of(member).is_none_or(|it| !it.is_open)
     }
 
-    fn wants(&self, member: Member, cx: &Cx<'_, Self>) -> bool {
+    fn wants(&self, member: Member, cx: &Cx<'_, P>) -> bool {
         let interest = self.interest_of(member);
         interest.is_some_and(|it| self.job_for(member.0, it, cx).is_some())
     }
 
-    fn poll(&mut self, member @ (to, subscription): Member, cx: &mut Cx<'_, Self>) {
+    fn poll(&mut self, member @ (to, subscription): Member, cx: &mut Cx<'_, P>) {
         let (now, timeout) = (cx.now(), self.mail.exchange_timeout(to, cx.config()));
         let is_wanted = self.wants(member, cx);
-        let Some(worker) = self.subscriptions.jobs.workers.get_mut(&member) else {
+        let Some(worker) = self.state.jobs.workers.get_mut(&member) else {
             return;
         };
         worker.next_poll = now
@@ -434,19 +425,15 @@ impl Endpoint {
     }
 
     /// Polls a contact's members at once, because it may be back.
-    pub(super) fn hurry_workers(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn hurry_workers(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         let theirs = (who, 0)..=(who, u64::MAX);
-        for (_, worker) in self.subscriptions.jobs.workers.range_mut(theirs) {
+        for (_, worker) in self.state.jobs.workers.range_mut(theirs) {
             worker.next_poll = cx.now();
         }
         self.poll_workers(cx);
     }
 
-    fn watch_workers(&mut self, at: Time, cx: &mut Cx<'_, Self>) {
-        let timer = &mut self.subscriptions.jobs.timer;
-        if timer.is_none_or(|set| at < set) {
-            *timer = Some(at);
-            cx.wake_in(at.since(cx.now()), Timer::Jobs);
-        }
+    fn watch_workers(&mut self, at: Time, cx: &mut Cx<'_, P>) {
+        self.state.jobs.alarm.set(at, P::timer(Timer::Jobs), cx);
     }
 }

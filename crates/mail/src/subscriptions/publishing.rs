@@ -10,12 +10,12 @@ use peerglass_core::Cx;
 use super::streams::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::wire::Interest;
-use super::{Member, Publish, Reply, TopicError, pattern, reply};
-use crate::endpoint::{Endpoint, Headers, Tag};
+use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::copies::Reserved;
 use crate::parcel::Id;
-use crate::talk::{Config, Draft, State};
+use crate::talk::{Config, Draft, State, Tag};
 
 /// Shorter bodies are saved with each copy, because a row of their own would save nothing.
 const MIN_SHARED: usize = 256;
@@ -75,9 +75,9 @@ struct Plan {
     lapsing: Vec<Public>,
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Saves the copies of a publication, refuses it, or lets it wait for room.
-    pub(super) fn try_publish(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, Self>) {
+    pub(super) fn try_publish(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, P>) {
         let publish = &call.publish;
         let (audiences, omits_visitor) = self.audiences(publish, cx);
         let length = publish.draft.length();
@@ -86,11 +86,11 @@ impl Endpoint {
             Some((who, members))
                 if publish.waits && self.could_fit(*who, &audiences, length, cx.config()) =>
             {
-                let waiting = &mut self.subscriptions.waiting;
+                let waiting = &mut self.state.waiting;
                 return waiting.insert(members.clone(), tag, call);
             }
             Some((who, _)) if !publish.skips_full => {
-                self.subscriptions.note_missed("refused", 1, cx);
+                self.state.note_missed("refused", 1, cx);
                 Err(no_room(&publish.draft.topic, *who))
             }
             _ => Ok(self.apply_plan(plan, publish, cx)),
@@ -105,16 +105,11 @@ impl Endpoint {
         publish: &Publish,
         is_unheard: bool,
         omits_visitor: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let (topic, count) = (&publish.draft.topic, publish.transient.len().max(1));
-        let unknown = || {
-            self.subscriptions
-                .links
-                .unknown()
-                .find(|it| !self.is_visitor(*it))
-        };
-        let (unknown, layer) = (is_unheard.then(unknown).flatten(), &mut self.subscriptions);
+        let unknown = || self.state.links.unknown().find(|it| !self.is_visitor(*it));
+        let (unknown, layer) = (is_unheard.then(unknown).flatten(), &mut *self.state);
         if omits_visitor {
             layer.note_missed("visitor", count, cx);
         }
@@ -140,7 +135,7 @@ impl Endpoint {
 
     /// Returns the subscriptions of this peer and of its contacts.
     pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
-        let (me, layer) = (self.mail.identity.key(), &self.subscriptions);
+        let (me, layer) = (self.mail.identity.key(), &*self.state);
         let own = layer.own.interests().map(move |it| (me, it));
         let others = layer.links.interests();
         own.chain(others.filter(|(who, _)| self.mail.people.has(*who)))
@@ -157,8 +152,8 @@ impl Endpoint {
 
     /// Returns whether a contact's connections have closed, or it answers no query. One that only
     /// acknowledges nothing may be slow.
-    pub(super) fn is_dead(&self, who: Public, cx: &Cx<'_, Self>) -> bool {
-        let (person, link) = (self.mail.people.get(who), self.subscriptions.links.get(who));
+    pub(super) fn is_dead(&self, who: Public, cx: &Cx<'_, P>) -> bool {
+        let (person, link) = (self.mail.people.get(who), self.state.links.get(who));
         person.is_some_and(|it| it.paths.are_closed())
             || link.is_some_and(|it| it.is_unresponsive(cx.now()))
     }
@@ -169,7 +164,7 @@ impl Endpoint {
         who: Public,
         interest: &Interest,
         is_private: bool,
-        cx: &Cx<'_, Self>,
+        cx: &Cx<'_, P>,
     ) -> bool {
         let (now, config) = (cx.now(), cx.config());
         let has_path = self.mail.people.get(who).is_none_or(|it| {
@@ -179,11 +174,7 @@ impl Endpoint {
     }
 
     /// Returns the audiences of a publication, and whether a visitor is left out.
-    pub(super) fn audiences(
-        &self,
-        publish: &Publish,
-        cx: &mut Cx<'_, Self>,
-    ) -> (Vec<Audience>, bool) {
+    pub(super) fn audiences(&self, publish: &Publish, cx: &mut Cx<'_, P>) -> (Vec<Audience>, bool) {
         let (mut audiences, mut groups) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         let (draft, mut omits_visitor) = (&publish.draft, false);
         let matches = |(_, it): &(_, &Interest)| pattern::matches(&it.pattern, &draft.topic);
@@ -214,7 +205,7 @@ impl Endpoint {
             }
             // Otherwise a program that publishes once at each start would always choose the same.
             cx.rng().shuffle(&mut members);
-            members.sort_by_key(|it| (it.is_absent, self.subscriptions.turns.last(it.member)));
+            members.sort_by_key(|it| (it.is_absent, self.state.turns.last(it.member)));
             audiences.push(members);
         }
         // The last of the shared room goes to those that would otherwise fail the publication.
@@ -249,7 +240,7 @@ impl Endpoint {
             let fits = |it: &&Target| match it.job_group() {
                 Some(group) => {
                     let earlier = plan.chosen.iter().filter_map(Target::job_group).count();
-                    let jobs = &self.subscriptions.jobs;
+                    let jobs = &self.state.jobs;
                     jobs.has_room(group, !it.is_absent, length, earlier, config)
                 }
                 None => self
@@ -259,7 +250,7 @@ impl Endpoint {
             if let Some(state) = id.and_then(|id| self.mail.state_of_copy(id)) {
                 // One that has failed may have arrived all the same, so it is not made again.
                 plan.repeated += usize::from(state == State::Delivered || !state.is_final());
-            } else if !self.subscriptions.waiting.has_earlier(&members, tag)
+            } else if !self.state.waiting.has_earlier(&members, tag)
                 && let Some(target) = audience.iter().find(fits)
             {
                 plan.chosen.push(target.clone());
@@ -296,7 +287,7 @@ impl Endpoint {
     }
 
     /// Returns the number of audiences that have a copy.
-    fn apply_plan(&mut self, plan: Plan, publish: &Publish, cx: &mut Cx<'_, Self>) -> usize {
+    fn apply_plan(&mut self, plan: Plan, publish: &Publish, cx: &mut Cx<'_, P>) -> usize {
         let me = self.mail.identity.key();
         let remote =
             (plan.chosen.iter()).filter(|it| it.job_group().is_none() && it.member.0 != me);
@@ -305,18 +296,17 @@ impl Endpoint {
         let shared = body.map(|body| self.with_mail(cx, |mail, cx| mail.share_body(body, cx)));
         for target in &plan.chosen {
             if target.group.is_some() {
-                self.subscriptions.turns.take(target.member);
+                self.state.turns.take(target.member);
             }
             match target.job_group() {
                 Some(group) => self.add_job(group, target.id, publish, cx),
                 None => self.save_copy(target, publish, shared, cx),
             }
         }
-        self.subscriptions
-            .note_missed("skipped", plan.full.len(), cx);
+        self.state.note_missed("skipped", plan.full.len(), cx);
         // Last, because it admits waiting sends, which could take the reserved room.
         for who in plan.lapsing {
-            self.subscriptions.note_missed("lapsed", 1, cx);
+            self.state.note_missed("lapsed", 1, cx);
             self.lapse(who, cx);
         }
         plan.chosen.len() + plan.repeated
@@ -328,7 +318,7 @@ impl Endpoint {
         target: &Target,
         publish: &Publish,
         shared_body: Option<u64>,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         let ((to, subscription), is_private) = (target.member, publish.draft.is_private);
         let headers = Headers {
@@ -342,7 +332,7 @@ impl Endpoint {
         };
         if to != self.mail.identity.key() {
             self.set_privacy(to, is_private, cx);
-            self.subscriptions.links.watch(to, cx);
+            self.state.links.watch(to, cx);
         }
         let id = (target.id).unwrap_or_else(|| self.mail.next_copy_id(to, is_private, cx.rng()));
         self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));

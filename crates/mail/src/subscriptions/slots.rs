@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::Cx;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
-use crate::endpoint::{Endpoint, Headers};
+use super::{Host, Layer};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::control::Control;
 use crate::parcel::{Channel, Id};
@@ -82,20 +83,20 @@ impl Slots {
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Gives a job that has arrived a slot, and returns whether it has one. Otherwise it is gone.
     pub(super) fn hold_job(
         &mut self,
         subscription: u64,
         letter: &Letter,
         headers: &Headers,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> bool {
         let (source, has_slot) = (
             (letter.from, headers.is_private),
             self.has_slot(subscription),
         );
-        let slots = &mut self.subscriptions.slots;
+        let slots = &mut self.state.slots;
         if has_slot || slots.held.contains_key(&letter.number) {
             slots
                 .held
@@ -117,24 +118,24 @@ impl Endpoint {
     }
 
     /// Reports the message with this number as done, if it is a job.
-    pub(crate) fn finish_job(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
-        let Some((subscription, source, id)) = self.subscriptions.slots.held.remove(&number) else {
+    pub(crate) fn finish_job(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        let Some((subscription, source, id)) = self.state.slots.held.remove(&number) else {
             return;
         };
-        self.subscriptions.slots.begun.remove(&number);
+        self.state.slots.begun.remove(&number);
         let is_taken = self.offer_slot(subscription, source.0, cx);
         self.report(subscription, source, (id, Outcome::Done), !is_taken, cx);
     }
 
     /// Gives back the jobs of subscriptions that are closed, the youngest first.
-    pub(super) fn release_jobs(&mut self, cx: &mut Cx<'_, Self>) {
-        let (own, slots) = (&self.subscriptions.own, &mut self.subscriptions.slots);
+    pub(super) fn release_jobs(&mut self, cx: &mut Cx<'_, P>) {
+        let (own, slots) = (&self.state.own, &mut self.state.slots);
         slots
             .queues
             .retain(|subscription, _| own.is_open(*subscription));
         let released = slots.held.extract_if(.., |_, it| !own.is_open(it.0));
         for (number, (subscription, source, id)) in Vec::from_iter(released).into_iter().rev() {
-            let is_begun = self.subscriptions.slots.begun.remove(&number);
+            let is_begun = self.state.slots.begun.remove(&number);
             let outcome = if is_begun {
                 Outcome::Lost
             } else {
@@ -145,7 +146,7 @@ impl Endpoint {
         }
     }
 
-    pub(crate) fn on_jobs_control(&mut self, control: &Control, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_jobs_control(&mut self, control: &Control, cx: &mut Cx<'_, P>) {
         if let Ok(report) = Report::decode(&control.body) {
             let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
             self.on_report((control.from, is_private), &report, cx);
@@ -157,7 +158,7 @@ impl Endpoint {
         to: Public,
         report: &Report,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         if to == self.mail.identity.key() {
             return self.on_report((to, false), report, cx);
@@ -169,17 +170,17 @@ impl Endpoint {
         });
     }
 
-    fn on_report(&mut self, source: Source, report: &Report, cx: &mut Cx<'_, Self>) {
+    fn on_report(&mut self, source: Source, report: &Report, cx: &mut Cx<'_, P>) {
         match report.is_poll {
             true => self.answer_poll(source, report, cx),
             false => self.on_job_report(source.0, report, cx),
         }
     }
 
-    fn answer_poll(&mut self, source @ (from, _): Source, poll: &Report, cx: &mut Cx<'_, Self>) {
+    fn answer_poll(&mut self, source @ (from, _): Source, poll: &Report, cx: &mut Cx<'_, P>) {
         let (subscription, is_free) = (poll.subscription, self.has_slot(poll.subscription));
-        let slots = &mut self.subscriptions.slots;
-        if !is_free && !poll.is_free && self.subscriptions.own.is_open(subscription) {
+        let slots = &mut self.state.slots;
+        if !is_free && !poll.is_free && self.state.own.is_open(subscription) {
             slots.enqueue(subscription, source);
         } else if let Some(queue) = slots.queues.get_mut(&subscription) {
             queue.retain(|it| it.0 != from);
@@ -204,8 +205,8 @@ impl Endpoint {
     }
 
     /// Offers a free slot to the next publisher. Returns whether that is another than `last`.
-    fn offer_slot(&mut self, subscription: u64, last: Public, cx: &mut Cx<'_, Self>) -> bool {
-        let queue = self.subscriptions.slots.queues.get_mut(&subscription);
+    fn offer_slot(&mut self, subscription: u64, last: Public, cx: &mut Cx<'_, P>) -> bool {
+        let queue = self.state.slots.queues.get_mut(&subscription);
         let next = queue.and_then(VecDeque::pop_front);
         let Some((to, is_private)) = next.filter(|it| it.0 != last) else {
             return false;
@@ -225,10 +226,10 @@ impl Endpoint {
         source: Source,
         job: (Id, Outcome),
         is_free: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let slots = &mut self.subscriptions.slots;
-        if !is_free && self.subscriptions.own.is_open(subscription) {
+        let slots = &mut self.state.slots;
+        if !is_free && self.state.own.is_open(subscription) {
             slots.enqueue(subscription, source);
         }
         if slots.outcomes.len() >= OUTCOMES {
@@ -245,7 +246,7 @@ impl Endpoint {
     }
 
     fn has_slot(&self, subscription: u64) -> bool {
-        let (own, slots) = (&self.subscriptions.own, &self.subscriptions.slots);
+        let (own, slots) = (&self.state.own, &self.state.slots);
         let held = slots
             .held
             .values()

@@ -13,8 +13,8 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 
 use super::commands::{Delivery, Receipt};
 use super::wire::Version;
-use super::{Member, Reply, pattern, reply};
-use crate::endpoint::{Endpoint, Headers};
+use super::{Host, Layer, Member, Reply, pattern, reply};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::labels::{MAX_TOPIC, batch_topic};
 use crate::mail::control::Control;
@@ -82,8 +82,8 @@ impl Incoming {
     }
 }
 
-impl Endpoint {
-    pub(crate) fn on_transient_control(&mut self, control: &Control, cx: &mut Cx<'_, Self>) {
+impl<P: Host> Layer<'_, P> {
+    pub(crate) fn on_transient_control(&mut self, control: &Control, cx: &mut Cx<'_, P>) {
         // One that a friend has brought has no place in a stream.
         if let (Ok(batch), Some(path)) = (Batch::decode(&control.body), control.path)
             && self.may_link(control.from, cx)
@@ -98,7 +98,7 @@ impl Endpoint {
         to: Public,
         batch: Batch,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> bool {
         if to == self.mail.identity.key() {
             self.on_batch(to, batch, false, cx);
@@ -108,8 +108,8 @@ impl Endpoint {
         self.with_mail(cx, |mail, cx| mail.send_batch(to, body, is_private, cx))
     }
 
-    fn on_batch(&mut self, from: Public, batch: Batch, is_private: bool, cx: &mut Cx<'_, Self>) {
-        let (member, layer) = ((from, batch.subscription), &mut self.subscriptions);
+    fn on_batch(&mut self, from: Public, batch: Batch, is_private: bool, cx: &mut Cx<'_, P>) {
+        let (member, layer) = ((from, batch.subscription), &mut *self.state);
         if batch.is_credit {
             return self.on_credit(member, batch.start, cx);
         }
@@ -156,8 +156,8 @@ impl Endpoint {
     }
 
     /// Notes that the application has read a batch.
-    pub(super) fn on_read(&mut self, receipt: Receipt, cx: &mut Cx<'_, Self>) {
-        if let Some(stream) = self.subscriptions.incoming.streams.get_mut(&receipt.member) {
+    pub(super) fn on_read(&mut self, receipt: Receipt, cx: &mut Cx<'_, P>) {
+        if let Some(stream) = self.state.incoming.streams.get_mut(&receipt.member) {
             let (bytes, count) = stream.unread;
             stream.unread = (
                 bytes.saturating_sub(receipt.bytes),
@@ -173,9 +173,9 @@ impl Endpoint {
         &mut self,
         member @ (to, subscription): Member,
         is_private: bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
-        let Some(stream) = self.subscriptions.incoming.streams.get(&member) else {
+        let Some(stream) = self.state.incoming.streams.get(&member) else {
             return;
         };
         let start = Position {
@@ -194,7 +194,7 @@ impl Endpoint {
 
     /// Forgets the streams of subscriptions that have ended, and what closed ones had not read.
     pub(super) fn close_streams(&mut self) {
-        let (own, incoming) = (&self.subscriptions.own, &mut self.subscriptions.incoming);
+        let (own, incoming) = (&self.state.own, &mut self.state.incoming);
         incoming.streams.retain(|&(_, subscription), stream| {
             if !own.is_open(subscription) {
                 stream.unread = (0, 0);
@@ -205,18 +205,15 @@ impl Endpoint {
 
     /// Forgets the streams of former contacts. Their batches must not count again if they return.
     pub(super) fn review_streams(&mut self) {
-        let (me, streams) = (
-            self.mail.identity.key(),
-            &mut self.subscriptions.incoming.streams,
-        );
+        let (me, streams) = (self.mail.identity.key(), &mut self.state.incoming.streams);
         let before = streams.len();
         streams.retain(|(who, _), _| *who == me || self.mail.people.has(*who));
         if streams.len() < before {
-            self.subscriptions.own.changes += 1;
-            self.subscriptions.incoming.floor = None;
+            self.state.own.changes += 1;
+            self.state.incoming.floor = None;
         }
         let version = self.list_version();
-        self.subscriptions.incoming.floor.get_or_insert(version);
+        self.state.incoming.floor.get_or_insert(version);
     }
 }
 

@@ -5,25 +5,25 @@
 
 use peerglass_core::Cx;
 
-use super::{Reply, Subscribe, TopicError, pattern, reply};
-use crate::endpoint::{Endpoint, Headers, Tag};
-use crate::talk::{Command, Letter};
+use super::{Host, Layer, Reply, Subscribe, TopicError, pattern, reply};
+use crate::headers::Headers;
+use crate::talk::{Command, Letter, Tag};
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     pub(super) fn subscribe(
         &mut self,
         tag: Tag,
         options: Subscribe,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) -> Result<(), TopicError> {
-        self.subscriptions.own.open(tag, options, cx)?;
+        self.state.own.open(tag, options, cx)?;
         self.list_changed(cx);
         Ok(())
     }
 
     /// Confirms a subscription to its reader, and passes on the copies that are in the inbox.
-    pub(super) fn start_reading(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
-        let Some(interest) = self.subscriptions.own.confirm(tag) else {
+    pub(super) fn start_reading(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        let Some(interest) = self.state.own.confirm(tag) else {
             let why = "the subscription was ended while it was being opened: subscribe again";
             let why = TopicError::invalid(why.to_owned());
             return reply(tag, Reply::Subscribed(Err(why)), cx);
@@ -36,8 +36,8 @@ impl Endpoint {
         }
     }
 
-    pub(super) fn take_copy(&mut self, letter: Letter, headers: Headers, cx: &mut Cx<'_, Self>) {
-        let own = &self.subscriptions.own;
+    pub(super) fn take_copy(&mut self, letter: Letter, headers: Headers, cx: &mut Cx<'_, P>) {
+        let own = &self.state.own;
         let entry = headers.subscription.and_then(|id| own.get(id));
         let entry = entry.filter(|it| pattern::matches(&it.interest.pattern, &letter.topic));
         let Some((id, reader)) = entry.map(|it| (it.interest.id, it.reader)) else {
@@ -46,7 +46,7 @@ impl Endpoint {
         if headers.is_job() && !self.hold_job(id, &letter, &headers, cx) {
             return;
         }
-        self.subscriptions.received += u64::from(!letter.is_again);
+        self.state.received += u64::from(!letter.is_again);
         if let Some((tag, true)) = reader {
             self.pass_on(tag, letter, headers, cx);
         }
@@ -56,18 +56,13 @@ impl Endpoint {
     pub(crate) fn close_subscriptions(
         &mut self,
         is_closing: impl Fn(Tag) -> bool,
-        cx: &mut Cx<'_, Self>,
+        cx: &mut Cx<'_, P>,
     ) {
         // The jobs that they have not read are given back, so they must not read them later.
-        for tag in self
-            .subscriptions
-            .own
-            .workers()
-            .filter(|it| is_closing(*it))
-        {
+        for tag in self.state.own.workers().filter(|it| is_closing(*it)) {
             reply(tag, Reply::Ended, cx);
         }
-        let Some(ended) = self.subscriptions.own.close(is_closing) else {
+        let Some(ended) = self.state.own.close(is_closing) else {
             return;
         };
         for id in ended {
@@ -76,8 +71,8 @@ impl Endpoint {
         self.list_changed(cx);
     }
 
-    pub(super) fn unsubscribe(&mut self, name: &str, cx: &mut Cx<'_, Self>) -> bool {
-        let Some(entry) = self.subscriptions.own.named(name) else {
+    pub(super) fn unsubscribe(&mut self, name: &str, cx: &mut Cx<'_, P>) -> bool {
+        let Some(entry) = self.state.own.named(name) else {
             return false;
         };
         if let Some((tag, true)) = entry.reader {
@@ -90,8 +85,8 @@ impl Endpoint {
         true
     }
 
-    fn end_subscription(&mut self, id: u64, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.own.remove(id);
+    fn end_subscription(&mut self, id: u64, cx: &mut Cx<'_, P>) {
+        self.state.own.remove(id);
         // They are not lost, because their publishers give them to another member.
         self.release_jobs(cx);
         for (letter, _) in self.mail.received_copies(id, false) {
@@ -99,27 +94,27 @@ impl Endpoint {
         }
     }
 
-    fn discard_copy(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.note_missed("unsubscribed", 1, cx);
+    fn discard_copy(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        self.state.note_missed("unsubscribed", 1, cx);
         self.remove_received(number, cx);
     }
 
     /// Removes a message from the inbox, without counting or reporting it.
-    pub(super) fn remove_received(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+    pub(super) fn remove_received(&mut self, number: u64, cx: &mut Cx<'_, P>) {
         self.with_mail(cx, |mail, cx| {
             mail.execute(Command::Accept(number), Headers::default(), cx);
         });
     }
 
-    fn list_changed(&mut self, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.own.changes += 1;
+    fn list_changed(&mut self, cx: &mut Cx<'_, P>) {
+        self.state.own.changes += 1;
         self.release_jobs(cx);
         self.close_streams();
         self.review_links(cx);
         self.poll_workers(cx);
     }
 
-    fn pass_on(&self, tag: Tag, mut letter: Letter, mut headers: Headers, cx: &mut Cx<'_, Self>) {
+    fn pass_on(&self, tag: Tag, mut letter: Letter, mut headers: Headers, cx: &mut Cx<'_, P>) {
         if let Some(deliveries) = headers.deliveries {
             letter.is_again = deliveries > 0 || headers.rejections > 0;
             headers.id = headers.job.or(headers.id);

@@ -40,7 +40,7 @@ fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> Public {
         channel: Channel::Subscriptions,
         body: notice.encode().into(),
     };
-    host.call(|it, cx| it.on_subscriptions_control(control, cx));
+    host.call(|it, cx| it.stack().subscriptions().on_notice(control, cx));
     visitor.key()
 }
 

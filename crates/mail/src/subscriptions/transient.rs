@@ -10,15 +10,16 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
 use super::publishing::Target;
 use super::streams::{Batch, Position, cost};
 use super::waiting::Call;
-use super::{Member, Publish, Reply, TopicError, reply};
-use crate::endpoint::{Endpoint, Tag, Timer};
+use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::keys::Public;
 use crate::sample::Sample;
+use crate::talk::Tag;
 
 /// The interval between probes while a publication waits.
 const TICK: Duration = Duration::from_millis(250);
@@ -34,7 +35,7 @@ pub(super) struct Outgoing {
     /// The subscriptions that those wait for. A window can grow without a credit, and later
     /// publications must not overtake them then.
     held: BTreeSet<Member>,
-    timer: Option<Time>,
+    alarm: Alarm,
     epochs: u64,
 }
 
@@ -123,14 +124,11 @@ impl Outgoing {
         }
     }
 
-    fn hold(&mut self, pending: Pending, cx: &mut Cx<'_, Endpoint>) {
+    fn hold<P: Host>(&mut self, pending: Pending, cx: &mut Cx<'_, P>) {
         self.held.extend(&pending.awaited);
         let deadline = pending.call.deadline.unwrap_or(Time::MAX);
         let next = deadline.min(cx.now() + TICK);
-        if self.timer.is_none_or(|set| next < set) {
-            self.timer = Some(next);
-            cx.wake_in(next.since(cx.now()), Timer::Transient);
-        }
+        self.alarm.set(next, P::timer(Timer::Transient), cx);
         self.waiting.push_back(pending);
     }
 
@@ -146,8 +144,8 @@ impl Outgoing {
     }
 }
 
-impl Endpoint {
-    pub(super) fn publish_transient(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, Self>) {
+impl<P: Host> Layer<'_, P> {
+    pub(super) fn publish_transient(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, P>) {
         let pending = Pending {
             tag,
             call,
@@ -160,7 +158,7 @@ impl Endpoint {
 
     /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
     /// be refused goes to all or to none.
-    fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, Self>) {
+    fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, P>) {
         let Call { publish, deadline } = &mut pending.call;
         let (mut audiences, omits_visitor) = self.audiences(publish, cx);
         if let Some(owed) = &pending.owed {
@@ -189,17 +187,17 @@ impl Endpoint {
                 return self.refuse_transient(pending.tag, publish, full[0][0].member.0, cx);
             }
             pending.awaited.extend(awaited);
-            return self.subscriptions.outgoing.hold(pending, cx);
+            return self.state.outgoing.hold(pending, cx);
         }
         let size = publish.transient.len();
         for (audience, choice) in audiences.iter().zip(choices) {
             match choice {
                 Choice::Send(to) => pending.count += usize::from(self.send_batch(&to, publish, cx)),
                 Choice::Skip => {
-                    self.subscriptions.outgoing.note_slow(audience);
-                    self.subscriptions.note_missed("skipped", size, cx);
+                    self.state.outgoing.note_slow(audience);
+                    self.state.note_missed("skipped", size, cx);
                 }
-                Choice::Absent => self.subscriptions.note_missed("absent", size, cx),
+                Choice::Absent => self.state.note_missed("absent", size, cx),
                 Choice::Wait => {}
             }
         }
@@ -211,17 +209,11 @@ impl Endpoint {
         }
         pending.awaited = awaited.collect();
         pending.owed = Some(full.iter().map(|it| AudienceId::of(it)).collect());
-        self.subscriptions.outgoing.hold(pending, cx);
+        self.state.outgoing.hold(pending, cx);
     }
 
-    fn refuse_transient(
-        &mut self,
-        tag: Tag,
-        publish: &Publish,
-        who: Public,
-        cx: &mut Cx<'_, Self>,
-    ) {
-        self.subscriptions
+    fn refuse_transient(&mut self, tag: Tag, publish: &Publish, who: Public, cx: &mut Cx<'_, P>) {
+        self.state
             .note_missed("refused", publish.transient.len(), cx);
         let why = format!(
             "nothing was published to {:?}, because the subscriber {} has not read the earlier \
@@ -238,9 +230,9 @@ impl Endpoint {
         audience: &[Target],
         publish: &Publish,
         is_late: bool,
-        cx: &Cx<'_, Self>,
+        cx: &Cx<'_, P>,
     ) -> Choice {
-        let outgoing = &self.subscriptions.outgoing;
+        let outgoing = &self.state.outgoing;
         let stream = |it: &Target| {
             outgoing
                 .streams
@@ -265,9 +257,9 @@ impl Endpoint {
     }
 
     /// The streams to one peer share what its path can take at once.
-    fn window(&self, who: Public, cx: &Cx<'_, Self>) -> u64 {
+    fn window(&self, who: Public, cx: &Cx<'_, P>) -> u64 {
         let streams = self
-            .subscriptions
+            .state
             .outgoing
             .streams
             .range((who, 0)..=(who, u64::MAX));
@@ -275,9 +267,9 @@ impl Endpoint {
     }
 
     /// Returns whether the subscription has got the batch, as far as this peer knows.
-    fn send_batch(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, Self>) -> bool {
+    fn send_batch(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, P>) -> bool {
         if target.group.is_some() {
-            self.subscriptions.turns.take(target.member);
+            self.state.turns.take(target.member);
         }
         if !target.takes_transient {
             return self.send_stored(target, publish, cx);
@@ -301,7 +293,7 @@ impl Endpoint {
     }
 
     /// A subscriber up to 0.1.2 gets stored copies instead, while there is room for them.
-    fn send_stored(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, Self>) -> bool {
+    fn send_stored(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, P>) -> bool {
         let (mut one, mut has_sent) = (publish.clone(), false);
         for body in core::mem::take(&mut one.transient) {
             let length = one.draft.topic.len() + body.len();
@@ -310,14 +302,14 @@ impl Endpoint {
                 self.save_copy(target, &one, None, cx);
                 has_sent = true;
             } else {
-                self.subscriptions.note_missed("skipped", 1, cx);
+                self.state.note_missed("skipped", 1, cx);
             }
         }
         has_sent
     }
 
     /// Probes a stream once in a timeout, and more often while it is full or unanswered.
-    fn probe_stream(&mut self, member: Member, publish: &Publish, cx: &mut Cx<'_, Self>) {
+    fn probe_stream(&mut self, member: Member, publish: &Publish, cx: &mut Cx<'_, P>) {
         let (now, (who, _), is_private) = (cx.now(), member, publish.draft.is_private);
         let timeout = self.mail.exchange_timeout(who, cx.config());
         let window = self.window(who, cx);
@@ -345,7 +337,7 @@ impl Endpoint {
     /// restored backup begins again when this peer has learned of its later cards.
     fn stream(&mut self, member: Member) -> &mut Stream {
         let edition = self.mail.identity.card(false).number;
-        let outgoing = &mut self.subscriptions.outgoing;
+        let outgoing = &mut self.state.outgoing;
         let stream = outgoing.streams.entry(member).or_default();
         if stream.edition != edition {
             outgoing.epochs = outgoing
@@ -369,7 +361,7 @@ impl Endpoint {
         publish: &Publish,
         bodies: Vec<Bytes>,
     ) -> Batch {
-        let link = self.subscriptions.links.get(who);
+        let link = self.state.links.get(who);
         Batch {
             // A probe crosses every gateway that subscriptions cross.
             topic: (bodies.first()).map_or_else(String::new, |_| publish.draft.topic.clone()),
@@ -384,8 +376,8 @@ impl Endpoint {
     }
 
     /// Handles a credit. Its offset is what the application has read, and its count what was lost.
-    pub(super) fn on_credit(&mut self, member: Member, credit: Position, cx: &mut Cx<'_, Self>) {
-        let stream = self.subscriptions.outgoing.streams.get_mut(&member);
+    pub(super) fn on_credit(&mut self, member: Member, credit: Position, cx: &mut Cx<'_, P>) {
+        let stream = self.state.outgoing.streams.get_mut(&member);
         let Some(stream) = stream.filter(|it| it.sent.epoch == credit.epoch) else {
             return;
         };
@@ -397,25 +389,18 @@ impl Endpoint {
             .min(stream.sent.count)
             .saturating_sub(stream.lost);
         stream.lost += lost;
-        self.subscriptions.note_missed("lost", lost as usize, cx);
+        self.state.note_missed("lost", lost as usize, cx);
         self.retry_transient(cx);
     }
 
-    pub(crate) fn on_transient_timer(&mut self, cx: &mut Cx<'_, Self>) {
-        // Timers cannot be cancelled, so an earlier one may have replaced this.
-        if self
-            .subscriptions
-            .outgoing
-            .timer
-            .take_if(|at| *at <= cx.now())
-            .is_some()
-        {
+    pub(super) fn on_transient_timer(&mut self, cx: &mut Cx<'_, P>) {
+        if self.state.outgoing.alarm.fire(cx.now()) {
             self.retry_transient(cx);
         }
     }
 
-    fn retry_transient(&mut self, cx: &mut Cx<'_, Self>) {
-        let outgoing = &mut self.subscriptions.outgoing;
+    fn retry_transient(&mut self, cx: &mut Cx<'_, P>) {
+        let outgoing = &mut self.state.outgoing;
         outgoing.held.clear();
         for pending in core::mem::take(&mut outgoing.waiting) {
             self.try_transient(pending, cx);

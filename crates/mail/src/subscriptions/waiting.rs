@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Time};
 
-use super::{Member, Publish};
-use crate::endpoint::{Endpoint, Tag, Timer};
+use super::{Host, Layer, Member, Publish, Timer};
+use crate::talk::Tag;
 
 /// The subscriptions of an audience, each with its peer.
 pub(super) type Members = BTreeSet<Member>;
@@ -55,12 +55,12 @@ impl Waiting {
     }
 
     /// Sets a timer for the first deadline, unless one fires by then.
-    pub(super) fn set_timer(&mut self, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn set_timer<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
         if let Some(&(at, _)) = self.deadlines.first()
             && self.timers.first().is_none_or(|set| at < *set)
         {
             self.timers.insert(at);
-            cx.wake_in(at.since(cx.now()), Timer::Publication(at));
+            cx.wake_in(at.since(cx.now()), P::timer(Timer::Publication(at)));
         }
     }
 
@@ -79,15 +79,15 @@ impl Waiting {
     }
 }
 
-impl Endpoint {
+impl<P: Host> Layer<'_, P> {
     /// Retries the waiting publications in the order of their calls.
     ///
     /// Unlike sends, they are not admitted after each call into delivery, which would be between
     /// the copies of another publication.
-    pub(super) fn admit_publications(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn admit_publications(&mut self, cx: &mut Cx<'_, P>) {
         let mut last = None;
-        while let Some(tag) = self.subscriptions.waiting.head_after(last)
-            && let Some(call) = self.subscriptions.waiting.remove(tag)
+        while let Some(tag) = self.state.waiting.head_after(last)
+            && let Some(call) = self.state.waiting.remove(tag)
         {
             self.try_publish(tag, call, cx);
             last = Some(tag);
@@ -95,16 +95,16 @@ impl Endpoint {
     }
 
     /// Handles the timer that was set for `at`.
-    pub(crate) fn time_out_publications(&mut self, at: Time, cx: &mut Cx<'_, Self>) {
-        self.subscriptions.waiting.timers.remove(&at);
-        while let Some(&(deadline, tag)) = self.subscriptions.waiting.deadlines.first()
+    pub(super) fn time_out_publications(&mut self, at: Time, cx: &mut Cx<'_, P>) {
+        self.state.waiting.timers.remove(&at);
+        while let Some(&(deadline, tag)) = self.state.waiting.deadlines.first()
             && deadline <= at.max(cx.now())
-            && let Some(mut call) = self.subscriptions.waiting.remove(tag)
+            && let Some(mut call) = self.state.waiting.remove(tag)
         {
             call.publish.waits = false;
             self.try_publish(tag, call, cx);
         }
-        self.subscriptions.waiting.set_timer(cx);
+        self.state.waiting.set_timer(cx);
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
             let at = start + DAY * days;
             assert_eq!(host.endpoint.subscriptions.waiting.timers, [at].into());
             host.now = at;
-            host.call(|it, cx| it.time_out_publications(at, cx));
+            host.call(|it, cx| it.stack().subscriptions().time_out_publications(at, cx));
             assert_eq!(host.endpoint.subscriptions.waiting.head_after(None), head);
         }
         let left = &host.endpoint.subscriptions.waiting;

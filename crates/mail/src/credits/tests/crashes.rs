@@ -27,7 +27,7 @@ fn run(host: &mut Machine, who: Public, tickets: &[AccessTicket], clock: Time) -
             assert_eq!(charged, Reply::Charged(Ok(())));
             for _ in 0..8 {
                 let frame =
-                    |host: &mut Machine| host.call(|it, cx| it.charge(who, FORWARDED, 1, cx));
+                    |host: &mut Machine| host.call(|it, cx| it.mail.charge(who, FORWARDED, 1, cx));
                 forwarded += u64::from(persist(host, clock, frame).is_ok());
             }
             persist(host, clock, |host| host.wait(Duration::ZERO));

@@ -22,7 +22,7 @@ impl Machine {
             channel: Channel::Credits,
             body: item.encode().into(),
         };
-        self.call(|endpoint, cx| endpoint.on_credits_control(control, cx))
+        self.call(|endpoint, cx| endpoint.stack().credits().on_control(control, cx))
     }
 
     fn verdict(&mut self, request: Request) -> Result<(), InvalidTicket> {
@@ -63,7 +63,7 @@ fn ids_do_not_repeat_after_a_restart_or_the_restoration_of_a_backup() {
     // The id depends on a secret, and not only on the handlers' random numbers.
     let mut other = Machine::new(1);
     let secret = other.endpoint.mail.identity.secret().seed();
-    other.endpoint.mail = crate::Mail::new(&[9; 32], "").with_identity(&secret);
+    other.endpoint.mail = Mail::new(&[9; 32], "").with_identity(&secret);
     assert!(ids.insert(other.issue("access", 1).id()));
 }
 

@@ -28,10 +28,9 @@ impl Mail {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        if person.alarm.is_none_or(|alarm| alarm > now) {
+        if !person.alarm.fire(now) {
             return;
         }
-        person.alarm = None;
         self.go_on(who, cx);
         self.hedge(who, cx);
         let lost = self.lost_flights(who, now);
@@ -210,7 +209,6 @@ impl Mail {
 
     /// Sets a contact's timer to its next deadline.
     pub(in crate::mail) fn set_alarm(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
@@ -225,11 +223,8 @@ impl Mail {
                     .min()
             }
         };
-        if let Some(next) = next.filter(|next| *next < Time::MAX)
-            && person.alarm.is_none_or(|alarm| next < alarm)
-        {
-            person.alarm = Some(next);
-            cx.wake_in(next.since(now), Timer::Person(who));
+        if let Some(next) = next.filter(|next| *next < Time::MAX) {
+            person.alarm.set(next, Timer::Person(who), cx);
         }
     }
 }

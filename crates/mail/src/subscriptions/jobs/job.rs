@@ -10,13 +10,13 @@ use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time};
 
-use crate::endpoint::{Endpoint, Headers};
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::paging::{Body, Place};
 use crate::parcel::Id;
 use crate::sample::Sample;
 use crate::subscriptions::wire::text;
-use crate::subscriptions::{Member, Publish};
+use crate::subscriptions::{Host, Member, Publish};
 use crate::talk::Draft;
 
 const JOB: &str = "job";
@@ -126,17 +126,17 @@ impl Table {
         self.groups.get(group).map_or(0, |it| it.bytes)
     }
 
-    pub(super) fn add(&mut self, job: Job, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn add<P: Host>(&mut self, job: Job, cx: &mut Cx<'_, P>) {
         cx.save((JOB, self.next), job.save());
         self.insert(self.next, job);
         self.next += 1;
     }
 
     /// Changes the lease or the counts of a job.
-    pub(super) fn update(
+    pub(super) fn update<P: Host>(
         &mut self,
         number: u64,
-        cx: &mut Cx<'_, Endpoint>,
+        cx: &mut Cx<'_, P>,
         change: impl FnOnce(&mut Job),
     ) {
         if let Some(mut job) = self.take(number) {
@@ -146,13 +146,13 @@ impl Table {
         }
     }
 
-    pub(super) fn remove(&mut self, number: u64, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn remove<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) {
         self.take(number);
         cx.unsave((JOB, number));
         cx.unsave((LEASE, number));
     }
 
-    pub(super) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, Endpoint>) {
+    pub(super) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
         for (number, job) in &mut self.jobs {
             job.until += delay;
             cx.save((JOB, *number), job.save());

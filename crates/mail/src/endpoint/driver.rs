@@ -1,0 +1,47 @@
+//! What only a driver on real transports calls: reports of its carriers, and paging.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use peerglass_core::{Cx, Peer};
+
+use super::Endpoint;
+use crate::frame::Message;
+use crate::paging::{Body, Place, Rows};
+
+impl Endpoint {
+    /// Cuts the next frames for one address to `size` bytes, until it is reported as unreachable.
+    pub fn set_frame_size(&mut self, to: Peer, size: usize) {
+        self.mail.pacer.set_frame_size(to, Some(size));
+    }
+
+    /// Counts and logs the items for which a carrier had no room.
+    pub fn note_overflows(&mut self, item: &'static str, count: u64, cx: &mut Cx<'_, Self>) {
+        self.mail.note_overflows(item, count, cx);
+    }
+
+    /// Takes back a frame for which its carrier had no room, as if that had been reported before.
+    pub fn requeue(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        self.with_mail(cx, |mail, cx| mail.requeue(to, message, cx));
+    }
+
+    /// Returns the bytes that [`Self::page_out`] would free.
+    #[must_use]
+    pub fn pageable_bytes(&self) -> usize {
+        // Copies that share a row share their bytes.
+        let lengths = self.pageable().map(|(body, place)| (place, body.len()));
+        BTreeMap::from_iter(lengths).values().sum()
+    }
+
+    /// Frees the bodies that wait. All saves so far must be in `rows`.
+    pub fn page_out(&self, rows: &Arc<dyn Rows>) {
+        for (body, place) in self.pageable() {
+            body.page_out(rows, place);
+        }
+    }
+
+    fn pageable(&self) -> impl Iterator<Item = (&Body, Place)> {
+        let all = self.mail.bodies().chain(self.subscriptions.bodies());
+        all.filter(|(body, _)| body.is_pageable())
+    }
+}

@@ -1,0 +1,136 @@
+//! What each layer needs from the endpoint: a place for its timers and replies, and the few calls
+//! that go from one layer to another.
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Effect, Time};
+
+use super::stack::{Layers, Stack};
+use super::{Endpoint, Event, Headers, Reply, Tag, Timer};
+use crate::dialling::Dialling;
+use crate::flow::Flow;
+use crate::gateways::Gateways;
+use crate::keys::Public;
+use crate::layer::{Host, Layer};
+use crate::mail::Mail;
+use crate::services::Services;
+use crate::{credits, dialling, flow, gateways, services, subscriptions};
+
+impl services::Host for Endpoint {
+    fn timer(timer: services::Timer) -> Timer {
+        Timer::Services(timer)
+    }
+
+    fn reply(tag: Tag, reply: services::Reply) -> Event {
+        Event::Reply(tag, Reply::Services(reply))
+    }
+
+    fn event(event: crate::talk::Event) -> Event {
+        Event::Mail(event, Headers::default())
+    }
+
+    fn services_changed(layer: &mut Layer<'_, Services, Self>, cx: &mut Cx<'_, Self>) {
+        Stack::from(layer).gateways().table_changed(cx);
+    }
+}
+
+impl subscriptions::Host for Endpoint {
+    fn timer(timer: subscriptions::Timer) -> Timer {
+        match timer {
+            subscriptions::Timer::Exchange(who) => Timer::Subscriptions(who),
+            subscriptions::Timer::Publication(at) => Timer::Publication(at),
+            subscriptions::Timer::Jobs => Timer::Jobs,
+            subscriptions::Timer::Transient => Timer::Transient,
+        }
+    }
+
+    fn reply(tag: Tag, reply: subscriptions::Reply) -> Event {
+        Event::Reply(tag, Reply::Subscriptions(reply))
+    }
+
+    fn warning(text: String) -> Event {
+        Event::Warning(text)
+    }
+}
+
+impl gateways::Host for Endpoint {
+    fn timer(timer: gateways::Timer) -> Timer {
+        Timer::Gateways(timer)
+    }
+
+    fn reply(tag: Tag, reply: gateways::Reply) -> Event {
+        Event::Reply(tag, Reply::Gateways(reply))
+    }
+
+    fn learn_service(
+        layer: &mut Layer<'_, Gateways, Self>,
+        via: Public,
+        record: Bytes,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        Stack::from(layer).services().learn_service(via, record, cx);
+    }
+
+    fn forwardable_services(
+        layer: &Layer<'_, Gateways, Self>,
+        is_private: bool,
+        now: Time,
+    ) -> Vec<(Public, String, u64, Bytes)> {
+        let (services, ..) = &layer.others;
+        services.forwardable(layer.mail, is_private, now)
+    }
+}
+
+impl credits::Host for Endpoint {
+    fn timer(timer: credits::Timer) -> Timer {
+        Timer::Credits(timer)
+    }
+
+    fn reply(tag: Tag, reply: credits::Reply) -> Event {
+        Event::Reply(tag, Reply::Credits(reply))
+    }
+}
+
+impl dialling::Host for Endpoint {
+    fn timer(timer: dialling::Timer) -> Timer {
+        Timer::Dialling(timer)
+    }
+
+    fn reply(tag: Tag, reply: dialling::Reply) -> Event {
+        Event::Reply(tag, Reply::Dialling(reply))
+    }
+}
+
+impl Host<Dialling> for Endpoint {
+    type Others<'a> = Layers<'a>;
+
+    fn carry_out(
+        layer: &mut Layer<'_, Dialling, Self>,
+        effects: Vec<Effect<Mail>>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        Stack::join(layer.mail, &mut layer.others).carry_out(effects, cx);
+    }
+}
+
+impl flow::Host for Endpoint {
+    fn timer(timer: flow::Timer) -> Timer {
+        Timer::Flow(timer)
+    }
+
+    fn finish_job(layer: &mut Layer<'_, Flow, Self>, number: u64, cx: &mut Cx<'_, Self>) {
+        let stack = Stack::join(layer.mail, &mut layer.others);
+        stack.subscriptions().finish_job(number, cx);
+    }
+}
+
+impl Host<Flow> for Endpoint {
+    type Others<'a> = Layers<'a>;
+
+    fn carry_out(
+        layer: &mut Layer<'_, Flow, Self>,
+        effects: Vec<Effect<Mail>>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        Stack::join(layer.mail, &mut layer.others).carry_out(effects, cx);
+    }
+}
