@@ -6,6 +6,7 @@
 mod commands;
 mod dependencies;
 mod features;
+mod imports;
 pub(crate) mod layers;
 mod lengths;
 mod links;

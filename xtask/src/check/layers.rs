@@ -26,8 +26,8 @@ use std::collections::BTreeSet;
 
 use cargo_metadata::Metadata;
 
-use super::Verdict;
 use super::dependencies::{self, Graph, Package};
+use super::{Verdict, imports};
 use crate::tools::Failure;
 
 /// A crate's place: its name without the prefix, its rank, and the crates it may lean on.
@@ -131,7 +131,7 @@ pub(crate) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
         format!(
             "{ours} crates lean only downwards, and ranks 0 to 3 on no socket, executor or dice"
         ),
-        judge(&graph),
+        [judge(&graph), imports::check()?].concat(),
     ))
 }
 
