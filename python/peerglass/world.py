@@ -20,6 +20,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
 from dataclasses import dataclass
+from os import PathLike, fspath
 from typing import Any, Self, TypeVar
 
 from peerglass import _native, net
@@ -107,18 +108,21 @@ class World:
         *,
         transports: Iterable[str] | None = None,
         strangers: str | None = None,
+        group: str | PathLike[str] | None = None,
         carriers: Iterable[str] | None = None,
     ) -> net.Net:
         """Starts the named peer from its stored state. A running instance is killed first.
 
-        `transports` selects some of the world's, and `strangers` is the policy for unknown
-        senders, as in `net.open`. The peer keeps both over restarts.
+        `transports` selects some of the world's. `strangers` and `group` are as in `net.open`,
+        but `group` is only a name: no file is read. The peer keeps all three over restarts.
         """
         carriers = renamed("transports", transports, "carriers", carriers)
         chosen = None if carriers is None else [self._carrier(it) for it in _names(carriers)]
         self._applications.setdefault(name, None)
         self.crash(name)
         self._own[name] = self._own.get(name, list(self._carriers)) if chosen is None else chosen
+        if group is not None:
+            self._world.set_group(name, fspath(group))
         peer = net.Net(self._world.open(name, chosen))
         if strangers is not None:
             self._world.set_strangers(name, strangers)
@@ -131,10 +135,13 @@ class World:
         *,
         transports: Iterable[str] | None = None,
         strangers: str | None = None,
+        group: str | PathLike[str] | None = None,
         carriers: Iterable[str] | None = None,
     ) -> net.Net:
         """Starts a peer as `open` does, and an application on it. `run` raises its exceptions."""
-        peer = self.open(name, transports=transports, strangers=strangers, carriers=carriers)
+        peer = self.open(
+            name, transports=transports, strangers=strangers, group=group, carriers=carriers
+        )
         self._applications[name] = application
         self._running[name] = self._runner.loop.create_task(self._host(name, application, peer))
         return peer

@@ -119,7 +119,7 @@ pub(crate) fn handle(mail: &mut Mail, request: Request, config: &Config, rng: &m
             encrypt(mail, to, seed, &data).map(Reply::Encrypted)
         }
         Request::Decrypt(ciphertext) => {
-            let decrypted = decrypt(mail, &ciphertext, config.strangers);
+            let decrypted = decrypt(mail, &ciphertext, mail.policy(config));
             decrypted.map(Reply::Decrypted)
         }
         Request::Sign(data) => Ok(Reply::Signed(mail.identity.secret().sign_in(DOMAIN, &data))),

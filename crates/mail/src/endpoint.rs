@@ -30,6 +30,7 @@ use crate::dialling::Dialling;
 use crate::flow::Flow;
 use crate::frame::{Frame, Message};
 use crate::gateways::Gateways;
+pub use crate::group::Group;
 pub use crate::headers::{Headers, Priority};
 use crate::layer::Layer;
 pub use crate::layer::collect;
@@ -69,6 +70,31 @@ impl Endpoint {
             credits: Credits::default(),
             bundles: Bundles::default(),
         }
+    }
+
+    /// Makes a peer that has not started yet a member of `group`.
+    #[must_use]
+    pub fn in_group(mut self, group: Option<Group>) -> Self {
+        self.mail.identity.set_group(group);
+        self
+    }
+
+    /// Like [`Protocol::restore`], for a member of `group`.
+    pub fn restore_in(group: Option<Group>, saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
+        let restore = |cx: &mut Cx<'_, Mail>| Mail::restore_for(true, group, saved, cx);
+        let (mail, effects) = collect(cx, cx.config(), restore);
+        let mut endpoint = Self::new(mail?);
+        // The effects include the messages that are restored for subscriptions.
+        endpoint.subscriptions = Subscriptions::restore(saved);
+        endpoint.stack().carry_out(effects, cx);
+        endpoint.start_layers(saved, cx);
+        Some(endpoint)
+    }
+
+    /// Returns the group of which this peer is a member.
+    #[must_use]
+    pub fn group(&self) -> Option<Group> {
+        self.mail.identity.group()
     }
 
     /// Returns the delivery layer.
@@ -177,6 +203,7 @@ impl Endpoint {
         self.bundles = Bundles::restore(saved);
         self.dialling().start(saved, cx);
         self.stack().credits().start(saved, cx);
+        self.stack().gateways().start(cx);
         self.stack().services().start(saved, cx);
         self.stack().subscriptions().review(cx);
     }
@@ -195,16 +222,14 @@ impl Protocol for Endpoint {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let (mail, effects) = collect(cx, cx.config(), |cx| Mail::restore_for(true, saved, cx));
-        let mut endpoint = Self::new(mail?);
-        // The effects include the messages that are restored for subscriptions.
-        endpoint.subscriptions = Subscriptions::restore(saved);
-        endpoint.stack().carry_out(effects, cx);
-        endpoint.start_layers(saved, cx);
-        Some(endpoint)
+        Self::restore_in(None, saved, cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        let Some(frame) = self.mail.identity.reveal(message.frame) else {
+            return;
+        };
+        let message = Message { frame, ..message };
         if let Some(message) = self.dialling().intercept(from, message, cx) {
             let announced = match &message.frame {
                 Frame::Here { card, asks, .. } => Some((card.key, *asks)),

@@ -21,6 +21,7 @@
 //! | `uplinks` | the client's side: keepalives, and the routes that it has learned |
 //! | `clients`, `adverts`, `feed` | the gateway's side: its clients, and what it tells them |
 //! | `frames` | sending, forwarding and receiving frames |
+//! | `neighbours` | the choice of gateways in a group |
 //! | `policy` | allow lists between two networks |
 //! | `wire` | the control items |
 
@@ -28,6 +29,7 @@ mod adverts;
 mod clients;
 mod feed;
 mod frames;
+mod neighbours;
 mod policy;
 #[cfg(test)]
 mod tests;
@@ -41,6 +43,7 @@ use bytes::Bytes;
 use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Time};
 
 use self::clients::Gateway;
+use self::neighbours::Neighbours;
 pub use self::policy::{Allow, Federation, FederationError};
 use self::uplinks::Uplink;
 use self::wire::Packet;
@@ -108,6 +111,8 @@ pub enum Timer {
     Advertise,
     /// Silent clients are removed, and advertisements that were held back are sent.
     Sweep,
+    /// The neighbours in a group may have changed, or a list of them is due.
+    Neighbours,
 }
 
 /// The state of this layer.
@@ -117,6 +122,7 @@ pub(crate) struct Gateways {
     gateway: Option<Gateway>,
     /// The gateways that this peer uses.
     uplinks: BTreeMap<Public, Uplink>,
+    neighbours: Neighbours,
     /// The revision of the contacts when routes were last matched with them.
     contacts: (u64, usize),
     is_advertise_due: bool,
@@ -181,11 +187,20 @@ pub(crate) trait Host: layer::Host<Gateways> {
 type Layer<'a, P> = layer::Layer<'a, Gateways, P>;
 
 impl<P: Host> Layer<'_, P> {
+    /// Makes a member of a group a gateway.
+    pub(crate) fn start(&mut self, cx: &mut Cx<'_, P>) {
+        if self.mail.identity.group().is_some() {
+            self.state.gateway = Some(Gateway::default());
+            self.neighbours_changed(cx);
+        }
+    }
+
     pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
+        self.neighbours_changed(cx);
         let reply = match request {
             Request::Start(policy) => Reply::Started(self.start_gateway(policy, cx)),
             Request::Stop => return self.stop_gateway(cx),
-            Request::Use(gateway) => return self.use_gateway(gateway, cx),
+            Request::Use(gateway) => return self.use_gateway(gateway, false, cx),
             Request::Leave(gateway) => return self.leave_gateway(gateway, cx),
             Request::Routes => Reply::Routes(self.state.routes()),
         };
@@ -205,6 +220,7 @@ impl<P: Host> Layer<'_, P> {
                 self.state.is_sweep_due = false;
                 self.sweep_clients(cx);
             }
+            Timer::Neighbours => self.review_neighbours(cx),
         }
     }
 
@@ -232,6 +248,10 @@ impl<P: Host> Layer<'_, P> {
                 echo,
                 wait,
             }) => self.on_refused(from, (session, echo), wait, cx),
+            Ok(Packet::Neighbours { version, list }) => {
+                self.on_neighbours(from, path, (version, list), cx);
+            }
+            Ok(Packet::Noted { version }) => self.on_noted(from, version),
             Err(why) => cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());
                 step.with("why", why.to_string())
@@ -253,6 +273,7 @@ impl<P: Host> Layer<'_, P> {
         if core::mem::replace(&mut self.state.contacts, contacts) != contacts {
             self.remove_former_contacts(cx);
             self.offer_routes(cx);
+            self.neighbours_changed(cx);
         }
     }
 }
@@ -303,6 +324,7 @@ impl Describe for Timer {
             Self::Retry(_) => "gateway_retry",
             Self::Advertise => "gateway_advertise",
             Self::Sweep => "gateway_sweep",
+            Self::Neighbours => "gateway_neighbours",
         }
     }
 }

@@ -101,7 +101,11 @@ impl fmt::Debug for Public {
 
 /// One's own identity.
 #[derive(Clone)]
-pub(crate) struct Secret(SigningKey);
+pub(crate) struct Secret {
+    key: SigningKey,
+    /// The pre-shared key without which nothing that this peer seals or opens can be read.
+    pub(crate) psk: Option<[u8; 32]>,
+}
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -111,19 +115,20 @@ impl fmt::Debug for Secret {
 
 impl Secret {
     pub(crate) fn new(seed: &[u8; 32]) -> Self {
-        Self(SigningKey::from_bytes(seed))
+        let key = SigningKey::from_bytes(seed);
+        Self { key, psk: None }
     }
 
     pub(crate) fn seed(&self) -> [u8; 32] {
-        self.0.to_bytes()
+        self.key.to_bytes()
     }
 
     pub(crate) fn public(&self) -> Public {
-        Public(self.0.verifying_key().to_bytes())
+        Public(self.key.verifying_key().to_bytes())
     }
 
     pub(crate) fn sign(&self, bytes: &[u8]) -> [u8; 64] {
-        self.0.sign(bytes).to_bytes()
+        self.key.sign(bytes).to_bytes()
     }
 
     /// Signs `bytes` under a domain-separation label, such as `mail-card-v1`. Each format has a
@@ -134,7 +139,7 @@ impl Secret {
 
     /// The other half of [`Public::agreement`].
     pub(crate) fn agreement(&self) -> [u8; 32] {
-        self.0.to_scalar_bytes()
+        self.key.to_scalar_bytes()
     }
 }
 

@@ -57,7 +57,7 @@
 //! | | `holding`, `forwarding`, `couriers`, `charging` | store-and-forward, and who pays for it |
 //! | | `control`, `copies`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |
 //! | data | `talk`, `sample` | configuration, commands, events; metrics |
-//! | | [`card`], `keys`, `seal` | identities and encryption |
+//! | | [`card`], `keys`, `seal`, `group` | identities and encryption; the secret of a group |
 //! | | [`frame`], `parcel`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
 //! | | `outbox`, `paging`, `flight`, `arriving` | outgoing messages; bodies that wait on disk; fragmentation and reassembly |
 //! | | `paths`, `ledger`, `calendar` | path selection; token buckets; timestamps that survive clock corrections |
@@ -81,6 +81,7 @@ pub mod flow;
 pub mod frame;
 #[doc(hidden)]
 pub mod gateways;
+mod group;
 mod headers;
 mod keys;
 mod labels;

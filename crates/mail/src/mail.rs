@@ -47,6 +47,7 @@ use self::upcalls::Upcalls;
 use crate::arriving::Arriving;
 use crate::calendar::Calendar;
 use crate::frame::Message;
+use crate::group::Group;
 use crate::headers::Headers;
 use crate::keys::{Public, Ring};
 use crate::ledger::Ledger;
@@ -507,14 +508,16 @@ impl Mail {
     /// Restores a peer. With layers, the messages that are redelivered have their headers.
     pub(crate) fn restore_for(
         has_layers: bool,
+        group: Option<Group>,
         saved: &Saved,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
         let mut mail = Self::with(Identity::restore(saved, cx)?);
+        mail.identity.set_group(group);
         mail.upcalls.is_enabled = has_layers;
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().born);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
-        mail.people = People::restore(saved);
+        mail.people = People::restore(saved, group.is_some());
         mail.outbox = Outbox::restore(saved);
         mail.finished = Finished::restore(&mail.outbox);
         mail.inbox = Inbox::restore(saved, &mut mail.upcalls, cx);
@@ -560,7 +563,7 @@ impl Protocol for Mail {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        Self::restore_for(false, saved, cx)
+        Self::restore_for(false, None, saved, cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {

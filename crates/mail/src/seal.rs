@@ -23,6 +23,8 @@
 //! What is not sent in frames, such as a file, is sealed under a label of its own as the Noise
 //! prologue, and opens under no other.
 //!
+//! In a [group](crate::group) the pattern is Xpsk1 (section 9.4), whose header has the same size.
+//!
 //! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves
 //! the ids of messages and requests. And whoever has the receiver's sealing key can forge parcels
 //! to it from any sender (key-compromise impersonation), until that key expires.
@@ -37,6 +39,7 @@ use snow::{Builder, StatelessTransportState};
 use crate::keys::{Public, Ring, Secret};
 
 const PATTERN: &str = "Noise_X_25519_ChaChaPoly_SHA256";
+const GROUP_PATTERN: &str = "Noise_Xpsk1_25519_ChaChaPoly_SHA256";
 const HINT: usize = 4;
 /// Ephemeral key, static key with its tag, identity key with its tag.
 const HEADER: usize = 32 + 48 + 48;
@@ -65,9 +68,18 @@ pub(crate) fn is_sealed_for(sealed: &[u8], key: &[u8; 32]) -> bool {
 }
 
 /// Returns a builder whose ephemeral key derives from `seed`.
-fn builder<'a>(label: &'a str, local: &'a [u8; 32], seed: [u8; 32]) -> Option<Builder<'a>> {
+fn builder<'a>(
+    label: &'a str,
+    secret: &'a Secret,
+    local: &'a [u8; 32],
+    seed: [u8; 32],
+) -> Option<Builder<'a>> {
     let ephemeral = Key::of(&[&seed[..], &1_u64.to_be_bytes()].concat()).to_bytes();
-    noise::builder(PATTERN, label.as_bytes(), local, ephemeral)
+    let of = |pattern| noise::builder(pattern, label.as_bytes(), local, ephemeral);
+    match &secret.psk {
+        Some(psk) => of(GROUP_PATTERN)?.psk(1, psk).ok(),
+        None => of(PATTERN),
+    }
 }
 
 /// Seals one text under a label. `seed` is as for [`Sealer::new`].
@@ -113,7 +125,7 @@ impl Sealer {
 
     fn labelled(label: &str, secret: &Secret, to: [u8; 32], seed: [u8; 32]) -> Option<Self> {
         let own = secret.agreement();
-        let mut noise = builder(label, &own, seed)?
+        let mut noise = builder(label, secret, &own, seed)?
             .remote_public_key(&to)
             .ok()?
             .build_initiator()
@@ -274,7 +286,7 @@ fn introduce(
     let mut why = Unopened::Key(hint);
     for key in ring.hinted(hint) {
         let open = || {
-            let builder = builder(label, &key.secret, [0; 32])?;
+            let builder = builder(label, secret, &key.secret, [0; 32])?;
             let mut noise = builder.build_responder().ok()?;
             let mut identity = [0; 64];
             let length = noise.read_message(header, &mut identity).ok()?;
@@ -329,6 +341,22 @@ mod tests {
         let opened = opener.open(bob, ring, sealed, |_| true).ok()?;
         assert_eq!(opened.from, Secret::new(&[1; 32]).public());
         Some(opened.text)
+    }
+
+    #[test]
+    fn a_parcel_opens_only_with_the_same_pre_shared_key() {
+        let keys = [None, Some([1; 32]), Some([2; 32])];
+        for (sealing, opening) in keys
+            .into_iter()
+            .flat_map(|it| keys.map(|other| (it, other)))
+        {
+            let (mut alice, (_, mut bob, ring)) = (Secret::new(&[1; 32]), sealer(0));
+            (alice.psk, bob.psk) = (sealing, opening);
+            let mut sealer = Sealer::new(&alice, ring.newest().public, [0; 32]).unwrap();
+            let sealed = sealer.seal(b"text").unwrap();
+            let opened = open(&mut Opener::default(), &bob, &ring, &sealed);
+            assert_eq!(opened.is_some(), sealing == opening);
+        }
     }
 
     #[test]

@@ -295,7 +295,8 @@ fn explain(failure: Failure, address: &str, hints: &[Hint]) -> ConnectError {
             (ErrorKind::NoTransport, why)
         }
         Failure::Silent(reasons) if reasons.is_empty() => {
-            let why = "no peer answered: check that one listens there and accepts strangers";
+            let why = "no peer answered: check that one listens there and accepts strangers, \
+                       and that both have the same `group` or none";
             (ErrorKind::Unreachable, why.to_owned())
         }
         Failure::Silent(reasons) => (ErrorKind::Unreachable, reasons.join("; ")),

@@ -39,7 +39,7 @@ use crate::connect::Problems;
 use crate::desk::{Call, Desk, Wanted};
 use crate::failure::Failures;
 use crate::handles::held_by;
-use crate::host::{Host, start_or_restore};
+use crate::host::{Host, start_or_restore_with};
 use crate::log::TARGET;
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
@@ -135,7 +135,11 @@ impl Driver {
 
     /// Starts the peer, with what it had saved if it is not new. False if that cannot be read.
     pub(crate) async fn start(&mut self, saved: &Saved) -> Result<bool, SavedError> {
-        if !self.call(Cause::NONE, |peer, cx| start_or_restore(peer, saved, cx)) {
+        let group = self.host.protocol().group();
+        let is_started = self.call(Cause::NONE, |peer, cx| {
+            start_or_restore_with(peer, saved, cx, |cx| Endpoint::restore_in(group, saved, cx))
+        });
+        if !is_started {
             return Ok(false);
         }
         self.take_first_signals();

@@ -185,9 +185,19 @@ pub(crate) fn start_or_restore<P: Protocol>(
     saved: &Saved,
     cx: &mut Cx<'_, P>,
 ) -> bool {
+    start_or_restore_with(peer, saved, cx, |cx| P::restore(saved, cx))
+}
+
+/// Does the same with another function to restore it.
+pub(crate) fn start_or_restore_with<P: Protocol>(
+    peer: &mut P,
+    saved: &Saved,
+    cx: &mut Cx<'_, P>,
+    restore: impl FnOnce(&mut Cx<'_, P>) -> Option<P>,
+) -> bool {
     if saved.is_empty() {
         peer.start(cx);
         return true;
     }
-    P::restore(saved, cx).map(|it| *peer = it).is_some()
+    restore(cx).map(|it| *peer = it).is_some()
 }

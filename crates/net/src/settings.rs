@@ -1,5 +1,6 @@
 //! [`Settings`]: a peer's configuration, from code, a file and the environment.
 
+mod group;
 mod identity;
 mod keys;
 mod limits;
@@ -59,6 +60,8 @@ pub struct Settings {
     name: Option<String>,
     /// The secret key of a new peer, instead of a random one, and the pass of its invitation.
     identity: Option<([u8; 32], [u8; 16])>,
+    /// The file with the invitation.
+    group: Option<PathBuf>,
     ways: Ways,
     max_keys: Option<usize>,
     tables: Tables,
@@ -167,6 +170,7 @@ impl Settings {
             file: file.into(),
             name: None,
             identity: None,
+            group: None,
             ways: Ways::default(),
             max_keys: None,
             tables: Tables::default(),
@@ -302,6 +306,17 @@ impl Settings {
         self
     }
 
+    /// Joins the group of an invitation, the file that `peerglass invite` writes. The peer then
+    /// talks only to others with that invitation, and adds them all as contacts.
+    ///
+    /// Members find each other on a LAN, or once one has [dialled](Net::dial) any other. Those that
+    /// can be reached forward for the rest. [`Settings::strangers`] has no effect.
+    #[must_use]
+    pub fn group(mut self, invitation: impl Into<PathBuf>) -> Self {
+        self.group = Some(invitation.into());
+        self
+    }
+
     /// Sets a recorder for all of the peer's activity, including which transport it selects and
     /// why.
     #[must_use]
@@ -346,11 +361,12 @@ impl Settings {
         if let Some(warning) = self.warning() {
             tracing::warn!(target: crate::log::TARGET, "{warning}");
         }
-        let is_anonymous = self.is_anonymous();
+        let (is_anonymous, group) = (self.is_anonymous(), self.load_group()?);
         let Self {
             file,
             name,
             identity,
+            group: _,
             ways,
             max_keys,
             tables,
@@ -406,8 +422,13 @@ impl Settings {
             mail = mail.anonymous();
         }
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
-        let host = Host::new(Endpoint::new(mail), ME, config, getrandom::u64()?)
-            .saving(Some(disk), deferral::policy(flush_interval));
+        let host = Host::new(
+            Endpoint::new(mail).in_group(group),
+            ME,
+            config,
+            getrandom::u64()?,
+        )
+        .saving(Some(disk), deferral::policy(flush_interval));
         let (idle_calls, idle_called) = mpsc::unbounded_channel();
         let parts = Parts {
             table,

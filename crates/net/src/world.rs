@@ -57,6 +57,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Time};
+use peerglass_mail::endpoint::Endpoint;
 use peerglass_mail::{Card, Carrier as About, Command, Config, Id, Mail, Public, Tier, Wire};
 use peerglass_sim::{
     Detection, Frames, Latency, LinkFault, Meddling, Network, PeerFault, RuleId, Simulation, Start,
@@ -205,9 +206,10 @@ impl World {
             self.strike(peer, PeerFault::Restart { fresh: None });
         } else {
             let mail = Mail::new(&Key::of(name.as_bytes()).to_bytes(), name);
+            let endpoint = Endpoint::new(mail).in_group(self.topology.group(peer));
             let now = self.sim.now();
             self.sim
-                .join_at(now, Station::new(mail), self.outlet.clone());
+                .join_at(now, Station::new(endpoint), self.outlet.clone());
             self.names.insert(name.to_owned(), peer);
             self.programs.push(Program::default());
             self.sim.run_until(now);

@@ -11,6 +11,7 @@ mod delivery;
 mod failures;
 mod flushing;
 mod gateways;
+mod groups;
 mod killed;
 mod kit;
 mod mesh;

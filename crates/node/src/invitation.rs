@@ -27,6 +27,7 @@ const PREFIX: &str = peerglass_store::INVITATION;
 const MARK: &str = " invited/";
 /// What codes are made for, so that the secret can be of use for other things too.
 const PURPOSE: &[u8] = b"peerglass invitation 1: member ";
+const MESSAGING: &[u8] = b"peerglass invitation 1: messaging";
 const GROUP: &[u8] = b"peerglass invitation 1: group";
 
 /// The secret of a closed group.
@@ -110,6 +111,13 @@ impl Invitation {
         let hash = blake3::keyed_hash(&self.0, GROUP);
         group.copy_from_slice(&hash.as_bytes()[..16]);
         group
+    }
+
+    /// Returns the secret of this group's messaging.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn messaging_secret(&self) -> [u8; 32] {
+        blake3::keyed_hash(&self.0, MESSAGING).into()
     }
 
     /// The name of a member's software, with its code.

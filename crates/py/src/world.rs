@@ -68,6 +68,10 @@ impl NetWorld {
         NetPeer::new(net, Executor::World(Arc::clone(&self.executor)))
     }
 
+    fn set_group(&mut self, name: &str, group: &str) {
+        self.world.set_group(name, group);
+    }
+
     fn set_strangers(&mut self, name: &str, policy: &str) -> PyResult<()> {
         let strangers = match policy {
             "ask" => Strangers::Ask,

@@ -21,6 +21,7 @@ _ROUNDED_UP = ("life_secs", "forget_visitors_secs")
 class _Keys(TypedDict, total=False):
     """For type checkers only: the native module validates them (docs/reference/transports.md)."""
 
+    group: str | PathLike[str] | None
     flush_interval_secs: float | timedelta | None
     prefer: Literal["measured", "order"] | None
     life_secs: int | timedelta | None

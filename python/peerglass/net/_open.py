@@ -48,6 +48,9 @@ def open(
     peer does. Any other key of a settings file may be passed too, a table as a dictionary:
     `tor={"control": "127.0.0.1:9051"}`.
 
+    `group` is the file that `peerglass invite` writes. The peer then talks only to others with
+    that invitation, finds them, and adds them all as contacts: see docs/groups.md.
+
     The transport `anywhere` finds contacts behind NATs through the public IPFS network.
     `bitchat` is an alias of `ble`, and `betanet` of `websocket` with its key `covert` or `access`.
     `enable_nat_traversal` sets `libp2p.upnp`. `carriers` is the older name of `transports`.

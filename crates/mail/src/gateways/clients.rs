@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Time};
 
 use super::adverts::{Candidates, link, steady};
-use super::feed::Feed;
+use super::feed::{Feed, Record};
 use super::policy::{Federation, FederationError};
-use super::wire::{Hello, Packet, Update};
+use super::wire::{Change, Hello, Packet, Update};
 use super::{Host, Layer, Timer};
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -246,7 +246,7 @@ impl<P: Host> Layer<'_, P> {
         let records = [false, true].map(|is_private| {
             let mut clients = ready.iter().filter_map(|key| gateway.clients.get(key));
             let is_needed = clients.any(|client| client.is_private == is_private);
-            let records = is_needed.then(|| P::forwardable_services(self, is_private, now));
+            let records = is_needed.then(|| self.records(is_private, now));
             records.unwrap_or_default()
         });
         let uplinks = &self.state.uplinks;
@@ -262,6 +262,19 @@ impl<P: Host> Layer<'_, P> {
             });
         }
         ready
+    }
+
+    /// Returns the cards of a group's members, and the records of services.
+    fn records(&self, is_private: bool, now: Time) -> Vec<Record> {
+        let is_group = self.mail.identity.group().is_some();
+        let members = self.mail.people.select(|_| is_group).into_iter();
+        let cards = members.filter_map(|who| Some(self.mail.people.get(who)?.card_to_pass(false)));
+        let cards = cards.map(|it| (it.key, None, it.number, Change::Card(it.bytes().clone())));
+        let services = P::forwardable_services(self, is_private, now).into_iter();
+        let services = services.map(|(provider, name, counter, record)| {
+            (provider, Some(name), counter, Change::Service(record))
+        });
+        cards.chain(services).collect()
     }
 
     fn send_update(&mut self, to: Public, echo: u64, cx: &mut Cx<'_, P>) {

@@ -3,7 +3,6 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use peerglass_core::{Rng, Time};
 
 use super::wire::{Change, EXCHANGE, Hello, Packet, Table, Update};
@@ -16,8 +15,8 @@ const LARGE_PAGE: usize = 4 << 10;
 const BURST: u64 = 8 << 10;
 const PERCENT: u64 = 2;
 
-/// A service record: its provider, name, counter and bytes.
-pub(super) type Record = (Public, String, u64, Bytes);
+/// A signed record: its owner, the name of its service unless it is a card, its counter and itself.
+pub(super) type Record = (Public, Option<String>, u64, Change);
 
 /// What a client has been told in one session.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +34,7 @@ pub(super) struct Feed {
     /// The client's table after that page.
     routes: Table,
     /// The counters of the records that it has got, each with the number of its page.
-    records: BTreeMap<(Public, String), (u64, u64)>,
+    records: BTreeMap<(Public, Option<String>), (u64, u64)>,
     /// When the pages so far are paid for, on a limited link.
     paid: Time,
 }
@@ -137,7 +136,10 @@ impl Feed {
             let is_passed = match filters.get(provider) {
                 Some(filters) => {
                     let mut filters = filters.iter();
-                    filters.any(|it| it.as_ref().is_none_or(|it| it.allows_service(name)))
+                    filters.any(|it| {
+                        let both = it.as_ref().zip(name.as_ref());
+                        both.is_none_or(|(filter, name)| filter.allows_service(name))
+                    })
                 }
                 // A provider that closes withdraws its service and its route together.
                 None => self.records.get(&key).is_some_and(|it| it.0 != *counter),
@@ -154,7 +156,7 @@ impl Feed {
         // The record that has waited longest goes first, so that a slow link starves none.
         due.sort_by_cached_key(|(page, _)| *page);
         let due = due.into_iter();
-        changes.extend(due.map(|(_, it)| (Change::Service(it.3.clone()), Some(it))));
+        changes.extend(due.map(|(_, it)| (it.3.clone(), Some(it))));
         changes
     }
 

@@ -20,7 +20,10 @@ impl<P: Host> Layer<'_, P> {
     /// Sends a frame of the delivery layer, through a gateway if its path is a route.
     pub(crate) fn route(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, P>) {
         if !is_route(message.carrier) {
-            return cx.send(to, message);
+            if let Some(frame) = self.mail.identity.conceal(message.frame, cx.rng()) {
+                cx.send(to, Message { frame, ..message });
+            }
+            return;
         }
         let Some(known) = self.mail.routed.known().get(&to) else {
             return;

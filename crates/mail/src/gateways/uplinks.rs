@@ -14,6 +14,7 @@ use peerglass_core::{Cx, Peer, Time, backoff};
 use super::adverts::{MAX_ROUTES, is_simple, link, steady};
 use super::wire::{Change, EXCHANGE, Hello, Packet, Update};
 use super::{Gateways, Host, Layer, OPERATION, Route, Timer};
+use crate::card::Card;
 use crate::keys::Public;
 use crate::mail::routed::{Advert, Known};
 use crate::paths::Path;
@@ -34,6 +35,8 @@ const MAX_PATHS: usize = 6;
 /// A session with a gateway.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Uplink {
+    /// Whether the group has chosen it, and not the application.
+    pub(super) is_automatic: bool,
     pub(super) session: u64,
     /// The number of the last page that was applied, or zero.
     pub(super) page: u64,
@@ -104,9 +107,15 @@ impl Gateways {
 }
 
 impl<P: Host> Layer<'_, P> {
-    pub(super) fn use_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
-        if gateway != self.mail.identity.key() && !self.state.uplinks.contains_key(&gateway) {
-            self.state.uplinks.insert(gateway, Uplink::default());
+    pub(super) fn use_gateway(&mut self, gateway: Public, is_automatic: bool, cx: &mut Cx<'_, P>) {
+        if let Some(uplink) = self.state.uplinks.get_mut(&gateway) {
+            uplink.is_automatic &= is_automatic;
+        } else if gateway != self.mail.identity.key() {
+            let uplink = Uplink {
+                is_automatic,
+                ..Uplink::default()
+            };
+            self.state.uplinks.insert(gateway, uplink);
             self.reset_uplink(gateway, cx);
             self.send_hello(gateway, cx);
         }
@@ -137,6 +146,7 @@ impl<P: Host> Layer<'_, P> {
         asks: bool,
         cx: &mut Cx<'_, P>,
     ) {
+        self.neighbours_changed(cx);
         let is_private = |path| cx.config().is_private(path);
         // A search on a private path must have no echo on a plain one.
         let is_apart = |it: &Uplink| is_private(path) && it.tried.is_some_and(|it| !is_private(it));
@@ -148,6 +158,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Checks at once on the gateways at an address that a carrier has lost.
     pub(crate) fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, P>) {
+        self.neighbours_changed(cx);
         let is_lost = |it: &Uplink| !it.is_waiting && it.tried.is_some_and(|it| it.peer == peer);
         let uplinks = self.state.uplinks.iter();
         let lost = uplinks.filter_map(|(gateway, uplink)| is_lost(uplink).then_some(*gateway));
@@ -283,7 +294,7 @@ impl<P: Host> Layer<'_, P> {
             last => update.page == last.wrapping_add(1),
         };
         let is_next = uplink.is_up() && follows;
-        let mut records = Vec::new();
+        let (mut cards, mut records) = (Vec::new(), Vec::new());
         if is_next {
             uplink.page = update.page;
             let ends = [self.mail.identity.key(), gateway];
@@ -299,6 +310,7 @@ impl<P: Host> Layer<'_, P> {
                     }
                     Change::Add(..) => {}
                     Change::Remove(hops) => drop(uplink.adverts.remove(&hops)),
+                    Change::Card(card) => cards.extend(Card::read(&card).ok()),
                     Change::Service(record) => records.push(record),
                 }
             }
@@ -308,6 +320,13 @@ impl<P: Host> Layer<'_, P> {
             self.routes_changed(cx);
         } else if is_answer {
             self.offer_routes(cx);
+        }
+        if !cards.is_empty() {
+            self.with_mail(cx, |mail, cx| {
+                for card in cards {
+                    mail.learn_member(card, cx);
+                }
+            });
         }
         for record in records {
             P::learn_service(self, gateway, record, cx);

@@ -7,13 +7,14 @@
 //!   Envelope   one frame and its route ◀──▶
 //!           ◀── Refused   when to send again            if the client's allowance is used up
 //!   Bye ◀──▶
+//!   Neighbours, Noted ◀──▶                               between the members of a group
 //! ```
 //!
 //! Pages are numbered within a session and sent one at a time (stop-and-wait), so loss, duplication
 //! and reordering cannot make the two tables differ, and an unchanged table costs nothing.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -51,7 +52,19 @@ pub(super) enum Packet {
         echo: u64,
         wait: Duration,
     },
+    /// The members that the sender reaches directly, by the first four bytes of their keys.
+    Neighbours {
+        version: Version,
+        list: BTreeSet<u32>,
+    },
+    /// Acknowledges such a list.
+    Noted {
+        version: Version,
+    },
 }
+
+/// Orders a member's lists: the number of its card, which grows with each start, and a counter.
+pub(super) type Version = (u64, u64);
 
 /// A client's keepalive.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,6 +102,8 @@ pub(super) enum Change {
     Remove(Vec<Public>),
     /// A signed service record.
     Service(Bytes),
+    /// The card of a member of the group.
+    Card(Bytes),
 }
 
 /// A frame on its way. The route is `behind`, the two ends of this hop, and `ahead`.
@@ -135,6 +150,12 @@ impl Packet {
                 echo,
                 wait,
             } => numbers(&[5, *session, *echo, 0, millis(*wait)]),
+            Self::Neighbours { version, list } => {
+                numbers(&[6, version.0, version.1]);
+                let bytes = Vec::from_iter(list.iter().flat_map(|it| it.to_be_bytes()));
+                put_bytes_field(&mut out, 14, &bytes);
+            }
+            Self::Noted { version } => numbers(&[7, version.0, version.1]),
             Self::Envelope(it) => {
                 numbers(&[4]);
                 put_keys(&mut out, 8, &it.behind);
@@ -158,7 +179,7 @@ impl Packet {
         }
         let (mut numbers, mut changes, mut priority) = ([0; 6], Vec::new(), Priority::Normal);
         let (mut behind, mut ahead, mut label, mut frame) = (Vec::new(), Vec::new(), None, &[][..]);
-        let mut fields = FieldReader::new(bytes);
+        let (mut list, mut fields) = (&[][..], FieldReader::new(bytes));
         while let Some((field, value)) = fields.next()? {
             match field {
                 1..=6 => numbers[field as usize - 1] = value.varint()?,
@@ -169,6 +190,7 @@ impl Packet {
                 11 => label = Some(Label::Topic(text(value)?)),
                 12 => frame = value.bytes()?,
                 13 => priority = Headers::read(value.bytes()?)?.priority,
+                14 => list = value.bytes()?.as_chunks().0,
                 _ => {}
             }
         }
@@ -201,6 +223,13 @@ impl Packet {
                 echo: stamp,
                 wait: duration(rtt),
             }),
+            6 => Ok(Self::Neighbours {
+                version: (session, stamp),
+                list: list.iter().copied().map(u32::from_be_bytes).collect(),
+            }),
+            7 => Ok(Self::Noted {
+                version: (session, stamp),
+            }),
             _ => Err(WireError::Invalid("an unknown kind of gateway packet")),
         }
     }
@@ -212,6 +241,7 @@ impl Change {
         match self {
             Self::Remove(hops) => put_keys(&mut out, 1, hops),
             Self::Service(record) => put_bytes_field(&mut out, 2, record),
+            Self::Card(card) => put_bytes_field(&mut out, 7, card),
             Self::Add(hops, advert) => {
                 put_keys(&mut out, 1, hops);
                 put_varint_field(&mut out, 3, millis(advert.rtt));
@@ -240,6 +270,7 @@ impl Change {
                 4 => advert.rate = Some(value.varint()?),
                 5 => advert.is_slow = value.varint()? != 0,
                 6 => advert.filter = Some(Arc::new(decode_filter(value.bytes()?)?)),
+                7 => return Ok(Self::Card(Bytes::copy_from_slice(value.bytes()?))),
                 _ => {}
             }
         }

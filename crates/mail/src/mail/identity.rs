@@ -4,6 +4,8 @@ use peerglass_core::{Cx, Key, Rng, Saved, Time};
 
 use super::Mail;
 use crate::card::{Card, Hint};
+use crate::frame::Frame;
+use crate::group::Group;
 use crate::keys::{Pool, Public, Ring, Secret};
 use crate::seal::{Opened, Opener, Sealer, Unopened, open_in};
 use crate::talk::Event;
@@ -28,6 +30,8 @@ pub(crate) struct Identity {
     is_anonymous: bool,
     /// The hash of the pass that strangers have to show, if any: see [`Mail::with_pass`].
     pass: Option<Key>,
+    /// It is not saved: the application gives it at each start.
+    group: Option<Group>,
 }
 
 impl Mail {
@@ -114,6 +118,7 @@ impl Identity {
             private_card: None,
             is_anonymous: false,
             pass: None,
+            group: None,
         }
     }
 
@@ -148,6 +153,32 @@ impl Identity {
             pass: key("pass").map(Key::from_bytes),
             ..Self::new(secret, pool, ring, name, edition)
         })
+    }
+
+    /// Joins a group, before anything is sealed or opened.
+    pub(crate) fn set_group(&mut self, group: Option<Group>) {
+        self.group = group;
+        self.secret.psk = group.map(Group::psk);
+    }
+
+    pub(crate) const fn group(&self) -> Option<Group> {
+        self.group
+    }
+
+    /// Returns a frame as it goes on a carrier.
+    pub(crate) fn conceal(&mut self, frame: Frame, rng: &mut Rng) -> Option<Frame> {
+        match (self.group, &frame) {
+            (Some(group), Frame::Here { .. }) => group.conceal(&frame, self.pool.draw(rng)),
+            _ => Some(frame),
+        }
+    }
+
+    /// Returns a frame from a carrier as the layers handle it, unless it is from outside the group.
+    pub(crate) fn reveal(&self, frame: Frame) -> Option<Frame> {
+        match self.group {
+            Some(group) => group.reveal(frame),
+            None => Some(frame),
+        }
     }
 
     pub(crate) const fn key(&self) -> Public {

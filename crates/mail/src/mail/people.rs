@@ -53,6 +53,9 @@ pub(crate) struct Person {
     pub(crate) is_welcomed: bool,
     /// Whether, in addition, only a gateway vouches for the contact.
     pub(crate) is_introduced: bool,
+    /// Whether the contact was added automatically in a group. It is trusted, but leaves as a visitor
+    /// does, and is one after a start outside the group.
+    pub(super) is_member: bool,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether they have sealed for the newest key, so that they need no card.
@@ -102,6 +105,7 @@ impl Person {
             is_friend,
             is_welcomed: false,
             is_introduced: false,
+            is_member: false,
             last_seen: None,
             has_card: false,
             sealer: None,
@@ -134,7 +138,7 @@ impl Person {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
-        put_varint_field(&mut out, 3, self.is_welcomed.into());
+        put_varint_field(&mut out, 3, (self.is_welcomed || self.is_member).into());
         put_varint_field(&mut out, 4, self.is_introduced.into());
         if let Some(card) = &self.other_card {
             put_bytes_field(&mut out, 5, card.bytes());
@@ -145,7 +149,7 @@ impl Person {
         out
     }
 
-    fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
+    fn restore(row: u64, bytes: &[u8], is_group: bool) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
         let (mut is_welcomed, mut is_introduced) = (false, false);
         let (mut other_card, mut is_private) = (None, false);
@@ -163,8 +167,9 @@ impl Person {
         Some(Self {
             other_card,
             is_private,
-            is_welcomed,
-            is_introduced,
+            is_welcomed: is_welcomed && !is_group,
+            is_introduced: is_introduced && !is_group,
+            is_member: is_welcomed && is_group,
             ..Self::new(row, card?, is_friend)
         })
     }
@@ -180,10 +185,19 @@ impl Person {
 
     /// Returns whether the contact was heard lately, by a path that is not known to be gone.
     pub(crate) fn is_near(&self, now: Time, announce: Duration) -> bool {
-        let is_late = |heard: Time| now > heard + announce * 3;
+        !self.is_silent() && self.open_paths(now, announce).next().is_some()
+    }
+
+    /// Returns whether one of those paths is direct.
+    pub(crate) fn is_neighbour(&self, now: Time, announce: Duration) -> bool {
+        let mut paths = self.open_paths(now, announce);
+        paths.any(|path| !is_route(path.carrier))
+    }
+
+    fn open_paths(&self, now: Time, announce: Duration) -> impl Iterator<Item = Path> {
+        let is_recent = move |heard: Time| now <= heard + announce * 3;
         let open = self.paths.iter().filter(|known| !known.is_gone);
-        let mut heard = open.filter_map(|known| known.heard);
-        !self.is_silent() && heard.any(|heard| !is_late(heard))
+        open.filter_map(move |it| it.heard.is_some_and(is_recent).then_some(it.path))
     }
 }
 
@@ -214,11 +228,11 @@ pub(crate) struct People {
 impl People {
     const ROW: &'static str = "person";
 
-    pub(super) fn restore(saved: &Saved) -> Self {
+    pub(super) fn restore(saved: &Saved, is_group: bool) -> Self {
         let mut people = Self::default();
         for (row, bytes) in saved.row(Self::ROW) {
             people.next = row + 1;
-            if let Some(person) = Person::restore(row, bytes) {
+            if let Some(person) = Person::restore(row, bytes, is_group) {
                 people.known.insert(person.card.key, person);
             }
         }
@@ -396,9 +410,11 @@ impl Mail {
             None if stranger.is_some_and(|it| it.is_suspect) => true,
             None => card.is_private && is_friend.is_some(),
         };
+        let is_group = self.identity.group().is_some();
         let person = Person {
             is_private,
-            is_welcomed: is_friend.is_none(),
+            is_welcomed: is_friend.is_none() && !is_group,
+            is_member: is_friend.is_none() && is_group,
             ..Person::new(row, card, is_friend.unwrap_or_default())
         };
         cx.save((People::ROW, row), person.save());
@@ -424,7 +440,7 @@ impl Mail {
             return false;
         };
         let (is_chosen, sealing) = (is_friend.is_some(), person.card.sealing);
-        let is_adopted = is_chosen && person.is_welcomed;
+        let is_adopted = is_chosen && (person.is_welcomed || person.is_member);
         let is_friend = is_friend.unwrap_or(person.is_friend);
         let is_first_private = card.is_private && person.card_of_kind(true).is_none();
         let is_plain = !card.is_private && path.is_none();
@@ -436,6 +452,7 @@ impl Mail {
         person.is_private &= !(is_chosen && is_plain && is_newer);
         person.is_welcomed &= !is_adopted;
         person.is_introduced &= !is_adopted;
+        person.is_member &= !is_adopted;
         if is_adopted {
             self.upcalls.reachable(who);
         }
@@ -465,7 +482,7 @@ impl Mail {
             return;
         }
         self.add_person(card, None, cx);
-        if let Some(person) = self.people.get_mut(who) {
+        if let Some(person) = self.people.get_mut(who).filter(|it| !it.is_member) {
             person.is_introduced = true;
             cx.save((People::ROW, person.row), person.save());
         }
@@ -537,7 +554,7 @@ impl Mail {
             is_suspect: is_private && !card.is_private,
         };
         if self.people.meet(card.key, stranger) {
-            if cx.config().strangers == Strangers::Welcome {
+            if self.policy(cx.config()) == Strangers::Welcome {
                 self.note_overflow("visitor", cx);
             }
             let mut known = self.people.known.values().map(|person| &person.card);

@@ -1,4 +1,4 @@
-//! Visitors: the contacts that [`Strangers::Welcome`] has added.
+//! Visitors: the contacts that [`Strangers::Welcome`] has added, and the members of a group.
 //!
 //! A public peer meets any number of them, so one that has left gives up its place to a newcomer.
 //! It is welcomed again when it returns. The ids of its messages and requests are kept apart from
@@ -10,17 +10,37 @@ use peerglass_core::{Cx, Time};
 
 use super::Mail;
 use super::people::{Pace, Person};
+use crate::card::Card;
+use crate::group::MAX_MEMBERS;
 use crate::keys::Public;
-use crate::talk::Strangers;
+use crate::talk::{Config, Strangers};
 
 /// An absent visitor is dialled for the life of a message, and at least this long.
 const SHORTEST_CALLING: Duration = Duration::from_secs(24 * 3600);
 
 impl Mail {
+    /// Returns the policy for unknown peers. In a group, only members can be heard.
+    pub(crate) fn policy(&self, config: &Config) -> Strangers {
+        let group = self.identity.group();
+        group.map_or(config.strangers, |_| Strangers::Welcome)
+    }
+
+    /// Learns a card that another member of the group has passed on.
+    pub(crate) fn learn_member(&mut self, card: Card, cx: &mut Cx<'_, Self>) {
+        if self.identity.group().is_none() {
+            return;
+        }
+        if self.people.has(card.key) || self.strangers(cx) == Strangers::Welcome {
+            self.add_person(card, None, cx);
+        } else {
+            self.meet_stranger(card, None, false, cx);
+        }
+    }
+
     /// Returns the policy for unknown peers, given the limit on contacts.
     pub(crate) fn strangers(&self, cx: &Cx<'_, Self>) -> Strangers {
         let needed = self.places_needed();
-        match cx.config().strangers {
+        match self.policy(cx.config()) {
             Strangers::Welcome if self.departed(cx).take(needed).count() < needed => Strangers::Ask,
             policy => policy,
         }
@@ -65,7 +85,8 @@ impl Mail {
 
     /// Returns how many contacts have to go before a stranger can be added.
     fn places_needed(&self) -> usize {
-        let max = self.presence.max_peers.unwrap_or(usize::MAX);
+        let default = self.identity.group().map_or(usize::MAX, |_| MAX_MEMBERS);
+        let max = self.presence.max_peers.unwrap_or(default);
         (self.people.len() + 1).saturating_sub(max)
     }
 
@@ -98,7 +119,7 @@ impl Person {
 
     /// The providers that gateways introduce have a bound of their own.
     const fn is_visitor(&self) -> bool {
-        self.is_welcomed && !self.is_introduced
+        self.is_member || self.is_welcomed && !self.is_introduced
     }
 
     fn last_heard(&self) -> Option<Time> {
@@ -109,7 +130,7 @@ impl Person {
 
 #[cfg(test)]
 mod tests {
-    use peerglass_core::{Peer, Protocol};
+    use peerglass_core::{Key, Peer, Protocol};
 
     use super::*;
     use crate::credits::tests::machine::{DAY, Machine};
@@ -148,6 +169,25 @@ mod tests {
         let is_contact = |who| host.endpoint.mail.people.has(who);
         assert_eq!([chosen, to, present, new].map(is_contact), [true; 4]);
         assert_eq!([left, refused, late].map(is_contact), [false; 3]);
+    }
+
+    #[test]
+    fn a_member_beyond_the_limit_is_added_only_when_another_has_left() {
+        let mut host = Machine::new(0);
+        let group = crate::group::Group::new(b"ours");
+        host.endpoint.mail.identity.set_group(Some(group));
+        let arrive = |host: &mut Machine, number: u32| {
+            let card = Mail::new(&Key::of(&number.to_be_bytes()).to_bytes(), "")
+                .card()
+                .clone();
+            let (carrier, frame) = (0, group.conceal(&here(&card, false), [0; 32]).unwrap());
+            host.call(|it, cx| it.on_message(Peer(number), Message { carrier, frame }, cx));
+            host.endpoint.mail.people.has(card.key)
+        };
+        assert!((1..=256).all(|number| arrive(&mut host, number)));
+        assert!(!arrive(&mut host, 257));
+        host.call(|it, cx| it.on_unreachable(Peer(1), cx));
+        assert!(arrive(&mut host, 257));
     }
 
     #[test]

@@ -22,6 +22,7 @@ const ENVIRONMENT: &str = "PEERGLASS_NET_";
 struct Keys {
     file: Option<PathBuf>,
     log: Option<PathBuf>,
+    group: Option<PathBuf>,
     flush_interval_secs: Option<f64>,
     name: Option<String>,
     #[serde(alias = "transports")]
@@ -118,6 +119,7 @@ impl Settings {
         keys.tor.iter_mut().for_each(|it| it.relative_to(folder));
         keys.mix.iter_mut().for_each(|it| it.relative_to(folder));
         keys.log = keys.log.map(|log| folder.join(log));
+        keys.group = keys.group.map(|group| folder.join(group));
         Self::new(file).with(keys)
     }
 
@@ -227,6 +229,7 @@ impl Settings {
         tables.retry = keys.retry.or(tables.retry.take());
         self.name = keys.name.or(self.name);
         self.log = keys.log.or(self.log);
+        self.group = keys.group.or(self.group);
         if let Some(secs) = keys.flush_interval_secs {
             let expected = "a number of seconds, or 0 to flush every message";
             let wrong =

@@ -9,8 +9,8 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use peerglass_core::{Cx, Describe, Effect, Fields, Peer, Protocol, Saved};
+use peerglass_mail::Message;
 use peerglass_mail::endpoint::{self, Endpoint};
-use peerglass_mail::{Mail, Message};
 
 use super::counts::Counts;
 use super::topology::Topology;
@@ -46,11 +46,7 @@ pub(super) enum Timer {
 }
 
 impl Station {
-    pub(super) fn new(mail: Mail) -> Self {
-        Self::around(Endpoint::new(mail))
-    }
-
-    fn around(endpoint: Endpoint) -> Self {
+    pub(super) fn new(endpoint: Endpoint) -> Self {
         let queues = BTreeMap::new();
         Self { endpoint, queues }
     }
@@ -136,8 +132,9 @@ impl Protocol for Station {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let (endpoint, effects) = collect(cx, |cx| Endpoint::restore(saved, cx));
-        let mut station = Self::around(endpoint?);
+        let group = cx.config().0.group(cx.me());
+        let (endpoint, effects) = collect(cx, |cx| Endpoint::restore_in(group, saved, cx));
+        let mut station = Self::new(endpoint?);
         station.carry_out(effects, cx);
         Some(station)
     }

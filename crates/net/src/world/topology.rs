@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use peerglass_core::Peer;
+use peerglass_mail::endpoint::Group;
 use peerglass_mail::pacing::Report;
 use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Strangers, endpoint};
 
@@ -21,6 +22,13 @@ impl World {
     /// Sets a peer's policy for unknown senders. It is kept over restarts.
     pub fn set_strangers(&mut self, name: &str, strangers: Strangers) {
         self.configure(name, |config| config.strangers = strangers);
+    }
+
+    /// Makes a peer a member of a group, as [`Settings::group`](crate::Settings::group) does, from
+    /// its next start on. Call this before it is opened. `group` is only a name: no file is read.
+    pub fn set_group(&mut self, name: &str, group: &str) {
+        let group = Group::new(group.as_bytes());
+        self.topology.lock().groups.insert(name.to_owned(), group);
     }
 
     /// Changes the parameters of one peer, other than its carriers. They are kept over restarts.
@@ -134,6 +142,8 @@ struct State {
     /// The parameters of a new peer.
     defaults: Config,
     members: Vec<Member>,
+    /// The group of each peer that has one, by name.
+    groups: BTreeMap<String, Group>,
     listeners: Listeners,
     /// Pairs that cannot exchange frames, in both orders.
     cuts: BTreeSet<(Peer, Peer)>,
@@ -167,6 +177,7 @@ impl Topology {
             links: carriers.into_iter().map(link).collect(),
             defaults,
             members: Vec::new(),
+            groups: BTreeMap::new(),
             listeners: Listeners::default(),
             cuts: BTreeSet::new(),
         })))
@@ -234,6 +245,11 @@ impl Topology {
         let state = self.lock();
         let member = state.members.get(peer.index());
         member.map_or_else(|| peer.to_string(), |member| member.name.clone())
+    }
+
+    pub(super) fn group(&self, peer: Peer) -> Option<Group> {
+        let state = self.lock();
+        state.groups.get(&state.members[peer.index()].name).copied()
     }
 
     pub(super) fn config(&self, peer: Peer) -> Arc<Config> {

@@ -1,0 +1,259 @@
+//! The members of a group choose their gateways themselves.
+//!
+//! Each member is a gateway, and tells its *neighbours*, the members that it reaches directly, who
+//! its neighbours are. For each member two links away, a member then uses the common neighbours with
+//! the lowest keys. These are multipoint relays as in OLSR (RFC 3626), except that both ends choose
+//! the same ones, because a gateway forwards only between its clients.
+//!
+//! ```text
+//!   alice ── carol ── bob          alice and bob both use carol and dave
+//!      └──── dave ────┘            on a LAN, where all are neighbours, no gateway is used
+//! ```
+//!
+//! Longer routes follow: of the shortest paths between two members, take the one whose keys have
+//! the lowest sum. Each member on it is the lowest common neighbour of the two beside it.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_core::internal::Alarm;
+use peerglass_core::{Cx, Time, backoff};
+
+use super::wire::{Packet, Version};
+use super::{Host, Layer, Timer};
+use crate::keys::Public;
+use crate::paths::Path;
+
+/// The number of gateways for each member two links away.
+const RELAYS: usize = 3;
+/// How long changes are collected before a review.
+const COLLECT: Duration = Duration::from_millis(20);
+/// Changed lists take at most this many bytes a second. A new neighbour gets the list at once.
+const RATE: u64 = 2_000;
+/// The approximate size of an empty list on the wire.
+const OVERHEAD: u64 = 200;
+
+/// Members, by the first bytes of their keys.
+type List = BTreeSet<u32>;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Neighbours {
+    alarm: Alarm,
+    /// This peer's list, which is empty while it does not forward.
+    list: List,
+    version: Version,
+    /// The latest list of each member that has been a neighbour.
+    lists: BTreeMap<Public, (Version, List)>,
+    told: BTreeMap<Public, Told>,
+    /// When a changed list may next go to all neighbours.
+    next_round: Time,
+}
+
+/// The list that a neighbour was last sent.
+#[derive(Clone, Copy, Debug)]
+struct Told {
+    version: Version,
+    /// The number of the neighbour's card then. It forgets the list when it restarts.
+    edition: u64,
+    /// When the list is retransmitted, and how often it was sent. `None`: it is acknowledged.
+    retry: Option<(Time, u32)>,
+}
+
+fn fingerprint(key: Public) -> u32 {
+    let [a, b, c, d, ..] = key.to_bytes();
+    u32::from_be_bytes([a, b, c, d])
+}
+
+/// Returns the neighbours to use as gateways, given their lists in the order of their keys, and the
+/// members that need none.
+fn relays<'a>(lists: impl Iterator<Item = (Public, &'a List)>, near: &List) -> BTreeSet<Public> {
+    let (mut chosen, mut counts) = (BTreeSet::new(), BTreeMap::<u32, usize>::new());
+    for (neighbour, list) in lists {
+        for far in list.difference(near) {
+            let count = counts.entry(*far).or_default();
+            if *count < RELAYS {
+                *count += 1;
+                chosen.insert(neighbour);
+            }
+        }
+    }
+    chosen
+}
+
+impl<P: Host> Layer<'_, P> {
+    /// Schedules a review, if this peer is in a group.
+    pub(super) fn neighbours_changed(&mut self, cx: &mut Cx<'_, P>) {
+        if self.mail.identity.group().is_some() {
+            let timer = P::timer(Timer::Neighbours);
+            self.state
+                .neighbours
+                .alarm
+                .set(cx.now() + COLLECT, timer, cx);
+        }
+    }
+
+    pub(super) fn review_neighbours(&mut self, cx: &mut Cx<'_, P>) {
+        if !self.state.neighbours.alarm.fire(cx.now()) {
+            return;
+        }
+        let (now, announce) = (cx.now(), cx.config().announce);
+        let near = self.mail.people.select(|it| it.is_neighbour(now, announce));
+        self.choose_gateways(&near, cx);
+        let next = self.tell_neighbours(&near, cx);
+        // A neighbour that has fallen silent causes no event.
+        let next = next.into_iter().fold(now + announce, Time::min);
+        let timer = P::timer(Timer::Neighbours);
+        self.state.neighbours.alarm.set(next, timer, cx);
+    }
+
+    fn choose_gateways(&mut self, near: &[Public], cx: &mut Cx<'_, P>) {
+        let lists = &self.state.neighbours.lists;
+        let lists = near.iter().filter_map(|it| Some((*it, &lists.get(it)?.1)));
+        let own = near.iter().copied().chain([self.mail.identity.key()]);
+        let chosen = relays(lists, &own.map(fingerprint).collect());
+        let uplinks = self.state.uplinks.iter();
+        let unneeded = uplinks.filter(|(key, it)| it.is_automatic && !chosen.contains(key));
+        for gateway in Vec::from_iter(unneeded.map(|(key, _)| *key)) {
+            self.leave_gateway(gateway, cx);
+        }
+        for gateway in chosen {
+            self.use_gateway(gateway, true, cx);
+        }
+    }
+
+    /// Sends the list to the neighbours for which it is due. Returns when it next is.
+    fn tell_neighbours(&mut self, near: &[Public], cx: &mut Cx<'_, P>) -> Option<Time> {
+        let (now, forwards) = (cx.now(), self.state.gateway.is_some());
+        let state = &mut self.state.neighbours;
+        let list = List::from_iter(near.iter().copied().filter(|_| forwards).map(fingerprint));
+        if list != state.list {
+            let edition = self.mail.identity.card(false).number;
+            (state.list, state.version) = (list, (edition, state.version.1 + 1));
+        }
+        state.told.retain(|who, _| near.binary_search(who).is_ok());
+        if state.next_round <= now {
+            let outdated = state
+                .told
+                .extract_if(.., |_, it| it.version != state.version);
+            let bytes = outdated.count() as u64 * (OVERHEAD + 4 * state.list.len() as u64);
+            state.next_round = now + Duration::from_millis(1000 * bytes / RATE);
+        }
+        for who in near {
+            self.tell_neighbour(*who, cx);
+        }
+        let state = &self.state.neighbours;
+        let times = state.told.values().flat_map(|it| {
+            let round = (it.version != state.version).then_some(state.next_round);
+            [it.retry.map(|(at, _)| at), round]
+        });
+        times.flatten().min()
+    }
+
+    fn tell_neighbour(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let Some(edition) = self.mail.people.get(who).map(|it| it.card.number) else {
+            return;
+        };
+        let state = &mut self.state.neighbours;
+        let told = state.told.get(&who).filter(|it| it.edition == edition);
+        let tries = match told.map(|it| it.retry) {
+            None => 0,
+            Some(Some((at, tries))) if at <= cx.now() => tries,
+            Some(_) => return,
+        };
+        let (version, list) = (state.version, state.list.clone());
+        let path = self.with_mail(cx, |mail, cx| mail.direct_path(who, cx));
+        let mut delay = cx.config().announce;
+        if let Some((path, person)) = path.zip(self.mail.people.get(who)) {
+            let timeout = person.paths.patience(path, cx.config());
+            delay = backoff::delay(timeout, tries, delay.max(timeout));
+            self.send_packet(who, path, &Packet::Neighbours { version, list }, cx);
+        }
+        let told = Told {
+            version,
+            edition,
+            retry: Some((cx.now() + delay, tries.saturating_add(1))),
+        };
+        self.state.neighbours.told.insert(who, told);
+    }
+
+    pub(super) fn on_neighbours(
+        &mut self,
+        from: Public,
+        path: Path,
+        (version, list): (Version, List),
+        cx: &mut Cx<'_, P>,
+    ) {
+        if self.mail.identity.group().is_none() {
+            return;
+        }
+        let lists = &mut self.state.neighbours.lists;
+        if lists.get(&from).is_none_or(|(known, _)| *known < version) {
+            lists.insert(from, (version, list));
+            // A member that was removed here may return, and does not know that.
+            if lists.len() > 2 * self.mail.people.len() {
+                lists.retain(|who, _| self.mail.people.has(*who));
+            }
+            self.neighbours_changed(cx);
+        }
+        self.send_packet(from, path, &Packet::Noted { version }, cx);
+    }
+
+    pub(super) fn on_noted(&mut self, from: Public, version: Version) {
+        let told = self.state.neighbours.told.get_mut(&from);
+        if let Some(told) = told.filter(|it| it.version == version) {
+            told.retry = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const MEMBERS: u8 = 14;
+
+    /// Returns the number of links from `from` to each member, by steps that `may_take` allows
+    /// after the previous one.
+    fn distances(from: u8, may_take: impl Fn(Option<u8>, u8, u8) -> bool) -> BTreeMap<u8, u32> {
+        let (mut found, mut ends) = (BTreeMap::from([(from, 0)]), BTreeSet::from([(None, from)]));
+        for links in 1..MEMBERS.into() {
+            let steps = ends.iter().flat_map(|it| (0..MEMBERS).map(|to| (*it, to)));
+            let steps = steps.filter(|((before, at), to)| may_take(*before, *at, *to));
+            ends = steps.map(|((_, at), to)| (Some(at), to)).collect();
+            for (_, end) in &ends {
+                found.entry(*end).or_insert(links);
+            }
+        }
+        found
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(32))]
+
+        #[test]
+        fn a_shortest_path_between_any_two_members_leads_through_chosen_gateways(
+            links in proptest::collection::btree_set((0..MEMBERS, 0..MEMBERS), 0..70),
+        ) {
+            let key = |member: u8| Public::from_bytes([member; 32]);
+            let is_link = |a, b| a != b && (links.contains(&(a, b)) || links.contains(&(b, a)));
+            let near = |a| (0..MEMBERS).filter(move |b| is_link(a, *b));
+            let list = |a| List::from_iter(near(a).map(key).map(fingerprint));
+            let lists = Vec::from_iter((0..MEMBERS).map(list));
+            let chosen = Vec::from_iter((0..MEMBERS).map(|a| {
+                let own = near(a).chain([a]).map(key).map(fingerprint).collect();
+                relays(near(a).map(|b| (key(b), &lists[usize::from(b)])), &own)
+            }));
+            let uses = |a: u8, b| chosen[usize::from(a)].contains(&key(b));
+            let is_forwarded = |before: Option<u8>, at, to| match before {
+                None => is_link(at, to),
+                Some(before) => uses(before, at) && uses(to, at),
+            };
+            for from in 0..MEMBERS {
+                let shortest = distances(from, |_, at, to| is_link(at, to));
+                prop_assert_eq!(distances(from, is_forwarded), shortest);
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Groups: closed networks whose members share one secret.
+//!
+//! | frame | in a group |
+//! |---|---|
+//! | `PART` | the secret is a pre-shared key of the [handshake](crate::seal), so only members can write or read a parcel |
+//! | `HERE` | encrypted under the secret, so only members see cards; a plain one is ignored |
+//!
+//! Every card that arrives is therefore a member's, and its owner becomes a contact.
+//!
+//! An encrypted announcement is a part of a parcel of length zero, which every peer outside the
+//! group drops without a reply. It is 40 bytes longer: a random nonce, and the tag of
+//! XChaCha20-Poly1305.
+
+use core::fmt;
+
+use chacha20poly1305::aead::Aead;
+use chacha20poly1305::{KeyInit, XChaCha20Poly1305};
+use peerglass_core::Key;
+
+use crate::frame::Frame;
+
+/// The default limit on a member's contacts.
+pub(crate) const MAX_MEMBERS: usize = 256;
+const NONCE: usize = 24;
+
+/// The secret of a group.
+#[derive(Clone, Copy)]
+pub struct Group(Key);
+
+impl Group {
+    /// Returns the group of all who know `secret`.
+    #[must_use]
+    pub fn new(secret: &[u8]) -> Self {
+        Self(Key::of(secret))
+    }
+
+    /// Returns the pre-shared key for parcels.
+    pub(crate) fn psk(self) -> [u8; 32] {
+        self.derive(b"mail-group-parcels\0")
+    }
+
+    /// Encrypts an announcement. `random` must be new.
+    pub(crate) fn conceal(self, here: &Frame, random: [u8; 32]) -> Option<Frame> {
+        let nonce: &[u8; NONCE] = random.first_chunk()?;
+        let text = self.cipher().encrypt(nonce.into(), &here.encode()[..]);
+        Some(Frame::Part {
+            parcel: 0,
+            whole: 0,
+            unit: 0,
+            bytes: [nonce, &text.ok()?[..]].concat().into(),
+            asks: false,
+        })
+    }
+
+    /// Returns a frame as the delivery layer handles it. `None`: it is an announcement from outside.
+    pub(crate) fn reveal(self, frame: Frame) -> Option<Frame> {
+        match frame {
+            Frame::Here { .. } => None,
+            Frame::Part {
+                whole: 0, bytes, ..
+            } => {
+                let (nonce, text) = bytes.split_first_chunk::<NONCE>()?;
+                Frame::decode(&self.cipher().decrypt(nonce.into(), text).ok()?).ok()
+            }
+            other => Some(other),
+        }
+    }
+
+    fn cipher(self) -> XChaCha20Poly1305 {
+        XChaCha20Poly1305::new(&self.derive(b"mail-group-announcements\0").into())
+    }
+
+    fn derive(self, purpose: &[u8]) -> [u8; 32] {
+        Key::of(&[purpose, &self.0.to_bytes()].concat()).to_bytes()
+    }
+}
+
+impl fmt::Debug for Group {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Group(…)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::card::{Card, Hint};
+    use crate::frame::SMALLEST_FRAME;
+    use crate::keys::Secret;
+
+    #[test]
+    fn the_longest_announcement_fits_one_frame_and_opens_only_in_its_group() {
+        let hint = Hint {
+            carrier: "websocket".to_owned(),
+            address: "x".repeat(150),
+        };
+        let (name, hints) = ("ä".repeat(99), vec![hint; 9]);
+        let card = Card::sign(&Secret::new(&[1; 32]), (u64::MAX, [5; 32]), &name, &hints);
+        let here = Frame::Here {
+            card: Box::new(card),
+            asks: true,
+            unknown: Some([7; 4]),
+        };
+        let group = Group::new(b"ours");
+        let concealed = group.conceal(&here, [3; 32]).unwrap();
+        assert!(concealed.encode().len() <= SMALLEST_FRAME);
+        assert_eq!(Group::new(b"theirs").reveal(concealed.clone()), None);
+        assert_eq!(group.reveal(here.clone()), None);
+        assert_eq!(group.reveal(concealed), Some(here));
+    }
+}

@@ -1,0 +1,44 @@
+//! The promises of docs/groups.md.
+
+mod hubs;
+mod outsiders;
+mod sockets;
+mod topologies;
+
+use std::time::Duration;
+
+use peerglass_net::subscriptions::Subscriber;
+use peerglass_net::{About, Config, Net, Tier, World};
+
+const SECOND: Duration = Duration::from_secs(1);
+const LAN: &[&str] = &["lan"];
+const WEB: &[&str] = &["websocket"];
+
+/// Returns a world with a LAN, and with WebSockets whose round trip is 60 ms.
+fn world(seed: u64) -> World {
+    let websocket = About {
+        frame: 64 << 10,
+        typical: Duration::from_millis(60),
+        ..About::new("websocket", Tier::Direct)
+    };
+    let carriers = vec![About::new("lan", Tier::Direct), websocket];
+    let recorder = Box::new(peerglass_record::Off);
+    let mut world = World::with(seed, carriers, Config::default(), recorder);
+    world.set_discovery("websocket", false);
+    world
+}
+
+fn member(world: &mut World, name: &str, carriers: &[&str]) -> Net {
+    world.set_group(name, "family.key");
+    world.open_on(name, carriers)
+}
+
+/// Accepts the publications that have arrived, and returns their texts.
+fn read(world: &mut World, subscriber: &Subscriber) -> Vec<String> {
+    let mut texts = Vec::new();
+    while let Some(Some(message)) = world.run_within(Duration::from_millis(1), subscriber.next()) {
+        texts.push(message.text().unwrap().to_owned());
+        message.accept();
+    }
+    texts
+}

@@ -1,0 +1,54 @@
+//! A peer without the invitation learns nothing, and delivers nothing.
+
+use peerglass_net::{State, Strangers};
+
+use super::*;
+use crate::support::contains;
+
+#[test]
+fn no_frame_shows_a_member_to_others_on_its_network() {
+    for carriers in [LAN, WEB] {
+        let mut world = world(1);
+        let packets = world.capture();
+        let members = ["alice-member", "bob-member"].map(|name| member(&mut world, name, carriers));
+        world.set_group("neighbour", "another.key");
+        let outsiders = ["stranger", "neighbour"].map(|name| world.open_on(name, carriers));
+        world.set_strangers("stranger", Strangers::Welcome);
+        let address = world.address("alice-member", carriers[0]);
+        world.run(members[1].dial(&address)).unwrap().unwrap();
+        for outsider in &outsiders {
+            let error = world.run(outsider.dial(&address)).unwrap().unwrap_err();
+            assert!(error.to_string().contains("the same `group`"), "{error}");
+        }
+        world.run_for(SECOND * 120);
+        let contacts = |net: &Net| world.run(net.people()).unwrap().unwrap().len();
+        let counts = Vec::from_iter(members.iter().chain(&outsiders).map(contacts));
+        assert_eq!(counts, [1, 1, 0, 0]);
+        for packet in packets.take() {
+            let shows = |net: &Net| contains(&packet.bytes, &net.key().to_bytes());
+            assert!(!contains(&packet.bytes, b"-member") && !members.iter().any(shows));
+        }
+    }
+}
+
+#[test]
+fn a_new_invitation_shuts_out_a_member_that_has_all_cards() {
+    for left_with in ["family.key", "another.key"] {
+        let mut world = world(1);
+        let _before = ["alice", "bob", "eve"].map(|name| member(&mut world, name, LAN));
+        world.run_for(SECOND);
+        let [alice, bob, eve] =
+            [("alice", "new.key"), ("bob", "new.key"), ("eve", left_with)].map(|(name, group)| {
+                world.set_group(name, group);
+                world.open(name)
+            });
+        let sent = [(&alice, &bob), (&alice, &eve), (&eve, &alice)]
+            .map(|(from, to)| world.run(from.send(to.key(), "hello")).unwrap().unwrap());
+        world.run_for(SECOND * 120);
+        let is_delivered = sent.map(|it| it.state() == State::Delivered);
+        assert_eq!(is_delivered, [true, false, false]);
+        for net in [alice, eve] {
+            assert!(world.run_within(SECOND, net.next()).is_none());
+        }
+    }
+}
