@@ -17,7 +17,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs network n
 
 DOCS = Path(__file__).parents[2] / "docs"
 GUIDES = (
-    "credits flushing gateways messages offline priorities python python-protocols services "
+    "credits flushing gateways groups messages offline priorities python python-protocols services "
     "subscriptions testing transports"
 ).split()
 _, BAKERY, CUSTOMER, _ = examples("messages.md")

@@ -120,12 +120,17 @@ impl Net {
     }
 
     /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed, also after a
-    /// refused connection: the listener may still be starting.
+    /// refused connection: the listener may still be starting. In a [group](crate::Settings::group),
+    /// it then waits until the other members are known.
     ///
     /// # Errors
     ///
     /// See [`ErrorKind`].
     pub async fn dial_within(&self, to: &str, timeout: Duration) -> Result<Public, ConnectError> {
+        self.joining(self.dial_target(to, timeout)).await
+    }
+
+    async fn dial_target(&self, to: &str, timeout: Duration) -> Result<Public, ConnectError> {
         match to.parse::<Target>()?.0 {
             Kind::Key(key) => self.dial_contact(key, timeout).await,
             Kind::Card(card) => {

@@ -1,6 +1,7 @@
 //! [`Net`]: the messaging API for applications.
 
 mod close;
+mod joining;
 mod request;
 mod waiting;
 
@@ -51,6 +52,8 @@ pub struct Net {
     pub(crate) covert: Option<Covert>,
     /// Follows the state of the transports. A simulated peer has none.
     pub(crate) problems: Option<watch::Receiver<Problems>>,
+    /// Whether the peer is in a group.
+    pub(crate) is_member: bool,
     end: Arc<OnceLock<String>>,
 }
 
@@ -190,6 +193,7 @@ impl Net {
             card,
             covert: None,
             problems: None,
+            is_member: false,
             end,
         }
     }

@@ -36,7 +36,7 @@ use crate::desk::Desk;
 use crate::driver::{BoxedRecorder, Driver, Parts, deferral};
 use crate::host::Host;
 use crate::log::Log;
-use crate::net::Net;
+use crate::net::{Net, Stopped};
 use crate::places::{ME, Table};
 
 /// How long a listener may take to learn its addresses. libp2p waits up to ten seconds for a relay.
@@ -446,13 +446,14 @@ impl Settings {
         let end = Arc::new(OnceLock::new());
         let mut net = Net::new(ends, Arc::clone(&end));
         net.idle_calls = idle_calls;
+        net.is_member = group.is_some();
         (net.covert, net.problems) = (Some(Covert::of(&file)), Some(watched));
         requests.into_iter().for_each(|request| net.notify(request));
         if let Some(name) = name {
             net.rename(name);
         }
         tokio::spawn(driver.run(end));
-        await_addresses(&net, &listening).await;
+        await_first_use(&net, &listening).await;
         Ok(net)
     }
 
@@ -546,13 +547,14 @@ fn transport_requests(max_peers: Option<usize>, failed: Vec<(String, String)>) -
     all.map(Request::Dialling).collect()
 }
 
-/// Waits until the card has an address for each of `listening`. A peer that stops meanwhile reports
-/// that on its first use.
-async fn await_addresses(net: &Net, listening: &BTreeSet<&str>) {
+/// Waits until the card has an address for each of `listening`, and the members of a group on the
+/// LAN have answered. A peer that stops meanwhile reports that on its first use.
+async fn await_first_use(net: &Net, listening: &BTreeSet<&str>) {
     let has = |card: &Card, name: &str| card.hints.iter().any(|hint| hint.carrier == name);
     let mut card = net.card.clone();
     let listens = card.wait_for(|card| listening.iter().all(|name| has(card, name)));
     let _ = tokio::time::timeout(LISTENING, listens).await;
+    let _ = net.joining(async { Ok::<(), Stopped>(()) }).await;
 }
 
 impl Net {

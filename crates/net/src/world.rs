@@ -219,7 +219,8 @@ impl World {
         let program = &mut self.programs[peer.index()];
         program.desk = Some((desk, called));
         program.end = Arc::default();
-        let net = Net::new(ends, Arc::clone(&program.end));
+        let mut net = Net::new(ends, Arc::clone(&program.end));
+        net.is_member = self.topology.group(peer).is_some();
         self.publish_addresses(peer);
         self.report_rates(peer);
         self.announce_places();

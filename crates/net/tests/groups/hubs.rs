@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_core::Rng;
+use peerglass_net::Trouble;
 use peerglass_net::subscriptions::Subscribe;
 use test_support::sized;
 
@@ -18,7 +19,15 @@ struct Group {
 }
 
 impl Group {
-    fn start(&mut self, number: usize) -> (Net, Subscriber) {
+    fn new() -> Self {
+        Self {
+            world: world(1),
+            members: Vec::new(),
+        }
+    }
+
+    /// Starts a member. A new one dials a hub.
+    fn dial(&mut self, number: usize) -> Net {
         let (world, name) = (&mut self.world, number.to_string());
         let net = member(world, &name, WEB);
         if number == self.members.len() && number > 0 {
@@ -26,8 +35,13 @@ impl Group {
             let hub = world.address(&(number % number.min(HUBS)).to_string(), "websocket");
             world.run(net.dial(&hub)).unwrap().unwrap();
         }
+        net
+    }
+
+    fn start(&mut self, number: usize) -> (Net, Subscriber) {
+        let net = self.dial(number);
         let subscribing = net.subscribe(Subscribe::new("news").durable("news"));
-        let subscriber = world.run(subscribing).unwrap().unwrap();
+        let subscriber = self.world.run(subscribing).unwrap().unwrap();
         (net, subscriber)
     }
 
@@ -66,12 +80,30 @@ impl Group {
 }
 
 #[test]
+fn a_publication_right_after_the_dial_reaches_every_member() {
+    for delay in [0, 50, 400].map(Duration::from_millis) {
+        let mut group = Group::new();
+        group
+            .world
+            .trouble("websocket", Trouble::Delay(delay), SECOND * 3600);
+        (0..sized(5, 30)).for_each(|_| group.join());
+        let newcomer = group.dial(group.members.len());
+        group
+            .world
+            .run(newcomer.publish("news", "first"))
+            .unwrap()
+            .unwrap();
+        group.world.run_for(SECOND * 20);
+        for (_, subscriber) in &group.members {
+            assert_eq!(read(&mut group.world, subscriber), ["first"], "{delay:?}");
+        }
+    }
+}
+
+#[test]
 fn under_crashes_a_newcomer_hears_soon_and_durable_subscribers_get_everything() {
     let (size, crashes, mut rng) = (sized(10, 100), sized(4, 12), Rng::new(1));
-    let mut group = Group {
-        world: world(1),
-        members: Vec::new(),
-    };
+    let mut group = Group::new();
     (0..size).for_each(|_| group.join());
     group.world.run_for(SECOND * 70);
     let [hub, other] = group.idle_rates();

@@ -31,6 +31,7 @@ async fn members_that_dial_one_address_reach_each_other_also_after_a_restart() {
     for net in [&alice, &bob] {
         net.dial(&hub.card().hints[0].address).await.unwrap();
     }
+    // A busy machine can end the dial's wait for the members early.
     until("cards", async || alice.people().await.unwrap().len() == 2).await;
     deliver(&alice, &bob, "first").await;
     bob.close().await;

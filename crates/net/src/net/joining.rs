@@ -1,0 +1,41 @@
+//! Waits for the members of a group, so that a newcomer's first publication reaches them.
+
+use std::time::Duration;
+
+use super::{Net, Stopped};
+
+/// Bounds of the time without news after which all members count as known.
+const SHORTEST_QUIET: Duration = Duration::from_millis(300);
+const LONGEST_QUIET: Duration = Duration::from_secs(2);
+/// The longest wait, in such times. A group can change for ever.
+const ROUNDS: usize = 8;
+
+impl Net {
+    /// Awaits `meeting`, and in a group then waits until no further members or routes appear. The
+    /// duration of `meeting` shows how slow the link is.
+    pub(crate) async fn joining<T, E: From<Stopped>>(
+        &self,
+        meeting: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        if !self.is_member {
+            return meeting.await;
+        }
+        let began = self.now().await?;
+        let met = meeting.await?;
+        let took = self.now().await?.saturating_sub(began);
+        let mut known = self.known().await?;
+        for _ in 0..ROUNDS {
+            self.sleep((2 * took).clamp(SHORTEST_QUIET, LONGEST_QUIET))
+                .await;
+            let now = self.known().await?;
+            if std::mem::replace(&mut known, now) == now {
+                break;
+            }
+        }
+        Ok(met)
+    }
+
+    async fn known(&self) -> Result<(usize, usize), Stopped> {
+        Ok((self.people().await?.len(), self.routes().await?.len()))
+    }
+}
