@@ -116,7 +116,10 @@ pub enum InvalidBundle {
     #[error("the bundle has the unknown format version {0}: upgrade Peerglass")]
     Version(u8),
     /// Its checksum or its authentication has failed.
-    #[error("the bundle is damaged, cut short or forged: copy or export it again")]
+    #[error(
+        "the bundle is damaged, cut short or forged: copy or export it again, with the \
+             same `group` or none"
+    )]
     Damaged,
     /// It is for the peer with this key.
     #[error("the bundle is for another peer, {0}: import it there")]

@@ -92,7 +92,10 @@ pub enum InvalidData {
     )]
     UnknownKey,
     /// Authentication has failed.
-    #[error("the ciphertext is damaged, cut short or forged: get it again from its sender")]
+    #[error(
+        "the ciphertext is damaged, cut short or forged: get it again from its sender, \
+             who must have the same `group` or none"
+    )]
     Damaged,
     /// The signature does not match.
     #[error("the signature does not match the data and the key: do not trust the data")]

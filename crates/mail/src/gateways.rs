@@ -123,6 +123,8 @@ pub(crate) struct Gateways {
     /// The gateways that this peer uses.
     uplinks: BTreeMap<Public, Uplink>,
     neighbours: Neighbours,
+    /// The number of changed cards when clients were last told of them.
+    cards: u64,
     /// The revision of the contacts when routes were last matched with them.
     contacts: (u64, usize),
     is_advertise_due: bool,
@@ -187,14 +189,6 @@ pub(crate) trait Host: layer::Host<Gateways> {
 type Layer<'a, P> = layer::Layer<'a, Gateways, P>;
 
 impl<P: Host> Layer<'_, P> {
-    /// Makes a member of a group a gateway.
-    pub(crate) fn start(&mut self, cx: &mut Cx<'_, P>) {
-        if self.mail.identity.group().is_some() {
-            self.state.gateway = Some(Gateway::default());
-            self.neighbours_changed(cx);
-        }
-    }
-
     pub(crate) fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, P>) {
         self.neighbours_changed(cx);
         let reply = match request {
@@ -251,7 +245,7 @@ impl<P: Host> Layer<'_, P> {
             Ok(Packet::Neighbours { version, list }) => {
                 self.on_neighbours(from, path, (version, list), cx);
             }
-            Ok(Packet::Noted { version }) => self.on_noted(from, version),
+            Ok(Packet::Noted { version }) => self.on_noted(from, version, cx),
             Err(why) => cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());
                 step.with("why", why.to_string())
@@ -274,6 +268,13 @@ impl<P: Host> Layer<'_, P> {
             self.remove_former_contacts(cx);
             self.offer_routes(cx);
             self.neighbours_changed(cx);
+        }
+        let (cards, is_group) = (
+            self.mail.people.changed_cards,
+            self.mail.identity.group().is_some(),
+        );
+        if core::mem::replace(&mut self.state.cards, cards) != cards && is_group {
+            self.table_changed(cx);
         }
     }
 }

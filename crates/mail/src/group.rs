@@ -52,7 +52,7 @@ impl Group {
         })
     }
 
-    /// Returns a frame as the delivery layer handles it. `None`: it is an announcement from outside.
+    /// Returns a frame as the delivery layer handles it. `None`: an outsider's announcement.
     pub(crate) fn reveal(self, frame: Frame) -> Option<Frame> {
         match frame {
             Frame::Here { .. } => None,

@@ -220,6 +220,7 @@ impl Mail {
 
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save(VERSION.0, VERSION.1);
+        self.identity.save_membership(cx);
         self.presence.replace_places(0, cx.config().lan.clone());
         self.identity.renew_card(cx);
         cx.wake_in(Duration::ZERO, Timer::Announce);
@@ -517,7 +518,7 @@ impl Mail {
         mail.upcalls.is_enabled = has_layers;
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().born);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
-        mail.people = People::restore(saved, group.is_some());
+        mail.people = People::restore(saved);
         mail.outbox = Outbox::restore(saved);
         mail.finished = Finished::restore(&mail.outbox);
         mail.inbox = Inbox::restore(saved, &mut mail.upcalls, cx);

@@ -236,6 +236,13 @@ impl Paths {
         }
     }
 
+    /// Avoids a path until `time`, or until a parcel comes by it.
+    pub(crate) fn rest_until(&mut self, path: Path, time: Time) {
+        if let Some(known) = self.get(path) {
+            known.rests_until = known.rests_until.max(time);
+        }
+    }
+
     /// The carrier says that nobody is there.
     pub(crate) fn lost(&mut self, path: Path, now: Time) {
         if let Some(known) = self.get(path) {

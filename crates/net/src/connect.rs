@@ -120,8 +120,8 @@ impl Net {
     }
 
     /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed, also after a
-    /// refused connection: the listener may still be starting. In a [group](crate::Settings::group),
-    /// it then waits until the other members are known.
+    /// refused connection: the listener may still be starting. In a
+    /// [group](crate::Settings::group), it then waits up to 16 s until the other members are known.
     ///
     /// # Errors
     ///

@@ -389,7 +389,7 @@ impl Settings {
         listening.retain(|name| *name != "websocket" || ways.websocket.covert.is_none());
         // An identity of the wrong kind is refused before any transport can reveal it.
         let existing = match file.exists() {
-            true => Some(identity::open(&file, is_anonymous).await?),
+            true => Some(identity::open(&file, is_anonymous, group.is_some()).await?),
             false => None,
         };
         let Started {
@@ -410,7 +410,7 @@ impl Settings {
 
         let (disk, saved) = match existing {
             Some(existing) => existing,
-            None => identity::open(&file, is_anonymous).await?,
+            None => identity::open(&file, is_anonymous, group.is_some()).await?,
         };
         let mut secret = [0; 32];
         getrandom::fill(&mut secret)?;

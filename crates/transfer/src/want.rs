@@ -43,7 +43,7 @@ pub(crate) struct Want {
     pub(crate) phase: Phase,
     /// At whom a want-block is outstanding.
     pub(crate) asked: Option<Peer>,
-    /// Who has had a want-block for it. A cancel may have crossed the block.
+    /// Who may have sent it before a cancel arrived. A small block also answers a want-have.
     pub(crate) asked_before: Peers,
     /// Whose wantlist has it.
     pub(crate) told: Peers,

@@ -141,6 +141,10 @@ impl<P: Host> Layer<'_, P> {
         if is_changed {
             self.table_changed(cx);
         }
+        if is_new {
+            self.state.neighbours.has_new_client = true;
+            self.neighbours_changed(cx);
+        }
         self.start_pages(&[from], cx.now());
         self.send_update(from, hello.stamp, cx);
         self.set_sweep(cx);
@@ -242,7 +246,7 @@ impl<P: Host> Layer<'_, P> {
         if ready.is_empty() {
             return ready;
         }
-        // The records hold cards, of which clients on plain and private paths get different ones.
+        // A gateway's own services show another card to clients on private paths.
         let records = [false, true].map(|is_private| {
             let mut clients = ready.iter().filter_map(|key| gateway.clients.get(key));
             let is_needed = clients.any(|client| client.is_private == is_private);

@@ -1,13 +1,13 @@
 //! The members of a group choose their gateways themselves.
 //!
-//! Each member is a gateway, and tells its *neighbours*, the members that it reaches directly, who
-//! its neighbours are. For each member two links away, a member then uses the common neighbours with
-//! the lowest keys. These are multipoint relays as in OLSR (RFC 3626), except that both ends choose
-//! the same ones, because a gateway forwards only between its clients.
+//! Each member is a gateway. Its *neighbours* are the members that it hears directly, and that
+//! acknowledge its list of neighbours. For each member two links away, it uses the common
+//! neighbours with the lowest keys. These are multipoint relays as in OLSR (RFC 3626), except that
+//! both ends choose the same ones, because a gateway forwards only between its clients.
 //!
 //! ```text
 //!   alice ── carol ── bob          alice and bob both use carol and dave
-//!      └──── dave ────┘            on a LAN, where all are neighbours, no gateway is used
+//!      └──── dave ────┘            on a LAN, all are neighbours and use no gateway
 //! ```
 //!
 //! Longer routes follow: of the shortest paths between two members, take the one whose keys have
@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time, backoff};
 
+use super::adverts::link;
+use super::clients::Gateway;
 use super::wire::{Packet, Version};
 use super::{Host, Layer, Timer};
 use crate::keys::Public;
@@ -28,8 +30,11 @@ use crate::paths::Path;
 const RELAYS: usize = 3;
 /// How long changes are collected before a review.
 const COLLECT: Duration = Duration::from_millis(20);
-/// Changed lists take at most this many bytes a second. A new neighbour gets the list at once.
+/// Changed lists take this many bytes a second, or this part of a limited link.
 const RATE: u64 = 2_000;
+const SHARE: u64 = 50;
+/// A member that has not acknowledged this many copies of a list is no neighbour.
+const ATTEMPTS: u32 = 4;
 /// The approximate size of an empty list on the wire.
 const OVERHEAD: u64 = 200;
 
@@ -47,9 +52,11 @@ pub(super) struct Neighbours {
     told: BTreeMap<Public, Told>,
     /// When a changed list may next go to all neighbours.
     next_round: Time,
+    /// Whether a member has begun to use this gateway. Those that it wants to reach must too.
+    pub(super) has_new_client: bool,
 }
 
-/// The list that a neighbour was last sent.
+/// The list that a member within hearing was last sent.
 #[derive(Clone, Copy, Debug)]
 struct Told {
     version: Version,
@@ -57,6 +64,8 @@ struct Told {
     edition: u64,
     /// When the list is retransmitted, and how often it was sent. `None`: it is acknowledged.
     retry: Option<(Time, u32)>,
+    /// Whether the link works in both directions.
+    is_neighbour: bool,
 }
 
 fn fingerprint(key: Public) -> u32 {
@@ -81,6 +90,15 @@ fn relays<'a>(lists: impl Iterator<Item = (Public, &'a List)>, near: &List) -> B
 }
 
 impl<P: Host> Layer<'_, P> {
+    /// Makes a member of a group a gateway.
+    pub(crate) fn start(&mut self, cx: &mut Cx<'_, P>) {
+        if self.mail.identity.group().is_some() {
+            self.state.gateway = Some(Gateway::default());
+            self.state.neighbours.version = (self.mail.identity.card(false).number, 0);
+            self.neighbours_changed(cx);
+        }
+    }
+
     /// Schedules a review, if this peer is in a group.
     pub(super) fn neighbours_changed(&mut self, cx: &mut Cx<'_, P>) {
         if self.mail.identity.group().is_some() {
@@ -97,11 +115,23 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         let (now, announce) = (cx.now(), cx.config().announce);
-        let near = self.mail.people.select(|it| it.is_neighbour(now, announce));
+        let heard = self
+            .mail
+            .people
+            .select(|it| it.is_heard_directly(now, announce));
+        let (state, forwards) = (&mut self.state.neighbours, self.state.gateway.is_some());
+        state.told.retain(|who, _| heard.binary_search(who).is_ok());
+        let near = state.told.iter().filter(|(_, it)| it.is_neighbour);
+        let near = Vec::from_iter(near.map(|(who, _)| *who));
+        let list = List::from_iter(near.iter().copied().filter(|_| forwards).map(fingerprint));
+        if list != state.list {
+            state.list = list;
+            state.version.1 += 1;
+        }
         self.choose_gateways(&near, cx);
-        let next = self.tell_neighbours(&near, cx);
         // A neighbour that has fallen silent causes no event.
-        let next = next.into_iter().fold(now + announce, Time::min);
+        let next = self.tell_all(&heard, cx).into_iter();
+        let next = next.fold(now + announce, Time::min);
         let timer = P::timer(Timer::Neighbours);
         self.state.neighbours.alarm.set(next, timer, cx);
     }
@@ -121,25 +151,14 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Sends the list to the neighbours for which it is due. Returns when it next is.
-    fn tell_neighbours(&mut self, near: &[Public], cx: &mut Cx<'_, P>) -> Option<Time> {
-        let (now, forwards) = (cx.now(), self.state.gateway.is_some());
-        let state = &mut self.state.neighbours;
-        let list = List::from_iter(near.iter().copied().filter(|_| forwards).map(fingerprint));
-        if list != state.list {
-            let edition = self.mail.identity.card(false).number;
-            (state.list, state.version) = (list, (edition, state.version.1 + 1));
-        }
-        state.told.retain(|who, _| near.binary_search(who).is_ok());
-        if state.next_round <= now {
-            let outdated = state
-                .told
-                .extract_if(.., |_, it| it.version != state.version);
-            let bytes = outdated.count() as u64 * (OVERHEAD + 4 * state.list.len() as u64);
-            state.next_round = now + Duration::from_millis(1000 * bytes / RATE);
-        }
-        for who in near {
-            self.tell_neighbour(*who, cx);
+    /// Sends the list to the members for which it is due. Returns when it next is.
+    fn tell_all(&mut self, heard: &[Public], cx: &mut Cx<'_, P>) -> Option<Time> {
+        let is_round = self.state.neighbours.next_round <= cx.now();
+        let has_new_client = core::mem::take(&mut self.state.neighbours.has_new_client);
+        for who in heard {
+            let gateway = self.state.gateway.as_ref();
+            let is_client = gateway.is_some_and(|it| it.clients.contains_key(who));
+            self.tell(*who, is_round || has_new_client && !is_client, cx);
         }
         let state = &self.state.neighbours;
         let times = state.told.values().flat_map(|it| {
@@ -149,31 +168,56 @@ impl<P: Host> Layer<'_, P> {
         times.flatten().min()
     }
 
-    fn tell_neighbour(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+    /// Sends the list to a member that has none or has not acknowledged it, or if `may_update` to
+    /// one that has an older list.
+    fn tell(&mut self, who: Public, may_update: bool, cx: &mut Cx<'_, P>) {
         let Some(edition) = self.mail.people.get(who).map(|it| it.card.number) else {
             return;
         };
-        let state = &mut self.state.neighbours;
-        let told = state.told.get(&who).filter(|it| it.edition == edition);
-        let tries = match told.map(|it| it.retry) {
-            None => 0,
-            Some(Some((at, tries))) if at <= cx.now() => tries,
-            Some(_) => return,
-        };
+        let (now, state) = (cx.now(), &self.state.neighbours);
         let (version, list) = (state.version, state.list.clone());
-        let path = self.with_mail(cx, |mail, cx| mail.direct_path(who, cx));
+        let before = state.told.get(&who).copied();
+        let told = before.filter(|it| it.edition == edition);
+        let retry = told.and_then(|it| it.retry);
+        let is_update = may_update && told.is_some_and(|it| it.version != version);
+        let is_late = retry.is_some_and(|(at, _)| at <= now);
+        if told.is_some() && !is_update && !is_late {
+            return;
+        }
+        let tries = retry.map_or(0, |(_, tries)| tries);
         let mut delay = cx.config().announce;
-        if let Some((path, person)) = path.zip(self.mail.people.get(who)) {
-            let timeout = person.paths.patience(path, cx.config());
+        let path = self.with_mail(cx, |mail, cx| mail.direct_path(who, cx));
+        if let Some((path, paths)) = path.zip(self.mail.people.paths_mut(who)) {
+            let timeout = paths.patience(path, cx.config());
             delay = backoff::delay(timeout, tries, delay.max(timeout));
+            if is_late {
+                // Announcements keep a one-way path alive, and it would be preferred to any route.
+                paths.rest_until(path, now + 2 * delay);
+            }
+            if is_update {
+                self.pay_for_update(path, cx);
+            }
             self.send_packet(who, path, &Packet::Neighbours { version, list }, cx);
         }
         let told = Told {
             version,
             edition,
-            retry: Some((cx.now() + delay, tries.saturating_add(1))),
+            retry: Some((now + delay, tries.saturating_add(1))),
+            is_neighbour: before.is_some_and(|it| it.is_neighbour) && tries < ATTEMPTS,
         };
+        if before.is_some_and(|it| it.is_neighbour != told.is_neighbour) {
+            self.neighbours_changed(cx);
+        }
         self.state.neighbours.told.insert(who, told);
+    }
+
+    fn pay_for_update(&mut self, path: Path, cx: &Cx<'_, P>) {
+        let rate = link(self.mail, path, cx.config()).rate;
+        let rate = rate.map_or(RATE, |rate| (rate / SHARE).clamp(1, RATE));
+        let state = &mut self.state.neighbours;
+        let bytes = OVERHEAD + 4 * state.list.len() as u64;
+        let price = Duration::from_millis(1000 * bytes / rate);
+        state.next_round = state.next_round.max(cx.now()) + price;
     }
 
     pub(super) fn on_neighbours(
@@ -198,10 +242,13 @@ impl<P: Host> Layer<'_, P> {
         self.send_packet(from, path, &Packet::Noted { version }, cx);
     }
 
-    pub(super) fn on_noted(&mut self, from: Public, version: Version) {
+    pub(super) fn on_noted(&mut self, from: Public, version: Version, cx: &mut Cx<'_, P>) {
         let told = self.state.neighbours.told.get_mut(&from);
         if let Some(told) = told.filter(|it| it.version == version) {
             told.retry = None;
+            if !core::mem::replace(&mut told.is_neighbour, true) {
+                self.neighbours_changed(cx);
+            }
         }
     }
 }

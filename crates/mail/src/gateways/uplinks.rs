@@ -324,7 +324,7 @@ impl<P: Host> Layer<'_, P> {
         if !cards.is_empty() {
             self.with_mail(cx, |mail, cx| {
                 for card in cards {
-                    mail.learn_member(card, cx);
+                    mail.learn_member(card, path, cx);
                 }
             });
         }

@@ -53,8 +53,7 @@ pub(crate) struct Person {
     pub(crate) is_welcomed: bool,
     /// Whether, in addition, only a gateway vouches for the contact.
     pub(crate) is_introduced: bool,
-    /// Whether the contact was added automatically in a group. It is trusted, but leaves as a visitor
-    /// does, and is one after a start outside the group.
+    /// Whether a group has added the contact. It is trusted, but leaves as a visitor does.
     pub(super) is_member: bool,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
@@ -138,7 +137,7 @@ impl Person {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
-        put_varint_field(&mut out, 3, (self.is_welcomed || self.is_member).into());
+        put_varint_field(&mut out, 3, self.is_welcomed.into());
         put_varint_field(&mut out, 4, self.is_introduced.into());
         if let Some(card) = &self.other_card {
             put_bytes_field(&mut out, 5, card.bytes());
@@ -146,13 +145,16 @@ impl Person {
         if self.is_private {
             put_varint_field(&mut out, 6, 1);
         }
+        if self.is_member {
+            put_varint_field(&mut out, 7, 1);
+        }
         out
     }
 
-    fn restore(row: u64, bytes: &[u8], is_group: bool) -> Option<Self> {
+    fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
         let (mut is_welcomed, mut is_introduced) = (false, false);
-        let (mut other_card, mut is_private) = (None, false);
+        let (mut other_card, mut is_private, mut is_member) = (None, false, false);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => card = Card::read(value.bytes().ok()?).ok(),
@@ -161,15 +163,16 @@ impl Person {
                 4 => is_introduced = value.varint().ok()? != 0,
                 5 => other_card = Card::read(value.bytes().ok()?).ok(),
                 6 => is_private = value.varint().ok()? != 0,
+                7 => is_member = value.varint().ok()? != 0,
                 _ => {}
             }
         }
         Some(Self {
             other_card,
             is_private,
-            is_welcomed: is_welcomed && !is_group,
-            is_introduced: is_introduced && !is_group,
-            is_member: is_welcomed && is_group,
+            is_welcomed,
+            is_introduced,
+            is_member,
             ..Self::new(row, card?, is_friend)
         })
     }
@@ -189,7 +192,7 @@ impl Person {
     }
 
     /// Returns whether one of those paths is direct.
-    pub(crate) fn is_neighbour(&self, now: Time, announce: Duration) -> bool {
+    pub(crate) fn is_heard_directly(&self, now: Time, announce: Duration) -> bool {
         let mut paths = self.open_paths(now, announce);
         paths.any(|path| !is_route(path.carrier))
     }
@@ -219,6 +222,8 @@ pub(crate) struct People {
     /// message cover only these, so that contacts which have left cost no time.
     active: BTreeSet<Public>,
     next: u64,
+    /// How often a contact's card has been replaced.
+    pub(crate) changed_cards: u64,
     /// Strangers that were told of.
     strangers: BTreeMap<Public, Stranger>,
     /// The same, the first to be forgotten first.
@@ -228,11 +233,11 @@ pub(crate) struct People {
 impl People {
     const ROW: &'static str = "person";
 
-    pub(super) fn restore(saved: &Saved, is_group: bool) -> Self {
+    pub(super) fn restore(saved: &Saved) -> Self {
         let mut people = Self::default();
         for (row, bytes) in saved.row(Self::ROW) {
             people.next = row + 1;
-            if let Some(person) = Person::restore(row, bytes, is_group) {
+            if let Some(person) = Person::restore(row, bytes) {
                 people.known.insert(person.card.key, person);
             }
         }
@@ -440,7 +445,9 @@ impl Mail {
             return false;
         };
         let (is_chosen, sealing) = (is_friend.is_some(), person.card.sealing);
-        let is_adopted = is_chosen && (person.is_welcomed || person.is_member);
+        // Only a member's card can arrive in a group.
+        let joins = !is_chosen && person.is_welcomed && self.identity.group().is_some();
+        let is_adopted = joins || is_chosen && (person.is_welcomed || person.is_member);
         let is_friend = is_friend.unwrap_or(person.is_friend);
         let is_first_private = card.is_private && person.card_of_kind(true).is_none();
         let is_plain = !card.is_private && path.is_none();
@@ -452,7 +459,7 @@ impl Mail {
         person.is_private &= !(is_chosen && is_plain && is_newer);
         person.is_welcomed &= !is_adopted;
         person.is_introduced &= !is_adopted;
-        person.is_member &= !is_adopted;
+        person.is_member = joins || person.is_member && !is_adopted;
         if is_adopted {
             self.upcalls.reachable(who);
         }
@@ -469,6 +476,7 @@ impl Mail {
             self.forget_requests(who, cx);
         }
         if is_newer {
+            self.people.changed_cards += 1;
             self.repeat_requests(who, cx);
         }
         true
@@ -482,8 +490,9 @@ impl Mail {
             return;
         }
         self.add_person(card, None, cx);
-        if let Some(person) = self.people.get_mut(who).filter(|it| !it.is_member) {
-            person.is_introduced = true;
+        if let Some(person) = self.people.get_mut(who) {
+            (person.is_introduced, person.is_welcomed) = (true, true);
+            person.is_member = false;
             cx.save((People::ROW, person.row), person.save());
         }
     }

@@ -13,6 +13,7 @@ use super::people::{Pace, Person};
 use crate::card::Card;
 use crate::group::MAX_MEMBERS;
 use crate::keys::Public;
+use crate::paths::Path;
 use crate::talk::{Config, Strangers};
 
 /// An absent visitor is dialled for the life of a message, and at least this long.
@@ -25,15 +26,15 @@ impl Mail {
         group.map_or(config.strangers, |_| Strangers::Welcome)
     }
 
-    /// Learns a card that another member of the group has passed on.
-    pub(crate) fn learn_member(&mut self, card: Card, cx: &mut Cx<'_, Self>) {
+    /// Learns a card that another member of the group has passed on by `path`.
+    pub(crate) fn learn_member(&mut self, card: Card, path: Path, cx: &mut Cx<'_, Self>) {
         if self.identity.group().is_none() {
             return;
         }
         if self.people.has(card.key) || self.strangers(cx) == Strangers::Welcome {
-            self.add_person(card, None, cx);
+            self.add_person_by(Some(path), card, None, cx);
         } else {
-            self.meet_stranger(card, None, false, cx);
+            self.meet_stranger(card, Some(path), false, cx);
         }
     }
 

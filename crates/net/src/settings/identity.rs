@@ -1,4 +1,4 @@
-//! Opens a peer's file, and keeps anonymous identities apart from all others.
+//! Opens a peer's file, and keeps anonymous identities and members of groups apart from others.
 //!
 //! A key identifies its peer on every transport. One announcement on a plain transport would tie
 //! an anonymous identity to an IP address for good.
@@ -13,7 +13,11 @@ use peerglass_store::{SavedFile, private};
 use super::{OpenError, SettingsError};
 
 /// Opens or creates the file of a peer, unless it holds an identity of the other kind.
-pub(super) async fn open(file: &Path, is_anonymous: bool) -> Result<(SavedFile, Saved), OpenError> {
+pub(super) async fn open(
+    file: &Path,
+    is_anonymous: bool,
+    is_member: bool,
+) -> Result<(SavedFile, Saved), OpenError> {
     let path = file.to_owned();
     let (disk, saved) = peerglass_node::blocking(move || open_privately(&path)).await?;
     let expected = match Mail::is_anonymous(&saved) {
@@ -24,6 +28,10 @@ pub(super) async fn open(file: &Path, is_anonymous: bool) -> Result<(SavedFile, 
         Some(false) if is_anonymous => {
             "a new file or one that was made in the mode `anonymous`, because others may know \
              where this identity lives: choose another file"
+        }
+        _ if Mail::is_member(&saved) && !is_member => {
+            "opened with `group`, because it holds a member of one: pass the invitation, or choose \
+             another file"
         }
         _ => return Ok((disk, saved)),
     };

@@ -47,6 +47,11 @@ fn a_new_invitation_shuts_out_a_member_that_has_all_cards() {
         world.run_for(SECOND * 120);
         let is_delivered = sent.map(|it| it.state() == State::Delivered);
         assert_eq!(is_delivered, [true, false, false]);
+        let opens = [(&bob, &alice), (&alice, &eve), (&eve, &alice)].map(|(from, to)| {
+            let ciphertext = world.run(from.encrypt(to.key(), "text")).unwrap().unwrap();
+            world.run(to.decrypt(ciphertext)).unwrap().is_ok()
+        });
+        assert_eq!(opens, is_delivered);
         for net in [alice, eve] {
             assert!(world.run_within(SECOND, net.next()).is_none());
         }

@@ -35,6 +35,8 @@ async fn members_that_dial_one_address_reach_each_other_also_after_a_restart() {
     until("cards", async || alice.people().await.unwrap().len() == 2).await;
     deliver(&alice, &bob, "first").await;
     bob.close().await;
+    let outside = Settings::new(folder.path().join("bob.db")).start().await;
+    assert!(outside.unwrap_err().to_string().contains("with `group`"));
     let bob = settings("bob").start().await.unwrap();
     deliver(&alice, &bob, "second").await;
 }

@@ -142,10 +142,47 @@ fn a_member_that_stops_forwarding_is_not_chosen() {
     let members = connect(&mut world, LAN, &links);
     let mut relays = Vec::from_iter(&members[1..5]);
     relays.sort_by_key(|it| it.key());
-    relays[..3].iter().for_each(|it| it.stop_gateway());
+    world.run_for(SECOND * 10);
+    for (restarts, relay) in [true, true, false].into_iter().zip(relays) {
+        let restarted = restarts.then(|| world.open(&relay.card().name));
+        restarted.as_ref().unwrap_or(relay).stop_gateway();
+        world.run_for(SECOND);
+    }
     world.run_for(SECOND * 10);
     world
         .run(members[0].connect(members[5].key()))
         .unwrap()
         .unwrap();
+}
+
+#[test]
+fn a_member_that_is_heard_but_hears_nothing_on_the_lan_is_reached_through_a_gateway() {
+    let mut world = world(1);
+    world.drop_if(|packet| packet.to == "firewalled" && packet.carrier == "lan");
+    let alice = member(&mut world, "alice", LAN);
+    let [hub, firewalled] =
+        ["hub", "firewalled"].map(|name| member(&mut world, name, &["lan", "websocket"]));
+    let address = world.address("hub", "websocket");
+    world.run(firewalled.dial(&address)).unwrap().unwrap();
+    assert_all_hear_all(&mut world, &[alice, hub, firewalled], "a one-way link");
+}
+
+#[test]
+fn a_remote_newcomer_and_its_new_name_reach_a_lan_that_has_just_changed() {
+    let mut world = world(1);
+    member(&mut world, "hub", &["lan", "websocket"]);
+    let home = Vec::from_iter((0..12).map(|number| {
+        let net = member(&mut world, &number.to_string(), LAN);
+        world.run_for(SECOND / 4);
+        net
+    }));
+    let far = member(&mut world, "far", WEB);
+    let address = world.address("hub", "websocket");
+    world.run(far.dial(&address)).unwrap().unwrap();
+    assert_eq!(world.run(far.people()).unwrap().unwrap().len(), 13);
+    world.run_for(SECOND * 30);
+    far.rename("renamed");
+    world.run_for(SECOND * 65);
+    let people = world.run(home[0].people()).unwrap().unwrap();
+    assert!(people.iter().any(|it| it.card.name == "renamed"));
 }

@@ -107,7 +107,7 @@ impl Client {
         }
     }
 
-    /// The block is not wanted from its sender. That is waste, but no offence: a cancel may have crossed it.
+    /// The block is not wanted from its sender. That is no offence: a cancel may have crossed it.
     fn duplicate(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         if let Some(link) = self.links.get_mut(&from) {
             link.on_waste(block.size, env.cx.now(), env.config());

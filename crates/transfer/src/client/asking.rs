@@ -183,9 +183,10 @@ impl Client {
             return;
         }
         want.told.push(peer);
-        // A busy member's answer says nothing about its latency.
+        // A member answers with an offer, whose time says nothing about its latency.
         if !is_member {
             link.probe(cid, now);
+            want::add(&mut want.asked_before, peer);
         }
         let fresh = !core::mem::replace(&mut link.greeted, true);
         let priority = link.next_priority(want.is_offered);
