@@ -1,12 +1,11 @@
 //! [`Flight`]: a sealed parcel on its way, until it is acknowledged.
 //!
-//! Most parcels are one frame. A large one goes in rounds: so many units, the last frames of which
-//! ask what has come; then those that are missing, and the next. Twice as many after a round without
-//! loss, half as many when most of one was lost. So a body never has more than a window in the
-//! queue of a carrier, and a word does not wait behind it.
+//! Most parcels are one frame. A large one goes in rounds, as the congestion window of its path
+//! allows, and the last frame of each asks which units have arrived. Those that a later one has
+//! overtaken are sent again after the others.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use peerglass_core::Time;
@@ -17,12 +16,13 @@ use crate::paths::Path;
 
 /// Bodies of this size and more let words pass.
 pub(crate) const LARGE: usize = 16 << 10;
-/// Units of the first round.
-const FIRST: usize = 32;
-const FEWEST: usize = 16;
-const MOST: usize = 128;
-/// So many frames at the end of a round ask what has come, as each may be lost.
-const ASKING: usize = 3;
+/// The most units that leave before anything is known about a path.
+pub(crate) const FIRST: usize = 32;
+/// This many frames ask if no later round can make up for a lost answer.
+pub(crate) const ASKING: usize = 3;
+/// What a frame counts in a window at least, as bytes and as a share of a full frame. The buffers of
+/// sockets and carriers also limit the number of frames.
+const MIN_COST: (usize, usize) = (UNIT / 2, 24);
 
 /// How long the end of a round may come after what stood before it.
 const GRACE: Duration = Duration::from_millis(10);
@@ -39,7 +39,7 @@ pub(crate) enum What {
 /// What a path's carrier and rate allow.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// Maximum number of units in a frame, and in a round.
+    /// Maximum number of units in a frame, and in the first round.
     pub(crate) frame: usize,
     pub(crate) round: usize,
     /// How much later an acknowledgement may come, because frames take time. Zero without a rate.
@@ -50,7 +50,7 @@ impl Limits {
     pub(crate) const fn fast(frame: usize) -> Self {
         Self {
             frame,
-            round: MOST,
+            round: FIRST,
             slack: Duration::ZERO,
         }
     }
@@ -66,11 +66,17 @@ pub(crate) struct Flight {
     sealed: Bytes,
     /// Its number on the wire.
     pub(crate) parcel: u64,
-    missing: BTreeSet<u32>,
-    window: usize,
-    /// Units of the last round, the last of them, and when it left.
-    round: usize,
-    last: u32,
+    /// The units that are not confirmed, in the order of sending. The first `outstanding` have left.
+    missing: VecDeque<u32>,
+    outstanding: usize,
+    /// The first unit that has never left.
+    fresh: u32,
+    /// The path of its next round, and whether the receiver has answered by that.
+    pub(crate) path: Option<Path>,
+    is_answered: bool,
+    /// The total of that path's window after its last round. The lowest is next.
+    pub(crate) turn: u64,
+    /// When its last round left.
     left: Time,
     /// When the round's last frame left the queue of its carrier.
     pub(crate) sent: Time,
@@ -80,7 +86,7 @@ pub(crate) struct Flight {
     is_hedge_paused: bool,
     /// [`Limits::slack`] of the last round.
     pub(crate) slack: Duration,
-    /// When the next round is due, if it is clear that this one is over.
+    /// When it is probed, because the answer to its last round is overdue.
     pub(crate) again: Option<Time>,
     /// By which paths it went since then.
     pub(crate) paths: Vec<Path>,
@@ -90,6 +96,37 @@ pub(crate) struct Flight {
     pub(crate) due: Time,
     /// Whether it was sent once only, so that its acknowledgement tells the round trip.
     pub(crate) is_first: bool,
+}
+
+/// The frames that leave together.
+#[derive(Debug)]
+pub(crate) struct Round {
+    pub(crate) frames: Vec<Frame>,
+    /// The bytes of the parcel in them, and what they count in a window.
+    pub(crate) bytes: usize,
+    pub(crate) cost: usize,
+    /// The last unit, and whether it leaves for the first time.
+    pub(crate) last: u32,
+    pub(crate) is_new: bool,
+    /// Whether one frame holds the whole parcel.
+    pub(crate) is_whole: bool,
+}
+
+impl Round {
+    /// Has the last `count` frames ask which units have arrived.
+    pub(crate) fn ask(&mut self, count: usize) {
+        for frame in self.frames.iter_mut().rev().take(count) {
+            if let Frame::Part { asks, .. } = frame {
+                *asks = true;
+            }
+        }
+    }
+}
+
+/// Returns whether the bitmap of a `GOT` has a unit.
+pub(crate) fn has_unit(units: &[u8], unit: u32) -> bool {
+    let byte = units.get(unit as usize / 8).copied().unwrap_or_default();
+    byte >> (unit % 8) & 1 == 1
 }
 
 impl Flight {
@@ -102,9 +139,11 @@ impl Flight {
             sealed: sealed.into(),
             parcel,
             missing: (0..units).collect(),
-            window: FIRST,
-            round: 0,
-            last: 0,
+            outstanding: 0,
+            fresh: 0,
+            path: None,
+            is_answered: false,
+            turn: 0,
             left: Time::ZERO,
             sent: Time::ZERO,
             queued: 0,
@@ -127,94 +166,118 @@ impl Flight {
         (1..self.len().div_ceil(UNIT)).contains(&self.missing.len())
     }
 
-    /// Returns the frames of the next round on a path with these limits.
-    pub(crate) fn round_within(&mut self, limits: Limits, now: Time) -> Vec<Frame> {
-        (self.window, self.slack) = (self.window.min(limits.round), limits.slack);
-        self.round(limits.frame, now)
+    pub(crate) fn has_unsent(&self) -> bool {
+        self.outstanding < self.missing.len()
     }
 
-    /// The frames of the next round, of so many units each at most.
-    fn round(&mut self, units: usize, now: Time) -> Vec<Frame> {
+    /// Returns whether no unit waits for an answer.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.outstanding == 0
+    }
+
+    /// Begins to send all units that are not confirmed, by `path`.
+    pub(crate) fn restart(&mut self, path: Path) {
+        (self.path, self.is_answered) = (Some(path), false);
+        (self.outstanding, self.again) = (0, None);
         if self.missing.is_empty() {
             // All came, and nobody acknowledges it: the receiver had no room to put it together.
             self.missing = (0..self.len().div_ceil(UNIT) as u32).collect();
         }
+    }
+
+    /// Makes sure that the next round has a unit, whose answer shows what is lost.
+    pub(crate) fn prepare_probe(&mut self) {
+        self.again = None;
+        if !self.has_unsent() {
+            self.outstanding = self.outstanding.saturating_sub(ASKING);
+        }
+    }
+
+    /// Returns the next round, of at most `units` units. None of its frames asks yet.
+    pub(crate) fn round(&mut self, units: usize, limits: Limits, now: Time) -> Round {
         let mut runs: Vec<(u32, usize)> = Vec::new();
-        for unit in self.missing.iter().take(self.window) {
+        for unit in self.missing.range(self.outstanding..).take(units) {
             match runs.last_mut() {
-                Some((start, length)) if *start + *length as u32 == *unit && *length < units => {
+                Some((start, length))
+                    if *start + *length as u32 == *unit && *length < limits.frame =>
+                {
                     *length += 1;
                 }
                 _ => runs.push((*unit, 1)),
             }
+            self.outstanding += 1;
         }
-        self.round = self.missing.len().min(self.window);
-        self.last = runs
-            .last()
-            .map_or(0, |(start, length)| *start + *length as u32 - 1);
-        (self.left, self.sent, self.again) = (now, now, None);
-        let last = runs.len() - 1;
-        let is_whole = last == 0 && runs[0].1 == self.len().div_ceil(UNIT);
-        let frame = |(at, (unit, length)): (usize, (u32, usize))| {
+        (self.left, self.sent, self.slack) = (now, now, limits.slack);
+        let min_cost = MIN_COST.0.max(limits.frame * UNIT / MIN_COST.1);
+        let mut round = Round {
+            frames: Vec::with_capacity(runs.len()),
+            bytes: 0,
+            cost: 0,
+            last: 0,
+            is_new: false,
+            is_whole: false,
+        };
+        for (unit, length) in runs {
             let start = unit as usize * UNIT;
-            Frame::Part {
+            let bytes = (self.sealed).slice(start..self.len().min(start + length * UNIT));
+            round.bytes += bytes.len();
+            round.cost += bytes.len().max(min_cost);
+            round.last = unit + length as u32 - 1;
+            round.is_new = round.last >= self.fresh;
+            round.is_whole = bytes.len() == self.len();
+            self.fresh = self.fresh.max(round.last + 1);
+            round.frames.push(Frame::Part {
                 parcel: self.parcel,
                 whole: self.len() as u32,
                 unit,
-                bytes: self
-                    .sealed
-                    .slice(start..self.len().min(start + length * UNIT)),
-                asks: at + ASKING > last && !is_whole,
-            }
-        };
-        runs.into_iter().enumerate().map(frame).collect()
-    }
-
-    /// All frames at once, for what is sent but once.
-    pub(crate) fn whole(&mut self, units: usize) -> Vec<Frame> {
-        self.window = usize::MAX;
-        let mut frames = self.round(units, Time::ZERO);
-        for frame in &mut frames {
-            // No round follows, so the answer would be of no use.
-            if let Frame::Part { asks, .. } = frame {
-                *asks = false;
-            }
+                bytes,
+                asks: false,
+            });
         }
-        frames
+        round
     }
 
-    /// Learns which units have come, and when the next round can begin: at once if the last unit has
-    /// come, else when it has had its time. Gives how many bytes have come since the last time, and
-    /// after how long; `None` if that is no news.
-    pub(crate) fn got(&mut self, units: &[u8], now: Time) -> Option<(usize, Duration)> {
-        let before = self.missing.len();
-        let is_there = |unit: &u32| {
-            let byte = units.get(*unit as usize / 8).copied().unwrap_or_default();
-            byte >> (unit % 8) & 1 == 1
-        };
-        self.missing.retain(|unit| !is_there(unit));
-        let came = before - self.missing.len();
-        if came == 0 {
+    /// Returns whether an answer by `path` counts. The receiver reassembles each path apart, so
+    /// only the first that answers does.
+    pub(crate) fn hears(&self, path: Path) -> bool {
+        !self.is_answered || self.path == Some(path)
+    }
+
+    /// Learns which units have arrived by `from`, whose round trip is `rtt`. Returns how many bytes
+    /// are new, and the time since the last round. `None`: none is.
+    pub(crate) fn got(
+        &mut self,
+        from: Path,
+        units: &[u8],
+        rtt: Duration,
+        now: Time,
+    ) -> Option<(usize, Duration)> {
+        let (before, is_missing) = (self.missing.len(), |unit: &u32| !has_unit(units, *unit));
+        if self.missing.iter().all(is_missing) {
             return None;
         }
+        let mut sent = self.missing.range(..self.outstanding);
+        let settled = sent.rposition(|it| !is_missing(it)).map_or(0, |at| at + 1);
+        // Lost units go last, so that those which are only late are confirmed meanwhile.
+        self.missing.rotate_left(settled);
+        self.outstanding -= settled;
+        self.missing.retain(is_missing);
+        let came = before - self.missing.len();
+        (self.path, self.is_answered) = (Some(from), true);
+        (self.hedge, self.is_hedge_paused) = (None, false);
         let took = now.since(self.left);
-        let is_over = is_there(&self.last);
         let rest = if self.slack.is_zero() {
             took
         } else {
             self.slack
         };
-        self.again = Some(if is_over { now } else { now + rest.max(GRACE) });
-        self.window = if came >= self.round {
-            (self.window * 2).min(MOST)
-        } else if came * 2 < self.round {
-            (self.window / 2).max(FEWEST)
-        } else {
-            self.window
-        };
+        // One that rests has no path to go on by, until its turn comes again.
+        self.again = (!self.rests()).then(|| now + rest.max(rtt * 2).max(GRACE));
         if self.missing.is_empty() && self.what == What::Live && !self.rests() {
             // The receiver may have restarted, so a complete copy has to state its age.
             (self.again, self.due) = (None, now);
+        } else if self.missing.is_empty() && !self.rests() {
+            self.restart(from);
         }
         Some((came * UNIT, took))
     }
@@ -249,7 +312,6 @@ impl Flight {
 
     /// The last round was lost, as far as anybody can tell.
     pub(crate) fn lose(&mut self) {
-        self.window = (self.window / 2).max(FEWEST);
         self.is_first = false;
         self.paths.clear();
     }
@@ -277,50 +339,65 @@ impl Flight {
 
 #[cfg(test)]
 mod tests {
+    use peerglass_core::Peer;
+
     use super::*;
 
-    fn units(frames: &[Frame]) -> Vec<(u32, usize, bool)> {
+    const PATH: Path = Path {
+        carrier: 0,
+        peer: Peer(1),
+    };
+
+    /// Returns the first unit and the length of each frame of the next round.
+    fn next(flight: &mut Flight, units: usize, frame: usize) -> Vec<(u32, usize)> {
         let part = |frame: &Frame| match frame {
-            Frame::Part {
-                unit, bytes, asks, ..
-            } => (*unit, bytes.len(), *asks),
+            Frame::Part { unit, bytes, .. } => (*unit, bytes.len()),
             other => panic!("{other:?}"),
         };
-        frames.iter().map(part).collect()
+        let round = flight.round(units, Limits::fast(frame), Time::ZERO);
+        round.frames.iter().map(part).collect()
+    }
+
+    fn got(flight: &mut Flight, units: &[u8]) -> Option<usize> {
+        let news = flight.got(PATH, units, Duration::ZERO, Time::from_millis(1));
+        news.map(|(bytes, _)| bytes / UNIT)
+    }
+
+    fn launched(length: usize) -> Flight {
+        let mut flight = Flight::new(What::Draft(0), vec![0; length], 1);
+        flight.due = Time::from_secs(1);
+        flight
     }
 
     #[test]
-    fn a_word_is_one_frame_that_asks_for_nothing() {
-        let mut flight = Flight::new(What::Live, vec![0; 300], 1);
-        assert_eq!(units(&flight.round(1, Time::ZERO)), [(0, 300, false)]);
-        assert_eq!(units(&flight.round(9, Time::ZERO)), [(0, 300, false)]);
+    fn a_word_is_one_frame_that_needs_no_question() {
+        let round = launched(300).round(FIRST, Limits::fast(9), Time::ZERO);
+        assert!(round.is_whole && round.frames.len() == 1 && round.bytes == 300);
     }
 
     #[test]
-    fn a_body_goes_in_rounds_and_only_what_is_missing_again() {
-        let mut flight = Flight::new(What::Draft(0), vec![0; 40 * UNIT + 1], 1);
-        let first = units(&flight.round(16, Time::ZERO));
-        assert_eq!(first, [(0, 16 * UNIT, true), (16, 16 * UNIT, true)]);
-        // Unit 3 is lost.
-        let got = flight.got(&[0xf7, 0xff, 0xff, 0xff], Time::from_secs(1));
-        assert_eq!(got, Some((31 * UNIT, Duration::from_secs(1))));
-        assert_eq!(flight.again, Some(Time::from_secs(1)));
-        let second = units(&flight.round(16, Time::ZERO));
-        assert_eq!(second, [(3, UNIT, true), (32, 8 * UNIT + 1, true)]);
-        assert_eq!(flight.got(&[0xff; 6], Time::ZERO).unwrap().0, 10 * UNIT);
-        let again: usize = units(&flight.round(16, Time::ZERO))
-            .iter()
-            .map(|part| part.1)
-            .sum();
-        assert_eq!(again, 40 * UNIT + 1, "nobody has acknowledged it");
+    fn a_body_goes_in_rounds_and_only_what_is_overtaken_again() {
+        let mut flight = launched(40 * UNIT + 1);
+        assert_eq!(next(&mut flight, 16, 8), [(0, 8 * UNIT), (8, 8 * UNIT)]);
+        assert_eq!(next(&mut flight, 16, 16), [(16, 16 * UNIT)]);
+        // Unit 3 is lost, and the second round is still on its way.
+        assert_eq!(got(&mut flight, &[0xf7, 0xff]), Some(15));
+        assert_eq!(got(&mut flight, &[0xf7, 0xff]), None);
+        assert_eq!(next(&mut flight, 16, 16), [(32, 8 * UNIT + 1), (3, UNIT)]);
+        assert!(!flight.has_unsent());
+        assert_eq!(got(&mut flight, &[0xff; 6]), Some(26));
+        let again = next(&mut flight, 99, 99);
+        assert_eq!(again, [(0, 40 * UNIT + 1)], "nobody has acknowledged it");
     }
 
     #[test]
-    fn a_round_whose_end_is_missing_has_a_moment_before_the_next() {
-        let mut flight = Flight::new(What::Live, vec![0; 32 * UNIT], 1);
-        flight.round(1, Time::ZERO);
-        let now = Time::from_millis(1);
-        flight.got(&[0xff, 0xff, 0xff, 0x3f], now);
-        assert_eq!(flight.again, Some(now + GRACE));
+    fn a_round_whose_end_is_missing_has_a_moment_before_it_is_probed() {
+        let mut flight = launched(32 * UNIT);
+        next(&mut flight, 32, 1);
+        got(&mut flight, &[0xff, 0xff, 0xff, 0x3f]);
+        assert_eq!(flight.again, Some(Time::from_millis(1) + GRACE));
+        assert!(!flight.has_unsent());
+        flight.prepare_probe();
+        assert_eq!(next(&mut flight, 32, 1), [(30, UNIT), (31, UNIT)]);
     }
 }

@@ -48,7 +48,7 @@
 //! | layers | `dialling`, `services`, `subscriptions`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
 //! | | `layer` | how a layer borrows delivery |
 //! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
-//! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
+//! | | `sending`, `pacer` | send scheduling, rounds and retransmission; the queue of a slow transport |
 //! | | `admission`, `room` | sends that wait for room in the outbox, and in the receiver's inbox |
 //! | | `receiving`, `inbox`, `requests` | the receive path; incoming messages; requests and responses |
 //! | | `order`, `seen` | when a gap between messages is skipped; the ids that reject duplicates |
@@ -60,13 +60,14 @@
 //! | | [`card`], `keys`, `seal` | identities and encryption |
 //! | | [`frame`], `parcel`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
 //! | | `outbox`, `paging`, `flight`, `arriving` | outgoing messages; bodies that wait on disk; fragmentation and reassembly |
-//! | | `paths`, `ledger`, `calendar` | path selection; token buckets; timestamps that survive clock corrections |
+//! | | `paths`, `congestion`, `ledger`, `calendar` | path selection; the window of a path; token buckets; timestamps that survive clock corrections |
 
 mod arriving;
 #[doc(hidden)]
 pub mod bundles;
 mod calendar;
 pub mod card;
+mod congestion;
 #[doc(hidden)]
 pub mod credits;
 #[doc(hidden)]

@@ -23,7 +23,7 @@ mod requests;
 mod room;
 pub(crate) mod routed;
 mod seen;
-mod sending;
+pub(crate) mod sending;
 pub(crate) mod upcalls;
 mod visitors;
 
@@ -81,6 +81,8 @@ pub struct Mail {
     /// The senders that wait for room in the inbox.
     wants: Vec<room::Want>,
     arriving: Arriving,
+    /// The receiver and the path of each batch that waits for a `GOT`, by its parcel number.
+    batches: BTreeMap<u64, (Public, Path)>,
     requests: Requests,
     /// How many items found no room, by their kind.
     overflows: BTreeMap<&'static str, u64>,
@@ -107,6 +109,7 @@ impl Mail {
             inbox: Inbox::default(),
             wants: Vec::new(),
             arriving: Arriving::default(),
+            batches: BTreeMap::new(),
             requests: Requests::default(),
             overflows: BTreeMap::new(),
             upkeep: Alarm::default(),
@@ -234,6 +237,7 @@ impl Mail {
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.arriving.sweep(cx.now());
+        self.sweep_pipes(cx.now());
         self.sweep_requests(cx.now());
         self.requests.watch_deadlines(cx);
         self.check_gaps(cx);
@@ -593,6 +597,7 @@ impl Protocol for Mail {
         for person in self.people.known.values() {
             person.paths.iter().for_each(|known| visit(known.path.peer));
             person.pending.path.iter().for_each(|path| visit(path.peer));
+            person.pipes.keys().for_each(|path| visit(path.peer));
             let flights = person.flights.values();
             flights
                 .flat_map(|flight| &flight.paths)

@@ -317,7 +317,11 @@ impl Paths {
                 if config.rank(current.path.carrier) != rank {
                     "it is more direct"
                 } else {
-                    self.better = if is_better { self.better + 1 } else { 0 };
+                    self.better = if is_better {
+                        self.better.saturating_add(1)
+                    } else {
+                        0
+                    };
                     if self.better < SEEN_BETTER || now < self.changed + STAY {
                         return Some((current.path, None));
                     }

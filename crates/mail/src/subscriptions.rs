@@ -19,12 +19,15 @@
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
 //! | `jobs`, `slots` | the two ends of a work queue |
-//! | `transient`, `streams` | the two ends of publications that are not stored |
+//! | `transient`, `batch` | publications that are not stored, and their control item |
+//! | `outflow`, `streams` | the two ends of their streams |
 
+mod batch;
 mod commands;
 mod error;
 mod exchange;
 mod jobs;
+mod outflow;
 mod own;
 mod pattern;
 mod publishing;
@@ -42,9 +45,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use peerglass_core::{Cx, Operation, Saved, Time};
 
+pub use self::batch::cost;
 pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
 pub use self::error::{TopicError, TopicErrorKind};
-pub use self::streams::cost;
 use self::waiting::Call;
 pub use self::wire::check_decoder;
 use crate::headers::Headers;
@@ -225,12 +228,14 @@ impl<P: Host> Layer<'_, P> {
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
         self.state.turns.retain(&members);
         self.state.outgoing.retain(&members);
+        self.settle_streams(true, cx);
         self.review_jobs(cx);
         self.resume_waiting(cx);
     }
 
     /// Uses the room and the slots that an input may have freed.
     pub(crate) fn after_input(&mut self, cx: &mut Cx<'_, P>) {
+        self.resume_transient(cx);
         self.admit_publications(cx);
         self.dispatch_jobs(cx);
     }

@@ -12,6 +12,8 @@ use tokio::net::UdpSocket;
 
 /// The largest datagram there is.
 const LARGEST: usize = 65_507;
+/// The size of socket buffers, which all contacts share: the largest congestion window.
+const BUFFER: usize = 2 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Sockets {
@@ -98,6 +100,9 @@ fn bind(port: u16) -> io::Result<UdpSocket> {
         // A datagram must fit the send buffer there, which has 9,216 bytes by default.
         socket.set_send_buffer_size(2 * LARGEST)?;
     }
+    // Systems grant less or refuse, which only makes a burst more likely to lose datagrams.
+    let _ = socket.set_send_buffer_size(BUFFER);
+    let _ = socket.set_recv_buffer_size(BUFFER);
     socket.set_broadcast(true)?;
     socket.set_nonblocking(true)?;
     socket.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into())?;

@@ -5,6 +5,8 @@ mod faults;
 mod isolation;
 mod jobs;
 mod limits;
+mod links;
+mod matrix;
 mod privacy;
 mod rejection;
 mod transient;
@@ -12,10 +14,15 @@ mod waiting;
 
 use std::time::Duration;
 
+use peerglass_mail::{Carrier as About, Config, Tier};
 use peerglass_net::subscriptions::{Subscribe, Subscriber};
 use peerglass_net::{Message, Net, World};
+use peerglass_record::Off;
 
 const SECOND: Duration = Duration::from_secs(1);
+/// The sizes of frames on the LAN, and on a connection.
+const DATAGRAM: usize = 1_200;
+const STREAM: usize = 64 << 10;
 
 /// A world with a peer called `publisher`.
 struct Scene {
@@ -25,7 +32,25 @@ struct Scene {
 
 impl Scene {
     fn new(seed: u64) -> Self {
-        let mut world = World::new(seed);
+        Self::of(World::new(seed))
+    }
+
+    /// Creates a scene on one transport, called `lan`, without a recording.
+    fn on(seed: u64, frame: usize, round_trip: Duration) -> Self {
+        let lan = About {
+            frame,
+            typical: round_trip,
+            ..About::new("lan", Tier::Direct)
+        };
+        Self::of(World::with(
+            seed,
+            vec![lan],
+            Config::default(),
+            Box::new(Off),
+        ))
+    }
+
+    fn of(mut world: World) -> Self {
         let publisher = world.open("publisher");
         Self { world, publisher }
     }

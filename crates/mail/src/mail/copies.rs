@@ -8,12 +8,11 @@ use peerglass_core::{Cx, Rng, Time};
 
 use super::Mail;
 use super::inbox::Stored;
-use super::pacer::Share;
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::outbox::Bodies;
 use crate::paging::{Body, Place};
-use crate::parcel::{Channel, Id, Item};
+use crate::parcel::Id;
 use crate::talk::{Config, Draft, Letter, State};
 
 /// Bounds of the time for which a call waits for a contact.
@@ -205,20 +204,6 @@ impl Mail {
             }
             _ => SLOW_BURST,
         }
-    }
-
-    /// Sends the control item of transient publications, after the earlier ones. False if it could
-    /// not leave.
-    pub(crate) fn send_batch(
-        &mut self,
-        to: Public,
-        body: Bytes,
-        is_private: bool,
-        cx: &mut Cx<'_, Self>,
-    ) -> bool {
-        let channel = Channel::Transient;
-        let item = Item::Control { channel, body };
-        self.send_once(to, item, Share::IN_ORDER, is_private, cx)
     }
 
     /// Looks for another path to a contact that does not answer control items.

@@ -37,6 +37,9 @@ use crate::talk::{Config, Tier};
 /// A carrier that has no room for this long, and for four times its timeout, counts as broken.
 const STALL: Duration = Duration::from_secs(10);
 
+/// The class of transient publications.
+const BATCHES: Class = Class::Data(Share::IN_ORDER.priority);
+
 /// Fires when a queue may release its next frame, or has waited too long for room.
 #[derive(Clone, Copy, Debug)]
 pub struct Timer(Scope, Wait);
@@ -131,6 +134,18 @@ impl Pacer {
         let has_room = link.is_none_or(|link| link.has_room(share.sender, class, path.peer));
         self.dropped += u64::from(!has_room);
         has_room
+    }
+
+    /// Returns the bytes of this peer that wait for `path` beside messages of normal priority, and
+    /// that are sent only once.
+    pub(super) fn backlog(&self, path: Path) -> usize {
+        let backlog = |link: &Link| link.queue.backlog(None, BATCHES, path.peer).flow;
+        self.link(path).map_or(0, backlog)
+    }
+
+    /// Returns whether a round of transient publications leaves room for control items.
+    pub(super) fn takes_batches(&self, path: Path) -> bool {
+        (self.link(path)).is_none_or(|link| self.backlog(path) < link.backlog_limit() / 2)
     }
 
     /// Notes the share of a parcel for which [`Self::has_room`] has held.

@@ -12,6 +12,7 @@ use super::holding::Backoff;
 use super::privacy::PrivateSearch;
 use super::receiving::PendingAcks;
 use super::room::{Credit, Refused};
+use super::sending::rounds::Pipe;
 use super::sending::window::Window;
 use crate::card::Card;
 use crate::flight::Flight;
@@ -86,6 +87,9 @@ pub(crate) struct Person {
     /// Requests and answers that are not on their way.
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
+    pub(super) pipes: BTreeMap<Path, Pipe>,
+    /// The paths of the last plain and the last private batch of transient publications.
+    pub(super) batch_paths: [Option<Path>; 2],
     pub(super) pending: PendingAcks,
     pub(super) alarm: Alarm,
 }
@@ -125,6 +129,8 @@ impl Person {
             refused: Refused::default(),
             live: VecDeque::new(),
             flights: BTreeMap::new(),
+            pipes: BTreeMap::new(),
+            batch_paths: [None; 2],
             pending: PendingAcks::default(),
             alarm: Alarm::default(),
         }

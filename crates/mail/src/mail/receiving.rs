@@ -24,7 +24,7 @@ use super::sending::{operation, send};
 use crate::arriving::{Acks, Came};
 use crate::card::Card;
 use crate::flight::{Flight, What};
-use crate::frame::Frame;
+use crate::frame::{Frame, UNIT};
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
@@ -85,7 +85,7 @@ impl Mail {
                     return self.acknowledge(who, &acks, (true, Duration::ZERO), Some(path), cx);
                 }
                 match self.arriving.add(path, parcel, whole, unit, bytes) {
-                    Came::Whole(sealed) => self.open(path, parcel, &sealed, cx),
+                    Came::Whole(sealed) => self.open(path, (parcel, asks), &sealed, cx),
                     Came::Units(units) if asks => send(path, Frame::Got { parcel, units }, cx),
                     Came::Units(_) => {}
                     Came::Nonsense => drop_it(path, "it is no part of a parcel", cx),
@@ -151,8 +151,14 @@ impl Mail {
         }
     }
 
-    /// A parcel is whole.
-    fn open(&mut self, path: Path, number: u64, sealed: &[u8], cx: &mut Cx<'_, Self>) {
+    /// Opens a parcel that is whole, given its number and whether its last frame asks.
+    fn open(
+        &mut self,
+        path: Path,
+        (number, asks): (u64, bool),
+        sealed: &[u8],
+        cx: &mut Cx<'_, Self>,
+    ) {
         let is_known = |who| self.people.has(who);
         let opened = match self.identity.open(sealed, is_known) {
             Ok(opened) => opened,
@@ -178,9 +184,15 @@ impl Mail {
             is_newest: opened.is_newest,
             is_fresh: opened.is_fresh,
         };
-        if let Some(acks) = self.take_parcel(origin, parcel, cx)
-            && sealed.len() > crate::frame::UNIT
-        {
+        let Some(acks) = self.take_parcel(origin, parcel, cx) else {
+            return;
+        };
+        if asks && acks.is_empty() {
+            // Nothing else tells the congestion window of its sender that it has arrived.
+            let (parcel, units) = (number, vec![u8::MAX; sealed.len().div_ceil(8 * UNIT)]);
+            send(path, Frame::Got { parcel, units }, cx);
+        }
+        if sealed.len() > UNIT {
             self.arriving.finish(path, number, opened.from, acks);
         }
     }
@@ -551,7 +563,8 @@ impl Mail {
     /// Sends all frames of a parcel once, and returns its number.
     fn transmit(&self, sealed: Vec<u8>, path: Path, cx: &mut Cx<'_, Self>) -> u64 {
         let mut flight = Flight::new(What::Live, sealed, cx.rng().bits());
-        for frame in flight.whole(self.pacer.limits(path, cx.config()).frame) {
+        let limits = self.pacer.limits(path, cx.config());
+        for frame in flight.round(usize::MAX, limits, cx.now()).frames {
             send(path, frame, cx);
         }
         flight.parcel

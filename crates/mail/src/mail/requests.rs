@@ -18,6 +18,7 @@ use peerglass_core::{Cx, Time};
 
 use super::Mail;
 use super::receiving::Origin;
+use super::sending::rounds::Pipe;
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Failure, Id, Item};
@@ -485,11 +486,13 @@ impl Mail {
         self.send_live(from, id, cx);
     }
 
-    /// Returns the contacts to which an answer is queued or in flight.
+    /// Returns the contacts to which an answer or a transient publication is queued or in flight.
     pub(crate) fn answering(&self) -> Vec<Public> {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
-        self.people
-            .select_active(|it| it.live.iter().chain(it.flights.keys()).any(is_answer))
+        self.people.select_active(|it| {
+            it.live.iter().chain(it.flights.keys()).any(is_answer)
+                || it.pipes.values().any(Pipe::is_busy)
+        })
     }
 
     /// Sends a request or an answer, unless it is on its way.

@@ -13,9 +13,11 @@
 //! ```
 //!
 //! Each priority has these windows to itself, so an urgent message never waits for a slot that bulk
-//! traffic holds. On a fast path, `window` admits more short messages.
+//! traffic holds. On a fast path, `window` admits more short messages. Large ones, and transient
+//! publications, share a congestion window in `rounds`.
 
 mod retries;
+pub(crate) mod rounds;
 pub(super) mod window;
 
 use core::time::Duration;
@@ -27,7 +29,7 @@ use super::Mail;
 use super::holding::Backoff;
 use super::people::{Pace, Person};
 use super::routed::with_peer;
-use crate::flight::{Flight, LARGE, What};
+use crate::flight::{Flight, LARGE, What, has_unit};
 use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::keys::Public;
@@ -238,23 +240,19 @@ impl Mail {
         person.sealer.as_mut()?.seal(&parcel.encode())
     }
 
-    /// Sends the next round of a flight by this path.
+    /// Begins to send a flight by this path, or begins again.
     fn launch(&mut self, who: Public, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
         let (now, config) = (cx.now(), cx.config());
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        let patience = person.paths.patience(path, config);
         let hedge = person.paths.hedge(path, config);
         let Some(flight) = person.flights.get_mut(&id) else {
             return;
         };
-        let frames = flight.round_within(self.pacer.limits(path, config), now);
+        flight.restart(path);
         flight.hedge = flight.paths.is_empty().then_some(now + hedge);
-        if !flight.paths.contains(&path) {
-            flight.paths.push(path);
-        }
-        flight.due = now + patience;
+        let is_large = flight.len() >= LARGE;
         person.window.follow(path);
         if !self.pacer.has_queue(path) {
             person.unanswered.get_or_insert(now);
@@ -264,8 +262,9 @@ impl Mail {
             let step = step.named("try").with("id", id.to_string());
             step.with("carrier", carrier_name(path, config))
         });
-        for frame in frames {
-            send(path, frame, cx);
+        self.send_round(who, id, path, false, cx);
+        if is_large {
+            self.feed(who, path, cx);
         }
     }
 
@@ -279,31 +278,41 @@ impl Mail {
         }
     }
 
-    /// Somebody tells which units of a parcel have come.
+    /// Handles a `GOT`, which tells the units of a parcel that have arrived.
     pub(super) fn got(&mut self, from: Path, parcel: u64, there: &[u8], cx: &mut Cx<'_, Self>) {
-        let (now, is_private) = (cx.now(), cx.config().is_private(from));
+        if self.got_for_batch(from, parcel, there, cx) {
+            return;
+        }
+        let (now, config) = (cx.now(), cx.config());
         let found = self.people.find_flight(parcel).and_then(|(who, id)| {
             let person = self.people.get_mut(who)?;
-            let flight = person.flights.get_mut(&id)?;
+            let flight = person.flights.get_mut(&id).filter(|it| it.hears(from))?;
             // The next round would follow this unauthenticated frame onto a plain path.
-            if flight.is_private && !is_private {
+            if flight.is_private && !config.is_private(from) {
                 return None;
             }
-            let (bytes, took) = flight.got(there, now)?;
-            if flight.rests() {
-                // It has no path to go on by, until its turn comes again.
-                flight.again = None;
+            let sent_by = flight.path?;
+            let pipe = person.pipes.entry(sent_by).or_default();
+            let sample = pipe.acknowledge(parcel, |unit| has_unit(there, unit), now);
+            let rtt = pipe.congestion.rtt().unwrap_or_default();
+            if let Some(news) = flight.got(from, there, rtt, now) {
+                if let Some((bytes, took)) = sample.or((flight.len() < LARGE).then_some(news)) {
+                    person.paths.carried(from, bytes, took);
+                }
+                if flight.again.is_some() {
+                    flight.due = flight.due.max(now + person.paths.patience(from, config));
+                }
+                // Anybody could say so; but it costs nothing to go on.
+                person.unanswered = Some(now);
+                person.pipes.entry(from).or_default();
             }
-            person.paths.carried(from, bytes, took);
-            // Anybody could say so; but it costs nothing to go on.
-            person.unanswered = Some(now);
-            Some((who, id, flight.again == Some(now)))
+            Some((who, sent_by))
         });
-        if let Some((who, id, is_over)) = found {
-            if is_over {
-                self.launch(who, id, from, cx);
+        if let Some((who, sent_by)) = found {
+            self.feed(who, from, cx);
+            if sent_by != from {
+                self.feed(who, sent_by, cx);
             }
-            self.set_alarm(who, cx);
         }
     }
 
@@ -387,6 +396,13 @@ impl Mail {
         });
         if let Some((flight, path)) = flight.as_ref().zip(path) {
             self.judge_routes(who, flight, path, now);
+        }
+        if let Some(flight) = flight.as_ref().filter(|it| it.len() >= LARGE)
+            && let Some((path, person)) = flight.path.zip(self.people.get_mut(who))
+            && let Some(pipe) = person.pipes.get_mut(&path)
+        {
+            pipe.acknowledge(flight.parcel, |_| true, now);
+            self.feed(who, path, cx);
         }
         if flight.is_some_and(|flight| flight.what == What::Live) {
             return;

@@ -21,6 +21,8 @@ pub(crate) struct Upcalls {
     /// Words the refusal of a request that found no room, given its topic and body, if a layer has
     /// a format of its own for that.
     pub(crate) busy: Option<fn(&str, &Bytes) -> Option<String>>,
+    /// Whether a queue of transient publications has got room.
+    pub(super) has_freed_outlet: bool,
     headers: Vec<Headers>,
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,

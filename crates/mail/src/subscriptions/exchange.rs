@@ -169,6 +169,15 @@ impl<P: Host> Layer<'_, P> {
                 self.review_link(who, cx);
             }
         }
+        // A contact that has begun the exchange itself has not sent its list yet.
+        let is_pending = |it: &Link| !it.is_current && it.query.is_none();
+        let links = self.state.links.all.iter();
+        for who in Vec::from_iter(links.filter(|it| is_pending(it.1)).map(|it| *it.0)) {
+            self.set_privacy(who, is_private, cx);
+            if self.state.links.entry(who).is_private == is_private {
+                self.review_link(who, cx);
+            }
+        }
         self.link_contacts(is_private, cx);
     }
 

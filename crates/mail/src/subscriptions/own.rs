@@ -85,6 +85,7 @@ impl Own {
         let prefetch = check_prefetch(&options)?;
         let mut entry = self.entry_for(options, cx.rng().bits())?;
         (entry.interest.prefetch, entry.interest.takes_transient) = (prefetch, true);
+        entry.interest.reports_backlog = true;
         entry.save(cx);
         (entry.reader, entry.interest.is_open) = (Some((tag, false)), true);
         self.entries.insert(entry.interest.id, entry);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::Cx;
 
-use super::streams::MAX_LENGTH;
+use super::batch::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::wire::Interest;
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
@@ -52,6 +52,7 @@ pub(super) struct Target {
     /// Whether it takes jobs from its group's queue, instead of copies.
     is_worker: bool,
     pub(super) takes_transient: bool,
+    pub(super) reports_backlog: bool,
     /// Whether it is closed, or its peer cannot be reached.
     pub(super) is_absent: bool,
     /// Whether it lapses if it has no room: a crashed subscriber must not hold up the others.
@@ -189,6 +190,7 @@ impl<P: Host> Layer<'_, P> {
                 is_durable: interest.is_durable,
                 is_worker: interest.prefetch > 0,
                 takes_transient: interest.takes_transient,
+                reports_backlog: interest.reports_backlog,
                 is_absent: !self.is_present(who, interest, draft.is_private, cx),
                 may_lapse: !interest.is_durable && self.is_dead(who, cx),
                 id: self.id_of_copy(who, interest, draft),

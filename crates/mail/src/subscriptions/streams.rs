@@ -1,62 +1,25 @@
-//! Transient publications, at the subscriber, and their control item.
+//! Transient publications, at the subscriber.
 //!
 //! A batch states its position in its stream. One that starts before the end of the last is a
 //! duplicate or has been overtaken, and is dropped; a gap is counted. That makes delivery ordered
 //! and at most once. The positions are only in memory, so a stream begins only with a batch that
 //! names a recent version of this peer's list, which no replay from before a restart does.
+//!
+//! Only the subscriber knows whether its reader is behind. It says so in a *credit* when batches
+//! pile up, and sends further credits as they are read. A gap therefore never holds a publisher up.
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use peerglass_core::Cx;
-use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
+use super::batch::{Batch, MAX_UNREAD, Position, Progress, cost};
 use super::commands::{Delivery, Receipt};
 use super::wire::Version;
 use super::{Host, Layer, Member, Reply, pattern, reply};
 use crate::headers::Headers;
 use crate::keys::Public;
-use crate::labels::{MAX_TOPIC, batch_topic};
 use crate::mail::control::Control;
-use crate::parcel::Id;
-
-/// What a publication counts besides its body, for the memory that it takes.
-const OVERHEAD: usize = 64;
-/// The maximum size of a transient publication.
-pub(super) const MAX_LENGTH: usize = 1 << 20;
-/// The most unread bytes of a stream. Only a publisher that ignores its window reaches it.
-const MAX_UNREAD: usize = 4 * MAX_LENGTH;
-
-/// Returns what transient publications count in a window.
-#[must_use]
-pub fn cost(bodies: &[Bytes]) -> usize {
-    bodies.iter().map(|it| it.len() + OVERHEAD).sum()
-}
-
-/// A place in a stream.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Position {
-    /// Higher for each later stream of a publisher.
-    pub(super) epoch: u64,
-    /// The [`cost`] and the number of the publications before it.
-    pub(super) offset: u64,
-    pub(super) count: u64,
-}
-
-/// Publications on one topic. Without any it is a probe, or a subscriber's credit.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Batch {
-    pub(super) topic: String,
-    pub(super) subscription: u64,
-    /// The version of the subscriber's list.
-    pub(super) version: Version,
-    pub(super) start: Position,
-    /// Whether the publisher wants a credit when it is read.
-    pub(super) asks: bool,
-    pub(super) is_credit: bool,
-    pub(super) headers: Headers,
-    pub(super) bodies: Vec<Bytes>,
-}
+use crate::parcel::{Channel, Id};
 
 /// The streams that arrive, by publisher and subscription.
 #[derive(Clone, Debug, Default)]
@@ -72,6 +35,37 @@ struct Stream {
     /// The [`cost`] and the number of the publications that the application has not read.
     unread: (usize, usize),
     lost: u64,
+    /// The count of the first batch that has arrived.
+    first: u64,
+    /// The id of the publication with the count zero.
+    first_id: u128,
+    /// [`Batch::window`] of the last batch.
+    window: usize,
+    /// Whether the publisher may think that the reader is behind.
+    is_behind: bool,
+    /// The end of the last batch whose reading sends a credit.
+    marked: u64,
+}
+
+impl Stream {
+    const fn is_full(&self) -> bool {
+        self.window > 0 && self.unread.0 >= self.window
+    }
+
+    /// Adds an unread batch of `bytes`. Returns whether a credit is due when it is read, and
+    /// whether one is due now.
+    fn add_unread(&mut self, bytes: usize, count: usize) -> (bool, bool) {
+        let (before, window) = (self.unread.0, self.window);
+        self.unread = (before + bytes, self.unread.1 + count);
+        let is_full = self.is_full();
+        let is_due = self.end.offset.saturating_sub(self.marked) >= window as u64 / 4;
+        let is_marked = is_due && (is_full || self.is_behind);
+        if is_marked {
+            self.marked = self.end.offset;
+        }
+        // One long batch says nothing about its reader.
+        (is_marked, is_marked && is_full && before >= window / 2)
+    }
 }
 
 impl Incoming {
@@ -92,26 +86,16 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Returns false if there is no path, or no room in the queue of a slow carrier.
-    pub(super) fn send_on_stream(
+    pub(super) fn on_batch(
         &mut self,
-        to: Public,
-        batch: Batch,
+        from: Public,
+        mut batch: Batch,
         is_private: bool,
         cx: &mut Cx<'_, P>,
-    ) -> bool {
-        if to == self.mail.identity.key() {
-            self.on_batch(to, batch, false, cx);
-            return true;
-        }
-        let body = batch.encode().into();
-        self.with_mail(cx, |mail, cx| mail.send_batch(to, body, is_private, cx))
-    }
-
-    fn on_batch(&mut self, from: Public, batch: Batch, is_private: bool, cx: &mut Cx<'_, P>) {
+    ) {
         let (member, layer) = ((from, batch.subscription), &mut *self.state);
         if batch.is_credit {
-            return self.on_credit(member, batch.start, cx);
+            return self.on_credit(member, &batch, cx);
         }
         let is_known = layer.incoming.streams.contains_key(&member);
         let is_recent = Some(batch.version) >= layer.incoming.floor;
@@ -132,6 +116,15 @@ impl<P: Host> Layer<'_, P> {
         if stream.end.epoch < batch.start.epoch {
             // What a publisher sent before this peer's restart is no loss of this stream.
             (stream.end, stream.lost) = (batch.start, 0);
+            stream.first = batch.start.count;
+            stream.marked = batch.start.offset;
+            let (subscription, epoch) = (batch.subscription, batch.start.epoch);
+            let name: [&[u8]; 3] = [
+                &from.to_bytes(),
+                &subscription.to_be_bytes(),
+                &epoch.to_be_bytes(),
+            ];
+            stream.first_id = Id::of(&name).number();
         }
         let lost = batch.start.count.saturating_sub(stream.end.count);
         let lost = lost.saturating_add(reader.map_or(count as u64, |_| 0));
@@ -139,19 +132,21 @@ impl<P: Host> Layer<'_, P> {
             batch.start.after(&batch.bodies),
             stream.lost.saturating_add(lost),
         );
+        let (first_id, mut is_credit_due) = (stream.first_id, batch.asks);
         if reader.is_some() {
-            stream.unread = (stream.unread.0 + bytes, stream.unread.1 + count);
+            stream.window = batch.window.min(MAX_UNREAD as u64) as usize;
+            let (is_marked, is_behind) = stream.add_unread(bytes, count);
+            batch.asks |= is_marked;
+            is_credit_due = is_behind;
             layer.received += count as u64;
         }
         layer.note_missed("lost", lost as usize, cx);
-        match reader {
-            Some((tag, _)) => reply(
-                tag,
-                Reply::Transient(batch.into_delivery(from, is_private)),
-                cx,
-            ),
-            None if batch.asks => self.send_credit(member, is_private, cx),
-            None => {}
+        if let Some((tag, _)) = reader {
+            let delivery = batch.into_delivery(from, first_id, is_private);
+            reply(tag, Reply::Transient(delivery), cx);
+        }
+        if is_credit_due {
+            self.send_credit(member, is_private, cx);
         }
     }
 
@@ -175,9 +170,11 @@ impl<P: Host> Layer<'_, P> {
         is_private: bool,
         cx: &mut Cx<'_, P>,
     ) {
-        let Some(stream) = self.state.incoming.streams.get(&member) else {
+        let Some(stream) = self.state.incoming.streams.get_mut(&member) else {
             return;
         };
+        let is_behind = stream.is_full();
+        stream.is_behind = is_behind || stream.is_behind && stream.unread.0 >= stream.window / 4;
         let start = Position {
             offset: stream.end.offset.saturating_sub(stream.unread.0 as u64),
             count: stream.lost,
@@ -187,9 +184,22 @@ impl<P: Host> Layer<'_, P> {
             subscription,
             start,
             is_credit: true,
+            progress: Progress {
+                offset: stream.end.offset,
+                count: stream.end.count,
+                first: stream.first,
+                is_behind,
+            },
             ..Batch::default()
         };
-        self.send_on_stream(to, credit, is_private, cx);
+        if to == self.mail.identity.key() {
+            return self.on_credit(member, &credit, cx);
+        }
+        // It must not wait behind this peer's own publications.
+        let body = credit.encode().into();
+        self.with_mail(cx, |mail, cx| {
+            mail.send_control(to, Channel::Transient, body, is_private, cx)
+        });
     }
 
     /// Forgets the streams of subscriptions that have ended, and what closed ones had not read.
@@ -218,8 +228,8 @@ impl<P: Host> Layer<'_, P> {
 }
 
 impl Batch {
-    fn into_delivery(self, from: Public, is_private: bool) -> Delivery {
-        let first = u128::from(self.start.epoch) << 64 | u128::from(self.start.count);
+    fn into_delivery(self, from: Public, first_id: u128, is_private: bool) -> Delivery {
+        let first = first_id.wrapping_add(self.start.count.into());
         let receipt = Receipt {
             member: (from, self.subscription),
             bytes: cost(&self.bodies),
@@ -235,66 +245,5 @@ impl Batch {
             bodies: self.bodies.into_iter(),
             receipt,
         }
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(self.topic.len() + cost(&self.bodies) + OVERHEAD);
-        put_bytes_field(&mut out, 1, self.topic.as_bytes());
-        let Position {
-            epoch,
-            offset,
-            count,
-        } = self.start;
-        let numbers = [
-            self.subscription,
-            self.version.0,
-            self.version.1,
-            epoch,
-            offset,
-            count,
-        ];
-        let flags = [self.asks, self.is_credit].map(u64::from);
-        for (field, number) in (2..).zip(numbers.into_iter().chain(flags)) {
-            put_varint_field(&mut out, field, number);
-        }
-        self.headers.put(10, &mut out);
-        for body in &self.bodies {
-            put_bytes_field(&mut out, 11, body);
-        }
-        out
-    }
-
-    pub(super) fn decode(bytes: &Bytes) -> Result<Self, WireError> {
-        let topic = batch_topic(bytes).ok_or(WireError::Invalid("a batch has no topic"))?;
-        let (mut batch, mut fields) = (Self::default(), FieldReader::new(bytes));
-        if topic.len() > MAX_TOPIC {
-            return Err(WireError::Invalid("the topic of a batch is too long"));
-        }
-        batch.topic = topic.to_owned();
-        while let Some((field, value)) = fields.next()? {
-            match field {
-                2 => batch.subscription = value.varint()?,
-                3 => batch.version.0 = value.varint()?,
-                4 => batch.version.1 = value.varint()?,
-                5 => batch.start.epoch = value.varint()?,
-                6 => batch.start.offset = value.varint()?,
-                7 => batch.start.count = value.varint()?,
-                8 => batch.asks = value.varint()? != 0,
-                9 => batch.is_credit = value.varint()? != 0,
-                10 => batch.headers = Headers::read(value.bytes()?)?,
-                11 if topic.is_empty() || batch.bodies.len() * OVERHEAD > MAX_UNREAD => {
-                    return Err(WireError::Invalid(
-                        "a batch has publications that it may not",
-                    ));
-                }
-                11 => batch.bodies.push(bytes.slice_ref(value.bytes()?)),
-                _ => {}
-            }
-        }
-        // The bodies would keep the whole item in memory, and only they count as unread.
-        if bytes.len() > 2 * cost(&batch.bodies) {
-            (batch.bodies.iter_mut()).for_each(|it| *it = Bytes::copy_from_slice(it));
-        }
-        Ok(batch)
     }
 }

@@ -1,23 +1,23 @@
 //! Transient publications, at the publisher: batches that are sent once, without the disk.
 //!
-//! Each subscription has a *stream* with a window of bytes that its application has not read yet.
-//! Some batches ask for a credit, which the subscriber sends when they are read. A publication waits
-//! while a window is full, and the publisher then probes, which repairs lost batches and credits. A
-//! subscriber that answers no probe is not waited for until it does. The subscriptions with room
-//! get a publication at once, so only the caller is held up. `streams` is the subscriber's side.
+//! Each subscription has a *stream*. A publication waits while its reader is behind (`outflow`), or
+//! while delivery has a queue for its path. A subscriber that answers no probe is not waited for
+//! until it does. The subscriptions with room get a publication at once, so only the caller is held
+//! up. `streams` is the subscriber's side.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use bytes::Bytes;
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
+use super::batch::Batch;
+use super::outflow::Outflow;
 use super::publishing::Target;
-use super::streams::{Batch, Position, cost};
 use super::waiting::Call;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::keys::Public;
+use crate::mail::sending::rounds::Outlet;
 use crate::sample::Sample;
 use crate::talk::Tag;
 
@@ -26,16 +26,22 @@ const TICK: Duration = Duration::from_millis(250);
 /// How long at least a publication that skips full subscriptions waits for one that has kept up so
 /// far. Any window fills in a burst, so a full one alone does not show that its reader is slow.
 const GRACE: Duration = Duration::from_millis(250);
+/// The interval at which streams are checked for losses that no credit has reported.
+const SETTLE: Duration = Duration::from_millis(500);
+/// A reader that is behind for less than this has only got several batches at once.
+const LAG: Duration = Duration::from_millis(50);
 
 /// The publisher's streams, and the publications that wait for one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outgoing {
-    streams: BTreeMap<Member, Stream>,
+    streams: BTreeMap<Member, Outflow>,
     waiting: VecDeque<Pending>,
     /// The subscriptions that those wait for. A window can grow without a credit, and later
     /// publications must not overtake them then.
     held: BTreeSet<Member>,
     alarm: Alarm,
+    /// Whether a credit has come since those were last tried.
+    has_credit: bool,
     epochs: u64,
 }
 
@@ -69,24 +75,6 @@ impl AudienceId {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct Stream {
-    /// The edition of this peer's card when the stream began.
-    edition: u64,
-    /// The end of what is sent.
-    sent: Position,
-    /// The offsets up to which the application has read, and at which a credit was last asked for.
-    read: u64,
-    asked: u64,
-    /// The publications that the subscriber has reported as lost.
-    lost: u64,
-    probed: Time,
-    /// When it counts as stalled, unless it answers before.
-    stalls_at: Option<Time>,
-    /// Whether it has been skipped, and has not caught up since. It gets no [`GRACE`] then.
-    is_slow: bool,
-}
-
 /// What a batch would do for one audience.
 enum Choice {
     Send(Target),
@@ -97,11 +85,7 @@ enum Choice {
 
 impl Outgoing {
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
-        let unread: u64 = self
-            .streams
-            .values()
-            .map(|it| it.sent.offset - it.read)
-            .sum();
+        let unread: u64 = self.streams.values().map(Outflow::unconfirmed).sum();
         let help = "Bytes of transient publications that subscribers may not have read";
         samples.push(Sample::gauge("transient_unread_bytes", help, unread as f64));
     }
@@ -120,14 +104,16 @@ impl Outgoing {
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
         for (_, stream) in self.streams.range_mut((who, 0)..=(who, u64::MAX)) {
-            (stream.stalls_at, stream.probed) = (None, Time::ZERO);
+            stream.revive();
         }
     }
 
     fn hold<P: Host>(&mut self, pending: Pending, cx: &mut Cx<'_, P>) {
         self.held.extend(&pending.awaited);
-        let deadline = pending.call.deadline.unwrap_or(Time::MAX);
-        let next = deadline.min(cx.now() + TICK);
+        let next = match pending.call.deadline {
+            Some(deadline) if deadline <= cx.now() => cx.now() + LAG,
+            deadline => deadline.unwrap_or(Time::MAX).min(cx.now() + TICK),
+        };
         self.alarm.set(next, P::timer(Timer::Transient), cx);
         self.waiting.push_back(pending);
     }
@@ -170,15 +156,16 @@ impl<P: Host> Layer<'_, P> {
             *deadline = Some(cx.now() + grace.fold(GRACE, Duration::max));
         }
         let is_late = deadline.is_some_and(|at| at <= cx.now());
-        let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
-        let choices = Vec::from_iter(audiences.iter().map(choose));
         for target in audiences
             .iter()
             .flatten()
             .filter(|it| it.takes_transient && !it.is_absent)
         {
-            self.probe_stream(target.member, publish, cx);
+            self.open_stream(target, cx);
+            self.probe_stream(target.member, publish.draft.is_private, cx);
         }
+        let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
+        let choices = Vec::from_iter(audiences.iter().map(choose));
         let full = (audiences.iter().zip(&choices)).filter(|it| matches!(it.1, Choice::Wait));
         let full = Vec::from_iter(full.map(|it| it.0));
         let awaited = full.iter().copied().flatten().map(|it| it.member);
@@ -232,38 +219,46 @@ impl<P: Host> Layer<'_, P> {
         is_late: bool,
         cx: &Cx<'_, P>,
     ) -> Choice {
-        let outgoing = &self.state.outgoing;
-        let stream = |it: &Target| {
-            outgoing
-                .streams
-                .get(&it.member)
-                .copied()
-                .unwrap_or_default()
-        };
-        let is_stalled = |it: &Target| stream(it).stalls_at.is_some_and(|at| at <= cx.now());
-        let mut present = audience.iter().filter(|it| !it.is_absent);
-        let is_answered = present.clone().any(|it| !is_stalled(it));
-        // A lost probe must cost no publication, so a stalled one is sent to while it has room.
-        let free = (present.clone().filter(|it| !is_answered || !is_stalled(it)))
-            .filter(|it| !outgoing.held.contains(&it.member))
-            .find(|it| stream(it).sent.offset - stream(it).read < self.window(it.member.0, cx));
-        let may_wait = !is_late && (publish.waits || present.any(|it| !stream(it).is_slow));
-        match free {
-            Some(target) => Choice::Send(target.clone()),
-            None if !is_answered => Choice::Absent,
+        let (outgoing, now) = (&self.state.outgoing, cx.now());
+        let (mut is_answered, mut may_wait, mut stalled) = (false, false, None);
+        for target in audience.iter().filter(|it| !it.is_absent) {
+            let (who, is_private) = (target.member.0, publish.draft.is_private);
+            let Some(stream) = outgoing.streams.get(&target.member) else {
+                return Choice::Send(target.clone());
+            };
+            let outlet = self.mail.outlet(who, is_private, now, cx.config());
+            let is_free =
+                stream.has_room() && !outlet.is_full && !outgoing.held.contains(&target.member);
+            if self.is_stalled(who, stream, outlet, cx) {
+                stalled = stalled.or(is_free.then_some(target));
+                continue;
+            }
+            if is_free {
+                return Choice::Send(target.clone());
+            }
+            // A long round trip is no reason to skip: the congestion window is still growing.
+            let lags = stream.behind_since.is_some_and(|since| since + LAG <= now)
+                || outlet.congested_for >= GRACE;
+            is_answered = true;
+            may_wait |= match publish.waits {
+                true => !is_late,
+                false => !(stream.is_slow || is_late && lags),
+            };
+        }
+        match stalled {
+            // A lost probe must cost no publication, so a stalled one is sent to while it has room.
+            Some(target) if !is_answered => Choice::Send(target.clone()),
+            _ if !is_answered => Choice::Absent,
             _ if publish.skips_full && !may_wait => Choice::Skip,
             _ => Choice::Wait,
         }
     }
 
-    /// The streams to one peer share what its path can take at once.
-    fn window(&self, who: Public, cx: &Cx<'_, P>) -> u64 {
-        let streams = self
-            .state
-            .outgoing
-            .streams
-            .range((who, 0)..=(who, u64::MAX));
-        (self.mail.burst(who, cx.config()) / streams.count().max(1)).max(1) as u64
+    /// Returns whether a probe has timed out. It is not late while the batches before it arrive.
+    fn is_stalled(&self, who: Public, stream: &Outflow, outlet: Outlet, cx: &Cx<'_, P>) -> bool {
+        let is_over = |at: Time| at + outlet.slack <= cx.now();
+        stream.stalls_at.is_some_and(is_over)
+            && is_over(outlet.progressed + self.mail.exchange_timeout(who, cx.config()))
     }
 
     /// Returns whether the subscription has got the batch, as far as this peer knows.
@@ -271,25 +266,29 @@ impl<P: Host> Layer<'_, P> {
         if target.group.is_some() {
             self.state.turns.take(target.member);
         }
-        if !target.takes_transient {
+        let stream = self.state.outgoing.streams.get_mut(&target.member);
+        let Some(stream) = stream.filter(|_| target.takes_transient) else {
             return self.send_stored(target, publish, cx);
+        };
+        let (start, asks) = stream.send(&publish.transient, cx.now());
+        stream.is_private = publish.draft.is_private;
+        let window = if stream.is_reported { stream.window } else { 0 };
+        if stream.is_unsettled() {
+            self.state
+                .outgoing
+                .alarm
+                .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
         }
-        let window = self.window(target.member.0, cx);
-        let stream = self.stream(target.member);
-        let start = stream.sent;
-        stream.sent = start.after(&publish.transient);
-        let asks = 4 * (stream.sent.offset - stream.asked) >= window;
-        if asks {
-            stream.asked = stream.sent.offset;
-        }
-        let batch = self.batch(
-            target.member,
+        let batch = Batch {
+            topic: publish.draft.topic.clone(),
             start,
             asks,
-            publish,
-            publish.transient.clone(),
-        );
-        self.send_on_stream(target.member.0, batch, publish.draft.is_private, cx)
+            window,
+            headers: publish.headers.clone(),
+            bodies: publish.transient.clone(),
+            ..Batch::default()
+        };
+        self.send_on_stream(target.member, batch, publish.draft.is_private, cx)
     }
 
     /// A subscriber up to 0.1.2 gets stored copies instead, while there is room for them.
@@ -308,113 +307,131 @@ impl<P: Host> Layer<'_, P> {
         has_sent
     }
 
-    /// Probes a stream once in a timeout, and more often while it is full or unanswered.
-    fn probe_stream(&mut self, member: Member, publish: &Publish, cx: &mut Cx<'_, P>) {
-        let (now, (who, _), is_private) = (cx.now(), member, publish.draft.is_private);
-        let timeout = self.mail.exchange_timeout(who, cx.config());
-        let window = self.window(who, cx);
-        let stream = self.stream(member);
-        let is_full = stream.sent.offset - stream.read >= window;
-        let is_urgent = is_full || stream.stalls_at.is_some();
-        if is_full && stream.asked <= stream.read {
-            // The window has shrunk, and no credit is due.
-            stream.asked = stream.sent.offset;
-        } else if now < stream.probed + if is_urgent { timeout / 8 } else { timeout } {
-            return;
-        }
-        let is_stalled = *stream.stalls_at.get_or_insert(now + timeout) <= now;
-        // A stalled one is probed only once in a timeout.
-        stream.probed = if is_stalled { now + timeout } else { now };
-        let sent = stream.sent;
-        if is_stalled {
-            self.with_mail(cx, |mail, cx| mail.doubt_path(who, is_private, cx));
-        }
-        let probe = self.batch(member, sent, true, publish, Vec::new());
-        self.send_on_stream(who, probe, is_private, cx);
-    }
-
-    /// Returns a stream. A subscriber ignores epochs below one that it has seen, so one from a
-    /// restored backup begins again when this peer has learned of its later cards.
-    fn stream(&mut self, member: Member) -> &mut Stream {
-        let edition = self.mail.identity.card(false).number;
+    /// Begins or updates a stream. A subscriber ignores epochs below one that it has seen, so one
+    /// from a restored backup begins again when this peer has learned of its later cards.
+    fn open_stream(&mut self, target: &Target, cx: &Cx<'_, P>) {
+        let (who, edition) = (target.member.0, self.mail.identity.card(false).number);
         let outgoing = &mut self.state.outgoing;
-        let stream = outgoing.streams.entry(member).or_default();
+        let count = outgoing.streams.range((who, 0)..=(who, u64::MAX)).count();
+        let stream = outgoing.streams.entry(target.member).or_default();
         if stream.edition != edition {
-            outgoing.epochs = outgoing
-                .epochs
-                .max(edition.saturating_mul(1 << 24))
-                .saturating_add(1);
-            *stream = Stream {
-                edition,
-                ..Stream::default()
+            let first = edition.saturating_mul(1 << 24);
+            outgoing.epochs = outgoing.epochs.max(first).saturating_add(1);
+            *stream = Outflow::new(edition, outgoing.epochs);
+        }
+        stream.is_reported = target.reports_backlog && who != self.mail.identity.key();
+        // Without reports, the streams to one peer share what its path can take at once.
+        let shares = if stream.is_reported { 1 } else { count.max(1) };
+        stream.window = (self.mail.burst(who, cx.config()) / shares).max(1) as u64;
+    }
+
+    /// Sends a probe if one is due, and returns whether the stream has stalled.
+    fn probe_stream(&mut self, member: Member, is_private: bool, cx: &mut Cx<'_, P>) -> bool {
+        let (now, who) = (cx.now(), member.0);
+        let is_stalled = self.state.outgoing.streams.get(&member).is_some_and(|it| {
+            let outlet = || self.mail.outlet(who, is_private, now, cx.config());
+            it.stalls_at.is_some() && self.is_stalled(who, it, outlet(), cx)
+        });
+        let timeout = self.mail.exchange_timeout(who, cx.config());
+        if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
+            && stream.probe(is_stalled, timeout, now)
+        {
+            // It has no topic, so it crosses every gateway that subscriptions cross.
+            let probe = Batch {
+                start: stream.sent,
+                asks: true,
+                ..Batch::default()
             };
-            stream.sent.epoch = outgoing.epochs;
+            if is_stalled {
+                self.with_mail(cx, |mail, cx| mail.doubt_path(who, is_private, cx));
+            }
+            self.send_on_stream(member, probe, is_private, cx);
         }
-        stream
+        is_stalled
     }
 
-    fn batch(
-        &self,
-        (who, subscription): Member,
-        start: Position,
-        asks: bool,
-        publish: &Publish,
-        bodies: Vec<Bytes>,
-    ) -> Batch {
-        let link = self.state.links.get(who);
-        Batch {
-            // A probe crosses every gateway that subscriptions cross.
-            topic: (bodies.first()).map_or_else(String::new, |_| publish.draft.topic.clone()),
-            subscription,
-            version: link.map_or_else(|| self.list_version(), |it| it.version()),
-            start,
-            asks,
-            is_credit: false,
-            headers: publish.headers.clone(),
-            bodies,
+    /// Probes the streams whose last batches may be lost, so that both ends count those. The ones
+    /// that have stalled are tried only `at_review`.
+    pub(super) fn settle_streams(&mut self, at_review: bool, cx: &mut Cx<'_, P>) {
+        let streams = self.state.outgoing.streams.iter();
+        let unsettled = streams.filter(|(_, it)| it.is_unsettled());
+        for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
+            let (who, is_private) = (member.0, stream.is_private);
+            let outlet = self.mail.outlet(who, is_private, cx.now(), cx.config());
+            let interest = self.interest_of(member);
+            if interest.is_some_and(|it| self.is_present(who, it, is_private, cx))
+                && (at_review || !self.is_stalled(who, &stream, outlet, cx))
+                && !self.probe_stream(member, is_private, cx)
+            {
+                self.state
+                    .outgoing
+                    .alarm
+                    .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
+            }
         }
     }
 
-    /// Handles a credit. Its offset is what the application has read, and its count what was lost.
-    pub(super) fn on_credit(&mut self, member: Member, credit: Position, cx: &mut Cx<'_, P>) {
+    /// Returns false if there is no path.
+    fn send_on_stream(
+        &mut self,
+        member @ (to, subscription): Member,
+        mut batch: Batch,
+        is_private: bool,
+        cx: &mut Cx<'_, P>,
+    ) -> bool {
+        let link = self.state.links.get(to);
+        batch.subscription = subscription;
+        batch.version = link.map_or_else(|| self.list_version(), |it| it.version());
+        if to == self.mail.identity.key() {
+            self.on_batch(to, batch, false, cx);
+            return true;
+        }
+        let stream = self.state.outgoing.streams.get(&member);
+        let (body, is_answered) = (
+            batch.encode().into(),
+            stream.is_some_and(|it| it.is_reported),
+        );
+        self.with_mail(cx, |mail, cx| {
+            mail.send_batch(to, body, is_private, is_answered, cx)
+        })
+    }
+
+    pub(super) fn on_credit(&mut self, member: Member, credit: &Batch, cx: &mut Cx<'_, P>) {
         let stream = self.state.outgoing.streams.get_mut(&member);
-        let Some(stream) = stream.filter(|it| it.sent.epoch == credit.epoch) else {
-            return;
-        };
-        stream.read = stream.read.max(credit.offset.min(stream.sent.offset));
-        (stream.stalls_at, stream.probed) = (None, cx.now());
-        stream.is_slow &= stream.read < stream.asked;
-        let lost = credit
-            .count
-            .min(stream.sent.count)
-            .saturating_sub(stream.lost);
-        stream.lost += lost;
-        self.state.note_missed("lost", lost as usize, cx);
-        self.retry_transient(cx);
+        if let Some(stream) = stream.filter(|it| it.sent.epoch == credit.start.epoch) {
+            let (lost, forgotten) = stream.on_credit(credit, cx.now());
+            self.state.outgoing.has_credit |= stream.has_room();
+            self.state.note_missed("lost", lost as usize, cx);
+            self.state
+                .note_missed("unconfirmed", forgotten as usize, cx);
+        }
     }
 
     pub(super) fn on_transient_timer(&mut self, cx: &mut Cx<'_, P>) {
         if self.state.outgoing.alarm.fire(cx.now()) {
-            self.retry_transient(cx);
+            self.retry_transient(true, cx);
+            self.settle_streams(false, cx);
         }
     }
 
-    fn retry_transient(&mut self, cx: &mut Cx<'_, P>) {
-        let outgoing = &mut self.state.outgoing;
-        outgoing.held.clear();
-        for pending in core::mem::take(&mut outgoing.waiting) {
-            self.try_transient(pending, cx);
+    /// Gives the room that an input has freed to the publications that wait.
+    pub(super) fn resume_transient(&mut self, cx: &mut Cx<'_, P>) {
+        while core::mem::take(&mut self.state.outgoing.has_credit) | self.mail.take_freed_outlet() {
+            self.retry_transient(false, cx);
         }
     }
-}
 
-impl Position {
-    /// Returns the position at the end of these publications.
-    pub(super) fn after(self, bodies: &[Bytes]) -> Self {
-        Self {
-            offset: self.offset.saturating_add(cost(bodies) as u64),
-            count: self.count.saturating_add(bodies.len() as u64),
-            ..self
+    /// Retries the publications that wait. Only a timer can end the wait of one whose subscriptions
+    /// are all awaited by earlier ones.
+    fn retry_transient(&mut self, is_timer: bool, cx: &mut Cx<'_, P>) {
+        self.state.outgoing.held.clear();
+        for pending in core::mem::take(&mut self.state.outgoing.waiting) {
+            let outgoing = &mut self.state.outgoing;
+            if !is_timer && pending.awaited.is_subset(&outgoing.held) {
+                outgoing.waiting.push_back(pending);
+            } else {
+                self.try_transient(pending, cx);
+            }
         }
     }
 }

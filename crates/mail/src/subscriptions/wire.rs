@@ -2,8 +2,8 @@
 
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
+use super::batch::Batch;
 use super::slots::{MAX_PREFETCH, Report};
-use super::streams::Batch;
 
 /// The maximum [`size`] of a list. It is sent whole, so it has to fit into a few frames.
 pub(super) const MAX_LIST: usize = 8 << 10;
@@ -28,6 +28,8 @@ pub(super) struct Interest {
     pub(super) prefetch: u32,
     /// False for a subscriber up to 0.1.2.
     pub(super) takes_transient: bool,
+    /// Whether it answers batches, and reports when its reader is behind. False up to 0.1.3.
+    pub(super) reports_backlog: bool,
 }
 
 pub(super) fn size<'a>(list: impl IntoIterator<Item = &'a Interest>) -> usize {
@@ -48,6 +50,7 @@ impl Interest {
         put_varint_field(&mut out, 5, self.is_open.into());
         put_varint_field(&mut out, 6, self.prefetch.into());
         put_varint_field(&mut out, 7, self.takes_transient.into());
+        put_varint_field(&mut out, 15, self.reports_backlog.into());
         out
     }
 
@@ -62,6 +65,7 @@ impl Interest {
                 5 => interest.is_open = value.varint()? != 0,
                 6 => interest.prefetch = value.varint()?.min(MAX_PREFETCH.into()) as u32,
                 7 => interest.takes_transient = value.varint()? != 0,
+                15 => interest.reports_backlog = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -154,12 +158,14 @@ mod tests {
         #[test]
         fn a_notice_round_trips_unless_its_list_is_too_long(
             (version, known, id) in any::<(Version, Version, u64)>(),
-            [asks, is_durable, is_open, takes_transient] in any::<[bool; 4]>(),
+            [asks, is_durable, is_open, takes_transient, reports_backlog] in any::<[bool; 5]>(),
             prefetch in 0..=MAX_PREFETCH,
             pattern: String,
             queue: Option<String>,
         ) {
-            let interest = Interest { id, pattern, queue, is_durable, is_open, prefetch, takes_transient };
+            let interest = Interest {
+                id, pattern, queue, is_durable, is_open, prefetch, takes_transient, reports_backlog
+            };
             let most = MAX_LIST / size([&interest]);
             for length in [None, Some(0), Some(most), Some(most + 1)] {
                 let list = length.map(|length| vec![interest.clone(); length]);

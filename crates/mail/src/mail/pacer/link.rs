@@ -5,7 +5,7 @@ use core::time::Duration;
 use peerglass_core::{Peer, Time};
 
 use super::queue::{Class, Queue, Queued, Sender};
-use crate::flight::Limits;
+use crate::flight::{FIRST, Limits};
 use crate::frame::UNIT;
 
 /// The shortest timer. A faster link releases several frames for each.
@@ -14,7 +14,7 @@ const TICK: Duration = Duration::from_millis(1);
 const BURST: Duration = Duration::from_millis(5);
 /// A frame takes a quarter of a second at most, because nothing overtakes one that has begun.
 const FRAMES_PER_SECOND: usize = 4;
-/// Maximum duration of one round of a large parcel, and the minimum number of units in it.
+/// Maximum duration of the first round of a parcel, and the minimum number of units in it.
 const ROUND_SECS: usize = 16;
 const SHORTEST_ROUND: usize = 4;
 /// An acknowledgement may come later by the time of this many frames: the frame itself, one that
@@ -90,18 +90,23 @@ impl Link {
         let round = self.bytes_in(ROUND_SECS).unwrap_or_default() / UNIT;
         Limits {
             frame,
-            round: round.max(SHORTEST_ROUND),
+            round: round.clamp(SHORTEST_ROUND, FIRST),
             slack: self
                 .time_for(SLACK_FRAMES * frame * UNIT)
                 .min(LONGEST_SLACK),
         }
     }
 
-    /// Returns whether a frame that will not be retransmitted may join the queue.
-    pub(super) fn has_room(&self, sender: Sender, class: Class, peer: Peer) -> bool {
+    /// Returns the bytes that may wait for one peer and priority without being retransmitted.
+    pub(super) fn backlog_limit(&self) -> usize {
         let without_rate = if self.is_slow { BACKLOG.0 } else { BACKLOG.1 };
         let limit = self.bytes_in(BACKLOG_SECS).unwrap_or(without_rate);
-        let limit = limit.clamp(BACKLOG.0, BACKLOG.1);
+        limit.clamp(BACKLOG.0, BACKLOG.1)
+    }
+
+    /// Returns whether a frame that will not be retransmitted may join the queue.
+    pub(super) fn has_room(&self, sender: Sender, class: Class, peer: Peer) -> bool {
+        let limit = self.backlog_limit();
         let backlog = self.queue.backlog(sender, class, peer);
         if sender.is_none() {
             return backlog.flow < limit && backlog.sender < limit * BACKLOGS;

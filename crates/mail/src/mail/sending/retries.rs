@@ -1,4 +1,4 @@
-//! The timers of flights: further rounds, hedging on a second path, retransmission, and giving up
+//! The timers of flights: probes, hedging on a second path, retransmission, and giving up
 //! on a silent contact. Each contact has one alarm, set for the earliest of them.
 
 use core::time::Duration;
@@ -31,7 +31,8 @@ impl Mail {
         if !person.alarm.fire(now) {
             return;
         }
-        self.go_on(who, cx);
+        self.time_out_batches(who, cx);
+        self.probe_flights(who, cx);
         self.hedge(who, cx);
         let lost = self.lost_flights(who, now);
         if !lost.is_empty() && !self.fall_silent(who, cx) {
@@ -44,17 +45,23 @@ impl Mail {
         self.pump(who, cx);
     }
 
-    /// Sends the next rounds of large parcels whose last rounds are over.
-    fn go_on(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    /// Probes the parcels that have partly arrived, and whose last round has had no answer.
+    fn probe_flights(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
-        let Some(person) = self.people.get(who) else {
+        let Some(person) = self.people.get_mut(who) else {
             return;
         };
         let is_over = |it: &Flight| !it.is_queued() && it.again.is_some_and(|again| again <= now);
-        let over = person.flights.iter().filter(|(_, flight)| is_over(flight));
-        let over = over.filter_map(|(id, flight)| Some((*id, *flight.paths.first()?)));
+        let over = person
+            .flights
+            .iter_mut()
+            .filter(|(_, flight)| is_over(flight));
+        let over = over.filter_map(|(id, flight)| {
+            flight.prepare_probe();
+            Some((*id, flight.path?))
+        });
         for (id, path) in over.collect::<Vec<_>>() {
-            self.launch(who, id, path, cx);
+            self.send_round(who, id, path, true, cx);
         }
     }
 
@@ -223,7 +230,8 @@ impl Mail {
                     .min()
             }
         };
-        if let Some(next) = next.filter(|next| *next < Time::MAX) {
+        let batches = person.pipes.values().filter_map(|pipe| pipe.deadline);
+        if let Some(next) = batches.chain(next).min().filter(|next| *next < Time::MAX) {
             person.alarm.set(next, Timer::Person(who), cx);
         }
     }

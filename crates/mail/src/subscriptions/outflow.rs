@@ -1,0 +1,146 @@
+//! [`Outflow`]: the publisher's end of a stream of transient publications.
+//!
+//! Delivery decides how much may be in flight. This decides only whether the *reader* has room. It
+//! has none while the subscriber reports it as behind, or when the subscriber could not hold more
+//! if it were. Credits confirm what is read or lost, and a *probe*, which is an empty batch, asks
+//! for one.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use peerglass_core::Time;
+
+use super::batch::{Batch, MAX_LENGTH, MAX_UNREAD, Position, Progress};
+
+/// The most bytes that are sent and not confirmed, before the last batch.
+const MAX_UNCONFIRMED: u64 = (MAX_UNREAD - MAX_LENGTH) as u64;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Outflow {
+    /// The edition of this peer's card when the stream began.
+    pub(super) edition: u64,
+    /// The end of what is sent, and whether the last of it was private.
+    pub(super) sent: Position,
+    pub(super) is_private: bool,
+    /// Whether the subscriber reports a reader that is behind. One up to 0.1.3 does not, so all that
+    /// it has not confirmed counts as unread.
+    pub(super) is_reported: bool,
+    /// The bytes that a reader may be behind.
+    pub(super) window: u64,
+    /// What the latest credit has stated. `None`: there was none.
+    progress: Option<Progress>,
+    /// The offsets up to which the application has read, and at which a credit was last asked for.
+    read: u64,
+    asked: u64,
+    /// The publications that the subscriber has reported as lost.
+    lost: u64,
+    /// When the next probe is counted from, and the offset of the last.
+    probed: (Time, u64),
+    /// When it counts as stalled, unless it answers before.
+    pub(super) stalls_at: Option<Time>,
+    pub(super) behind_since: Option<Time>,
+    /// Whether it has been skipped, and has not caught up since. It is not waited for then.
+    pub(super) is_slow: bool,
+}
+
+impl Outflow {
+    pub(super) fn new(edition: u64, epoch: u64) -> Self {
+        let mut outflow = Self::default();
+        (outflow.edition, outflow.sent.epoch) = (edition, epoch);
+        outflow
+    }
+
+    /// Returns the bytes that the application may not have read.
+    pub(super) const fn unconfirmed(&self) -> u64 {
+        self.sent.offset - self.read
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.behind_since.is_none() && self.unconfirmed() < self.allowance()
+    }
+
+    /// Returns whether the subscriber may know of losses that it has not reported.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.is_reported && self.progress.unwrap_or_default().offset < self.sent.offset
+    }
+
+    /// The allowance grows with what is read, so a subscriber that never reads gets little.
+    fn allowance(&self) -> u64 {
+        match self.is_reported {
+            true => (2 * (self.window + self.read)).min(MAX_UNCONFIRMED),
+            false => self.window,
+        }
+    }
+
+    /// Adds publications. Returns their start, and whether they ask for a credit.
+    pub(super) fn send(&mut self, bodies: &[Bytes], now: Time) -> (Position, bool) {
+        let start = self.sent;
+        self.sent = start.after(bodies);
+        let asks = 4 * (self.sent.offset - self.asked) >= self.allowance();
+        if asks {
+            self.asked = self.sent.offset;
+        }
+        if !self.is_reported && !self.has_room() {
+            self.behind_since.get_or_insert(now);
+        }
+        (start, asks)
+    }
+
+    /// Returns whether to probe now: once in a timeout, and more often while the stream is full or
+    /// unanswered.
+    pub(super) fn probe(&mut self, is_stalled: bool, timeout: Duration, now: Time) -> bool {
+        let is_urgent = !self.has_room() || self.stalls_at.is_some();
+        // The batches that ask may be lost, or the window has shrunk and none does.
+        let is_blind = match self.is_reported {
+            true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
+            false => self.asked <= self.read,
+        };
+        if is_blind && !self.has_room() {
+            self.asked = self.sent.offset;
+        } else if now < self.probed.0 + if is_urgent { timeout / 8 } else { timeout } {
+            return false;
+        }
+        self.stalls_at.get_or_insert(now + timeout);
+        // A stalled one is probed only once in a timeout.
+        let from = if is_stalled { now + timeout } else { now };
+        self.probed = (from, self.sent.offset);
+        true
+    }
+
+    /// Waits again for a subscriber that has stalled.
+    pub(super) fn revive(&mut self) {
+        (self.stalls_at, self.probed.0) = (None, Time::ZERO);
+    }
+
+    /// Handles a credit. Returns how many more publications are lost, and how many the subscriber
+    /// has forgotten in a restart before it confirmed them.
+    pub(super) fn on_credit(&mut self, credit: &Batch, now: Time) -> (u64, u64) {
+        let (old, mut new) = (self.progress.unwrap_or_default(), credit.progress);
+        new.offset = new.offset.min(self.sent.offset);
+        new.count = new.count.max(new.first).min(self.sent.count);
+        let read = credit.start.offset.min(self.sent.offset);
+        (self.stalls_at, self.probed.0) = (None, now);
+        // Credits may overtake each other.
+        if new.offset < old.offset || read < self.read && new.offset == old.offset {
+            return (0, 0);
+        }
+        let gap = new.first.min(self.sent.count).saturating_sub(old.count);
+        let (early, forgotten) = match self.progress.replace(new) {
+            None => (gap, 0),
+            Some(_) => (0, gap),
+        };
+        if new.first != old.first {
+            self.lost = 0;
+        }
+        self.read = self.read.max(read);
+        let is_behind = match self.is_reported {
+            true => new.is_behind,
+            false => self.unconfirmed() >= self.window,
+        };
+        self.behind_since = is_behind.then(|| self.behind_since.unwrap_or(now));
+        self.is_slow &= self.unconfirmed() >= self.window / 2;
+        let lost = (credit.start.count.min(self.sent.count)).saturating_sub(self.lost);
+        self.lost += lost;
+        (early + lost, forgotten)
+    }
+}

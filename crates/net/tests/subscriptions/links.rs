@@ -1,0 +1,223 @@
+//! Publications on links that are slow, long or lossy.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use peerglass_core::Rng;
+use peerglass_mail::{Carrier as About, Config, Frame, Tier};
+use peerglass_net::subscriptions::{Publication, Subscribe};
+use peerglass_net::testing::Packet;
+use peerglass_net::{Id, Net, Trouble, World};
+use peerglass_record::Off;
+use test_support::sized;
+
+use super::{DATAGRAM, SECOND, STREAM, Scene};
+
+/// The time and the id of each publication that a subscriber has read.
+type Log = Rc<RefCell<Vec<(Duration, Id)>>>;
+
+impl Scene {
+    /// Starts a contact that reads at once.
+    fn reader(&mut self, name: &str) -> Log {
+        let log = Log::default();
+        let shared = Rc::clone(&log);
+        self.world.start(name, move |net: Net| {
+            let log = Rc::clone(&shared);
+            async move {
+                let all = net.subscribe(">").await.unwrap();
+                while let Some(message) = all.next().await {
+                    let now = net.now().await.unwrap();
+                    log.borrow_mut().push((now, message.id()));
+                }
+            }
+        });
+        self.world.introduce(name, "publisher");
+        self.wait(5);
+        log
+    }
+
+    /// Publishes with a pause after each, and returns how long that took.
+    fn send(&mut self, count: usize, pause: Duration, publication: &Publication) -> Duration {
+        let (publisher, start) = (self.publisher.clone(), self.world.now());
+        let publishing = async {
+            for _ in 0..count {
+                publisher.publish_with(publication.clone()).await.unwrap();
+                if !pause.is_zero() {
+                    publisher.sleep(pause).await;
+                }
+            }
+        };
+        self.world.run_within(SECOND * 600, publishing).unwrap();
+        let took = self.world.now() - start;
+        self.wait(30);
+        took
+    }
+}
+
+fn transient(length: usize) -> Publication {
+    Publication::new("t", vec![0; length]).transient()
+}
+
+#[test]
+fn a_large_publication_leaves_in_rounds_that_fit_a_socket_buffer() {
+    let mut scene = Scene::on(1, DATAGRAM, SECOND / 1_000);
+    let (log, packets) = (scene.reader("bob"), scene.world.capture());
+    scene.send(3, SECOND, &transient(200_000));
+    assert_eq!(log.borrow().len(), 3);
+    let mut sent = packets.take();
+    sent.retain(|it| it.from == "publisher");
+    // This link has no limit, so only what leaves before any answer must fit. Linux buffers 92
+    // datagrams by default.
+    let pictures = sent.chunk_by(|one, next| next.time < one.time + SECOND / 10);
+    let burst = |all: &[Packet]| all.iter().filter(|it| it.time == all[0].time).count();
+    let bursts = Vec::from_iter(pictures.map(burst));
+    assert!(
+        bursts.len() >= 3 && bursts.iter().all(|it| *it < 92),
+        "{bursts:?}"
+    );
+}
+
+#[test]
+fn a_link_is_filled_to_four_fifths_at_any_round_trip() {
+    const RATE: u64 = 1_000_000;
+    let millis = sized(&[100][..], &[2, 20, 100, 300][..]);
+    let kinds = [(DATAGRAM, 2_000), (STREAM, 200_000), (DATAGRAM, 250_000)];
+    for round_trip in millis.iter().copied().map(Duration::from_millis) {
+        for (frame, length) in kinds {
+            let mut scene = Scene::on(2, frame, round_trip);
+            scene.world.set_rate("lan", RATE);
+            let (log, count) = (scene.reader("bob"), sized(3_000_000, 8_000_000) / length);
+            scene.send(count, Duration::ZERO, &transient(length));
+            let log = log.borrow();
+            assert_eq!(log.len(), count);
+            // The first third lets the window grow.
+            let (first, last) = (count / 3 - 1, count - 1);
+            let rate =
+                ((last - first) * length) as f64 / (log[last].0 - log[first].0).as_secs_f64();
+            assert!(
+                rate > 0.8 * RATE as f64,
+                "{round_trip:?}, {length} B: {rate}"
+            );
+        }
+    }
+}
+
+#[test]
+fn loss_at_one_subscriber_costs_it_some_publications_and_the_other_nothing() {
+    for (seed, millis) in (0..sized(1, 8)).zip([5, 80].into_iter().cycle()) {
+        let mut scene = Scene::on(seed, DATAGRAM, Duration::from_millis(millis));
+        let [wire, wifi] = ["wire", "wifi"].map(|name| scene.reader(name));
+        let mut rng = Rng::new(seed);
+        (scene.world)
+            .drop_if(move |it| [&it.from, &it.to].contains(&&"wifi".into()) && rng.unit() < 0.01);
+        let took = scene.send(60, SECOND / 30, &transient(50_000));
+        assert!(took < SECOND * 23 / 10, "seed {seed}: {took:?}");
+        assert_eq!(wire.borrow().len(), 60);
+        let (read, publisher) = (wifi.borrow().len(), scene.publisher.clone());
+        assert!((20..60).contains(&read), "seed {seed}: {read}");
+        assert_eq!(read + scene.missed(&publisher, "lost"), 60);
+    }
+}
+
+#[test]
+fn skip_full_skips_no_reader_that_keeps_up_at_any_round_trip() {
+    for millis in sized(&[50, 600][..], &[1, 10, 50, 200, 600, 3_000][..]) {
+        let mut scene = Scene::on(3, DATAGRAM, Duration::from_millis(*millis));
+        scene.wait(10);
+        let log = scene.reader("bob");
+        scene.wait(20);
+        let count = sized(400, 2_000);
+        scene.send(count, Duration::ZERO, &transient(2_000).skip_full());
+        assert_eq!(log.borrow().len(), count, "{millis} ms");
+    }
+}
+
+#[test]
+fn skip_full_lets_no_slow_link_set_the_pace_of_the_others() {
+    let carriers = ["lan", "radio"].map(|it| About::new(it, Tier::Direct));
+    let mut scene = Scene::of(World::with_carriers(4, carriers.into()));
+    scene.world.set_rate("radio", 20_000);
+    scene.world.open_on("far", &["radio"]);
+    let [near, far] = ["near", "far"].map(|name| scene.reader(name));
+    let took = scene.send(500, SECOND / 100, &transient(4_000).skip_full());
+    assert!(took < SECOND * 6, "{took:?}");
+    assert_eq!(near.borrow().len(), 500);
+    let (read, publisher) = (far.borrow().len(), scene.publisher.clone());
+    assert!(read > 15 && read + scene.missed(&publisher, "skipped") == 500);
+}
+
+#[test]
+fn a_better_path_overtakes_none_that_are_on_their_way() {
+    let relay = About {
+        typical: SECOND / 5,
+        ..About::new("relay", Tier::Relayed)
+    };
+    let carriers = vec![About::new("lan", Tier::Direct), relay];
+    let config = Config {
+        announce: SECOND / 2,
+        ..Config::default()
+    };
+    let mut scene = Scene::of(World::with(8, carriers, config, Box::new(Off)));
+    scene.world.trouble("lan", Trouble::Cut, SECOND * 121 / 2);
+    let (log, packets) = (scene.reader("bob"), scene.world.capture());
+    scene.wait(55);
+    scene.send(100, Duration::ZERO, &transient(20_000));
+    let is_direct = |it: &&Packet| it.carrier == "lan" && it.bytes.len() > 1_000;
+    let direct = packets.take().iter().filter(is_direct).count();
+    assert!((100..1_800).contains(&direct), "{direct} of 2,000 frames");
+    assert_eq!(log.borrow().len(), 100);
+}
+
+/// The queue of a connection holds 1,024 frames, however short they are.
+#[test]
+fn short_publications_on_alternating_topics_do_not_flood_a_connection() {
+    let mut scene = Scene::on(5, STREAM, SECOND / 100);
+    let (log, packets) = (scene.reader("bob"), scene.world.capture());
+    let publisher = scene.publisher.clone();
+    let publishing = async {
+        for number in 0..3_000 {
+            let publication = Publication::new(["a", "b"][number % 2], "x").transient();
+            publisher.publish_with(publication).await.unwrap();
+        }
+    };
+    scene.run(publishing);
+    scene.wait(5);
+    assert_eq!(log.borrow().len(), 3_000);
+    let mut sent = packets.take();
+    sent.retain(|it| matches!(Frame::decode(&it.bytes), Ok(Frame::Part { .. })));
+    let bursts = sent.chunk_by(|one, next| one.time == next.time);
+    assert!(bursts.map(<[_]>::len).all(|frames| frames < 1_024));
+}
+
+#[test]
+fn publications_of_peers_that_start_together_have_different_ids() {
+    let mut scene = Scene::new(6);
+    let (other, log) = (scene.world.open("other"), scene.reader("bob"));
+    scene.world.introduce("other", "bob");
+    for publisher in [scene.publisher.clone(), other] {
+        for _ in 0..10 {
+            scene.run(publisher.publish_with(transient(1))).unwrap();
+        }
+    }
+    scene.wait(5);
+    let ids = BTreeSet::from_iter(log.borrow().iter().map(|it| it.1));
+    assert_eq!(ids.len(), 20);
+}
+
+#[test]
+fn the_first_publication_after_connecting_waits_for_the_subscriptions() {
+    for millis in (0..100).step_by(10) {
+        let mut scene = Scene::on(7, STREAM, SECOND * 3 / 100);
+        scene.world.set_discovery("lan", false);
+        let (publisher, bob) = (scene.publisher.clone(), scene.world.open("bob"));
+        let _orders = scene.subscribe(&bob, Subscribe::new("order").durable("orders"));
+        bob.add(publisher.card());
+        scene
+            .run(publisher.connect(publisher.add(bob.card())))
+            .unwrap();
+        scene.world.run_for(Duration::from_millis(millis));
+        assert_eq!(scene.publish("order", "6"), 1, "after {millis} ms");
+    }
+}
