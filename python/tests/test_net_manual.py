@@ -78,3 +78,36 @@ def test_the_protocols_of_the_guide_are_checked_and_run_on_sockets(tmp_path: Pat
     main = f"async def main():\n{textwrap.indent(real, '    ')}asyncio.run(main())"
     printed = run(tmp_path, "".join(["import asyncio\n", *simulated, main]))
     assert "answered" in printed.splitlines()[-1].split("(")[0].split()
+
+
+CHANGING_NETWORK = """
+import subprocess, sys, time
+from peerglass import net
+
+def ip(*commands):
+    for command in commands:
+        subprocess.run(["ip", *command.split()], check=True)
+
+def await_only(present, absent):
+    for peer in peers:
+        while present not in str(peer.addresses) or absent in str(peer.addresses):
+            time.sleep(0.05)
+
+ip("link add docker0 type veth peer name docker1", "link add eth0 type veth peer name eth1")
+listeners = {"websocket": "0.0.0.0:8008", "libp2p": "/ip4/0.0.0.0/tcp/8009"}
+peers = [
+    net.blocking.open(f"{name}.db", listen=address, transports=[name])
+    for name, address in listeners.items()
+]
+ip("addr add 10.1.0.1/24 dev docker0", "addr add 10.2.0.1/24 dev docker1")
+ip("addr add 10.77.0.1/24 dev eth0")
+ip(*(f"link set {name} up" for name in ("docker0", "docker1", "eth0", "eth1")))
+await_only("10.77.0.1", "10.88.0.1")
+ip("addr del 10.77.0.1/24 dev eth0", "addr add 10.88.0.1/24 dev eth0")
+await_only("10.88.0.1", "10.77.0.1")
+print(peers[0].addresses[0])
+"""
+
+
+def test_a_card_follows_a_network_that_comes_up_late_and_changes(tmp_path: Path) -> None:
+    assert run(tmp_path, CHANGING_NETWORK) == "ws://10.88.0.1:8008\n"

@@ -4,11 +4,13 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::io::ReadBuf;
 use tokio::net::UdpSocket;
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// The largest datagram there is.
 const LARGEST: usize = 65_507;
@@ -133,6 +135,13 @@ impl Interface {
     pub(crate) fn holds(&self, ip: Ipv4Addr) -> bool {
         self.ip & self.mask == ip & self.mask
     }
+}
+
+/// Ticks whenever a transport should check whether the machine has joined or left a network.
+pub(crate) fn interface_checks() -> Interval {
+    let mut checks = interval(Duration::from_secs(5));
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    checks
 }
 
 /// This machine's addresses that have a broadcast address; the loopback's if there is no other.

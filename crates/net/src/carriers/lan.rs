@@ -4,18 +4,15 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use peerglass_mail::{Carrier as About, Tier};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::Interval;
 
 use crate::carrier::{Address, Carrier, Signal};
-use crate::udp::{Interface, Sockets, interfaces};
+use crate::udp::{Interface, Sockets, interface_checks, interfaces};
 
 /// The port that all programs of this kind share.
 const PORT: u16 = 50_998;
-/// How often it is looked whether the machine has joined another network.
-const LOOK: Duration = Duration::from_secs(5);
 
 /// Everybody on the same network.
 #[derive(Debug)]
@@ -42,12 +39,10 @@ impl Lan {
             );
             signals.push_back(Signal::Down(why));
         }
-        let mut look = interval(LOOK);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Ok(Self {
             sockets,
             interfaces: Vec::new(),
-            look,
+            look: interface_checks(),
             signals,
         })
     }

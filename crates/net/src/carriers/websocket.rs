@@ -17,6 +17,7 @@
 //!
 //! A [`covert`] listener hides behind a web site, and admits only the holders of its tickets.
 
+mod addresses;
 pub mod covert;
 mod dial;
 mod keys;
@@ -36,6 +37,7 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
+use self::addresses::Addresses;
 use self::covert::client::Client;
 use self::covert::line::ADDRESS_PREFIX;
 use self::covert::listener::Listener;
@@ -49,7 +51,6 @@ use super::room::Room;
 use super::{overflows, queue};
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
-use crate::udp::interfaces;
 
 /// Frames that may wait for the driver.
 const QUEUE: usize = 1_024;
@@ -99,6 +100,8 @@ pub struct WebSocket {
     listeners: AssertUnwindSafe<Vec<Arc<TcpListener>>>,
     /// Where others can reach this peer, until it was told.
     hints: Option<Vec<String>>,
+    /// `None`: the addresses on the card do not change.
+    addresses: AssertUnwindSafe<Option<Addresses>>,
     signals: VecDeque<Signal>,
     /// Reasons that the driver has not taken yet.
     failures: BTreeMap<Address, DialFailure>,
@@ -132,6 +135,7 @@ impl WebSocket {
             listens: None,
             listeners: AssertUnwindSafe(Vec::new()),
             hints: None,
+            addresses: AssertUnwindSafe(None),
             signals: VecDeque::new(),
             failures: BTreeMap::new(),
             is_down: false,
@@ -150,7 +154,7 @@ impl WebSocket {
         Ok(self)
     }
 
-    /// Listens too. This machine's addresses stand on the card then, unless others are
+    /// Listens too. The card then follows this machine's addresses, unless another is
     /// [announced](Self::announce).
     ///
     /// # Errors
@@ -159,8 +163,11 @@ impl WebSocket {
     pub async fn listen(mut self, address: SocketAddr) -> Result<Self, ListenError> {
         let (listener, bound) = self.bind(address).await?;
         tokio::spawn(link::accept(listener, self.shared.clone()));
-        let hints = hints(bound).map_err(|source| ListenError { address, source })?;
-        self.hints.get_or_insert(hints);
+        if self.hints.is_none() {
+            let hints = addresses::of(bound).map_err(|source| ListenError { address, source })?;
+            *self.addresses = Addresses::follow(bound, &hints);
+            self.hints = Some(hints);
+        }
         Ok(self)
     }
 
@@ -206,6 +213,7 @@ impl WebSocket {
     #[must_use]
     pub fn announce(mut self, address: impl Into<String>) -> Self {
         self.hints = Some(vec![address.into()]);
+        *self.addresses = None;
         self
     }
 
@@ -321,18 +329,6 @@ impl WebSocket {
     }
 }
 
-/// The addresses of this machine under which others reach a listener.
-fn hints(bound: SocketAddr) -> io::Result<Vec<String>> {
-    if !bound.ip().is_unspecified() {
-        return Ok(vec![format!("ws://{bound}")]);
-    }
-    let all = interfaces()?;
-    let all = all
-        .iter()
-        .map(|one| format!("ws://{}:{}", one.ip, bound.port()));
-    Ok(all.take(2).collect())
-}
-
 impl Carrier for WebSocket {
     fn about(&self) -> About {
         About {
@@ -344,7 +340,8 @@ impl Carrier for WebSocket {
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
-        if let Some(mut hints) = self.hints.take() {
+        let hints = self.hints.take();
+        if let Some(mut hints) = hints.or_else(|| self.addresses.as_mut()?.poll_change(cx)) {
             hints.retain(|_| !self.is_hidden);
             return Poll::Ready(Signal::Hints(hints));
         }
