@@ -73,11 +73,14 @@ impl Queues {
     /// Returns whether an item has no reader, although its topic has one of another kind.
     pub(crate) fn is_misdirected(&self, kind: Kind, topic: &str, has_subscriber: bool) -> bool {
         let state = self.lock();
-        let mut kinds =
-            (state.routed.keys()).filter_map(|it| (it.topic == topic).then_some(it.kind));
+        let has_reader = |kind| {
+            let topic = topic.to_owned();
+            state.routed.contains_key(&Route { kind, topic })
+        };
+        let kinds = [Kind::Message, Kind::Request, Kind::Broadcast];
         !state.reads_unrouted
-            && (has_subscriber || kinds.clone().next().is_some())
-            && kinds.all(|it| it != kind)
+            && !has_reader(kind)
+            && (has_subscriber || kinds.into_iter().any(has_reader))
     }
 
     /// Ends each stream once it has been read to the end.
