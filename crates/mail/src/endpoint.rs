@@ -116,9 +116,7 @@ impl Endpoint {
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         self.stack().services().withdraw(cx);
-        self.stack()
-            .subscriptions()
-            .close_subscriptions(|_| true, cx);
+        self.stack().subscriptions().close(cx);
         self.with_mail(cx, Mail::leave);
         self.stack().gateways().close(cx);
     }

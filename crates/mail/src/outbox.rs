@@ -87,6 +87,8 @@ pub(crate) struct Outbox {
     /// Messages that are not over, and their bytes.
     open: usize,
     bytes: usize,
+    /// The number of those that this peer's application has sent or published.
+    own: usize,
     /// Of those, bytes that are held for others.
     held: usize,
     /// The same bytes by receiver.
@@ -161,6 +163,11 @@ impl Outbox {
         self.open
     }
 
+    /// Returns the number of open messages, without those that are forwarded for others.
+    pub(crate) fn own(&self) -> usize {
+        self.own
+    }
+
     /// Returns the number of messages that are over and still remembered.
     pub(crate) fn finished(&self) -> usize {
         self.drafts.len() - self.open
@@ -231,12 +238,14 @@ impl Outbox {
         );
         if is_more {
             self.open += 1;
+            self.own += usize::from(draft.kind == Kind::Own);
             self.bytes += length;
             self.held += held;
             *each += length;
             shared.inspect(|row| self.bodies.retain(*row));
         } else {
             self.open -= 1;
+            self.own -= usize::from(draft.kind == Kind::Own);
             self.bytes -= length;
             self.held -= held;
             *each -= length;

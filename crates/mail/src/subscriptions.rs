@@ -19,8 +19,11 @@
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
 //! | `jobs`, `slots` | the two ends of a work queue |
+//! | `account`, `closing` | counting and logging what is dropped; `drain` and `close` |
 //! | `transient`, `streams` | the two ends of publications that are not stored |
 
+mod account;
+mod closing;
 mod commands;
 mod error;
 mod exchange;
@@ -42,6 +45,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use peerglass_core::{Cx, Operation, Saved, Time};
 
+use self::account::{Account, Miss};
 pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
 pub use self::error::{TopicError, TopicErrorKind};
 pub use self::streams::cost;
@@ -52,12 +56,9 @@ use crate::keys::Public;
 use crate::layer;
 use crate::mail::Mail;
 use crate::paging::{Body, Place};
-use crate::parcel::{Id, Refusal};
+use crate::parcel::Refusal;
 use crate::sample::Sample;
 use crate::talk::{State, Tag};
-
-/// The most warnings between two announcements.
-const MAX_WARNINGS: usize = 16;
 
 /// A subscription and its peer. At a subscriber, the peer is a publisher.
 type Member = (Public, u64);
@@ -87,12 +88,11 @@ pub(crate) struct Subscriptions {
     /// Whether this peer has published since its start, other than privately.
     has_published: bool,
     turns: publishing::Turns,
-    /// How many copies did not reach a subscription, by reason.
-    missed: BTreeMap<&'static str, u64>,
+    account: Account,
+    /// The calls that wait until nothing is left to deliver.
+    draining: Vec<Tag>,
     /// How many publications have arrived for this peer's subscriptions.
     received: u64,
-    /// The reasons and topics of the warnings since the last announcement.
-    warned: BTreeSet<(&'static str, String)>,
     jobs: jobs::Jobs,
     slots: slots::Slots,
     outgoing: transient::Outgoing,
@@ -134,11 +134,7 @@ impl Subscriptions {
             help,
             self.received as f64,
         ));
-        let help = "Publications that were refused, or did not reach a subscription";
-        for (reason, count) in &self.missed {
-            let sample = Sample::counter("publications_missed", help, *count as f64);
-            samples.push(sample.with("reason", *reason));
-        }
+        self.account.sample(samples);
     }
 
     /// Returns whether lists are exchanged with each new contact.
@@ -146,31 +142,47 @@ impl Subscriptions {
         self.own.has_subscribed || self.has_published
     }
 
-    fn note_missed<P: Host>(&mut self, reason: &'static str, count: usize, cx: &mut Cx<'_, P>) {
-        if count == 0 {
-            return;
+    /// Counts and logs publications that have missed a subscription. `topic` is empty if unknown.
+    fn note_missed<P: Host>(&mut self, miss: Miss, topic: &str, count: usize, cx: &mut Cx<'_, P>) {
+        if record_missed(miss, count, cx) && self.account.add(miss, false, topic, count as u64) {
+            cx.emit(P::notice(account::line(miss, topic, count as u64)));
         }
-        let total = self.missed.entry(reason).or_default();
-        *total = total.saturating_add(count as u64);
-        let (protocol, number) = ("mail", 0);
-        cx.step(Operation { protocol, number }, |step| {
-            let step = step.named("publication_missed").with("reason", reason);
-            step.with("count", count)
-        });
     }
 
-    /// Warns the application, once for each reason and topic between two announcements.
-    fn warn<P: Host>(
+    /// Does the same with a warning, for what is probably a mistake of the application.
+    fn warn_missed<P: Host>(
         &mut self,
-        reason: &'static str,
+        miss: Miss,
         topic: &str,
+        count: usize,
         cx: &mut Cx<'_, P>,
         text: impl FnOnce() -> String,
     ) {
-        if self.warned.len() < MAX_WARNINGS && self.warned.insert((reason, topic.to_owned())) {
-            cx.emit(P::warning(text()));
+        if record_missed(miss, count, cx) && self.account.add(miss, true, topic, count as u64) {
+            let reason = miss.name();
+            let text = format!("{} (reason={reason} count={count})", text());
+            cx.emit(P::warning(text));
         }
     }
+
+    /// Logs the counts that have had no line yet.
+    fn log_missed<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
+        for line in self.account.take_lines() {
+            cx.emit(P::notice(line));
+        }
+    }
+}
+
+/// Writes the record of missed publications, and returns whether there are any.
+fn record_missed<P: Host>(miss: Miss, count: usize, cx: &mut Cx<'_, P>) -> bool {
+    if count > 0 {
+        let (protocol, number) = ("mail", 0);
+        cx.step(Operation { protocol, number }, |step| {
+            let step = step.named("publication_missed").with("reason", miss.name());
+            step.with("count", count)
+        });
+    }
+    count > 0
 }
 
 /// What this layer needs from the protocol that hosts it.
@@ -178,6 +190,7 @@ pub(crate) trait Host: layer::Host<Subscriptions> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;
     fn warning(text: String) -> Self::Event;
+    fn notice(text: String) -> Self::Event;
 }
 
 type Layer<'a, P> = layer::Layer<'a, Subscriptions, P>;
@@ -203,6 +216,7 @@ impl<P: Host> Layer<'_, P> {
             }
             Request::Read(receipt) => self.on_read(receipt, cx),
             Request::Begun(number) => self.state.slots.begin(number),
+            Request::Drain => self.state.draining.push(tag),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
         }
         self.resume_waiting(cx);
@@ -219,7 +233,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Does the periodic work, at the start and at each announcement.
     pub(crate) fn review(&mut self, cx: &mut Cx<'_, P>) {
-        self.state.warned.clear();
+        self.state.log_missed(cx);
         self.review_streams();
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
@@ -233,11 +247,13 @@ impl<P: Host> Layer<'_, P> {
     pub(crate) fn after_input(&mut self, cx: &mut Cx<'_, P>) {
         self.admit_publications(cx);
         self.dispatch_jobs(cx);
+        self.check_drained(cx);
     }
 
     pub(crate) fn abandon(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         self.state.subscribing.retain(|it| it.0 != tag);
         self.state.publishing.retain(|it| it.0 != tag);
+        self.state.draining.retain(|it| *it != tag);
         self.state.waiting.remove(tag);
         self.state.outgoing.abandon(tag);
         self.close_subscriptions(|reader| reader == tag, cx);
@@ -258,29 +274,30 @@ impl<P: Host> Layer<'_, P> {
                 let mut own = self.state.own.interests();
                 headers.has_subscriber = own.any(|it| pattern::matches(&it.pattern, &letter.topic));
             }
-            crate::Event::Progress { to, id, state } => self.note_progress(to, id, state, cx),
+            crate::Event::Progress { to, state, .. } => self.note_progress(to, state, cx),
             _ => {}
         }
         Some((event, headers))
     }
 
     /// Counts the copies that have failed, because no caller watches them.
-    fn note_progress(&mut self, to: Public, id: Id, state: State, cx: &mut Cx<'_, P>) {
-        let reason = match state {
-            State::Delivered => return self.state.links.heard(to, cx.now()),
-            State::Expired => "expired",
-            State::Refused(Refusal::TooLong) => "too_long",
-            _ => return,
-        };
-        let message = self.mail.outbox().by_id(to, id);
-        if message.is_some_and(|it| it.headers.plain_copy().is_some()) {
-            self.state.note_missed(reason, 1, cx);
+    fn note_progress(&mut self, to: Public, state: State, cx: &mut Cx<'_, P>) {
+        if state == State::Delivered {
+            self.state.links.heard(to, cx.now());
+        }
+        for (topic, state) in self.mail.upcalls.take_failed_copies() {
+            let miss = match state {
+                State::Expired => Miss::Expired,
+                State::Refused(Refusal::TooLong) => Miss::TooLong,
+                State::Refused(_) => Miss::Refused,
+                _ => Miss::Ended,
+            };
+            self.state.note_missed(miss, &topic, 1, cx);
         }
     }
 
     fn note_misdirected(&mut self, topic: &str, cx: &mut Cx<'_, P>) {
-        self.state.note_missed("misdirected", 1, cx);
-        self.state.warn("misdirected", topic, cx, || {
+        self.state.warn_missed(Miss::Misdirected, topic, 1, cx, || {
             format!(
                 "an item on {topic:?} waits unread, because this peer receives only another kind on \
                  that topic: a subscription gets what is published, and a handler what is sent"

@@ -27,6 +27,9 @@ type Answered = Result<Answer, (Option<Id>, Unanswered)>;
 /// What a message is told to whoever sent it.
 pub(crate) type Watched = (Id, watch::Receiver<State>);
 
+/// Takes the level of a line, `warning` or `info`, and its text.
+pub(crate) type LogHook = fn(&str, &str);
+
 /// Something that a caller wants.
 #[derive(Debug)]
 pub(crate) enum Call {
@@ -83,10 +86,8 @@ pub(crate) enum Call {
     },
     /// Another batch of transient publications is queued.
     Batch(Tag),
-    /// Passes warnings to this function too.
-    OnWarning(fn(&str)),
-    /// Logs a warning.
-    Warn(String),
+    /// Passes warnings and notices to this function too.
+    OnLog(LogHook),
     /// Ends the peer.
     Stop,
 }
@@ -115,7 +116,7 @@ pub(crate) struct Desk {
     batches: Arc<Batches>,
     /// The batches that the endpoint has not sent yet.
     taken: BTreeMap<Tag, Taken>,
-    on_warning: fn(&str),
+    on_log: LogHook,
     key: Public,
     card: watch::Sender<Card>,
     tags: u64,
@@ -161,7 +162,7 @@ impl Desk {
         let desk = Self {
             batches: Arc::clone(&batches),
             taken: BTreeMap::new(),
-            on_warning: |_| (),
+            on_log: |_, _| (),
             calls: calls.downgrade(),
             queues: Arc::downgrade(&queues),
             key,
@@ -270,12 +271,8 @@ impl Desk {
                 let request = subscriptions::Request::Publish(publish).into();
                 return Wanted::Command(endpoint::Command::Request(tag, request));
             }
-            Call::OnWarning(hook) => {
-                self.on_warning = hook;
-                return Wanted::Nothing;
-            }
-            Call::Warn(text) => {
-                self.tell(endpoint::Event::Warning(text));
+            Call::OnLog(hook) => {
+                self.on_log = hook;
                 return Wanted::Nothing;
             }
             Call::Stop => return Wanted::Stop,
@@ -302,7 +299,11 @@ impl Desk {
             }
             endpoint::Event::Warning(text) => {
                 tracing::warn!(target: TARGET, peer = %self.key.short(), "{text}");
-                (self.on_warning)(&text);
+                (self.on_log)("warning", &text);
+            }
+            endpoint::Event::Notice(text) => {
+                tracing::info!(target: TARGET, peer = %self.key.short(), "{text}");
+                (self.on_log)("info", &text);
             }
             _ => {}
         }

@@ -91,7 +91,7 @@ pub use message::{
     Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Redelivery, Stranger,
 };
 pub use net::{
-    Answer, AskError, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,
+    Answer, AskError, Drained, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,
     TimeoutError, Undelivered,
 };
 pub use payload::Payload;

@@ -1,6 +1,7 @@
 //! [`Net`]: the messaging API for applications.
 
 mod close;
+mod drain;
 mod request;
 mod waiting;
 
@@ -16,6 +17,7 @@ use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswe
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
+pub use self::drain::Drained;
 pub use self::request::{Answer, Request, RequestError};
 use crate::carriers::covert::Covert;
 use crate::connect::Problems;
@@ -194,11 +196,12 @@ impl Net {
         }
     }
 
-    /// Passes this peer's warnings to `hook` too, besides `tracing`. It runs on the driver's task.
+    /// Passes the level and the text of this peer's warnings and notices to `hook` too, besides
+    /// `tracing`. It runs on the driver's task.
     #[doc(hidden)]
-    pub fn on_warning(&self, hook: fn(&str)) {
+    pub fn on_log(&self, hook: fn(&str, &str)) {
         // A peer that has stopped has none.
-        let _ = self.calls.send(Call::OnWarning(hook));
+        let _ = self.calls.send(Call::OnLog(hook));
     }
 
     /// Returns this peer's card: the signed contact record that others need to send to it.

@@ -83,16 +83,16 @@ pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
         // An exception of a logging handler has no caller to go to.
-        net.on_warning(|text| crate::call::call_back(|py| drop(log_warning(py, text))));
+        net.on_log(|level, text| crate::call::call_back(|py| drop(log(py, level, text))));
         Self(net, executor)
     }
 }
 
-fn log_warning(py: Python<'_>, text: &str) -> PyResult<()> {
+fn log(py: Python<'_>, level: &str, text: &str) -> PyResult<()> {
     let logger = py
         .import("logging")?
         .call_method1("getLogger", ("peerglass.net",))?;
-    logger.call_method1("warning", ("%s", text)).map(drop)
+    logger.call_method1(level, ("%s", text)).map(drop)
 }
 
 #[pymethods]
@@ -261,6 +261,15 @@ impl NetPeer {
         self.1.spawn(done, async move {
             let metrics = net.metrics().await;
             metrics.map_err(|why| raise("count", &why))
+        })
+    }
+
+    /// Gives the number of missed publications by reason, when nothing is left to deliver.
+    fn drain(&self, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn_in_order(done, async move {
+            let drained = net.drain().await.map_err(|why| raise("drain", &why))?;
+            Ok(drained.missed().clone())
         })
     }
 

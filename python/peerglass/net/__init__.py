@@ -30,6 +30,7 @@ from peerglass.net._discovery import Discovery
 from peerglass.net._gateways import Allow, Route
 from peerglass.net._items import (
     Broadcast,
+    Drained,
     Message,
     Person,
     Priority,
@@ -73,6 +74,7 @@ __all__ = [
     "DataRefused",
     "Decrypted",
     "Discovery",
+    "Drained",
     "Exhausted",
     "Exported",
     "Format",

@@ -201,6 +201,14 @@ class Person:
     """The number of undelivered messages to the contact."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class Drained:
+    """The result of `Net.drain`."""
+
+    missed: dict[str, int]
+    """How many publications the peer has dropped since its start, by reason. Empty if none."""
+
+
 class Unanswered(PeerglassError):
     """A request got no response."""
 

@@ -18,6 +18,7 @@ from peerglass.net._credits import _Credits
 from peerglass.net._gateways import _Gateways
 from peerglass.net._items import (
     Broadcast,
+    Drained,
     Message,
     Person,
     Priority,
@@ -57,13 +58,37 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
         """Stops the peer, and returns when its file is free. Leaving `async with` calls this.
 
         Contacts that are online first get up to two seconds to receive what was sent to them, or
-        two round trips of the slowest transport, at most 30 seconds. In a forked child, it does
-        nothing.
+        two round trips of the slowest transport, at most 30 seconds. Call `drain` first to wait for
+        everything. In a forked child, it does nothing.
         """
         if self._owner.is_forked:
             return
         self._warn_if_never_run()
         await _result(self._peer.close)
+
+    async def drain(self, timeout: Duration | None = None) -> Drained:
+        """Waits until everything that was sent or published is delivered, finished or dropped.
+
+        That covers the outbox, the jobs of work queues and publications with `durable=False`, also
+        those that other tasks add meanwhile. A message for a contact that is offline waits until it
+        expires. Raises `TimeoutError` after `timeout` seconds; delivery continues.
+        """
+        seconds = _seconds(timeout)
+        draining = asyncio.ensure_future(_result(self._peer.drain))
+        try:
+            await asyncio.wait([draining], timeout=seconds)
+            if not draining.done():
+                # The peer answers in order, so this gives a peer that is drained time to say so.
+                await _result(self._peer.people)
+                await asyncio.sleep(0)
+            if draining.done():
+                return Drained(missed=draining.result())
+        finally:
+            draining.cancel()
+        raise TimeoutError(
+            f"messages or jobs still wait after {seconds} s: call `drain` again, or close the peer "
+            "to leave the stored ones for its next start"
+        )
 
     @property
     def card(self) -> str:

@@ -206,6 +206,7 @@ class Net(_Source[Message | Question | Broadcast | Stranger]):
     people = _forward(_peer.Net.people)
     request = _forward(_peer.Net.request)
     broadcast = _forward(_peer.Net.broadcast)
+    drain = _forward(_peer.Net.drain)
     metrics = _forward(_peer.Net.metrics)
     run = _forward(_peer.Net.run)
     connect = _forward(_peer.Net.connect)

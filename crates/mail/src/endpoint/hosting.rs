@@ -50,6 +50,10 @@ impl subscriptions::Host for Endpoint {
     fn warning(text: String) -> Event {
         Event::Warning(text)
     }
+
+    fn notice(text: String) -> Event {
+        Event::Notice(text)
+    }
 }
 
 impl gateways::Host for Endpoint {

@@ -42,6 +42,8 @@ pub enum Event {
     Reply(Tag, Reply),
     /// Something that is probably a mistake of the application, with its remedy.
     Warning(String),
+    /// A line for the application's log that needs no attention.
+    Notice(String),
 }
 
 /// A request, by layer.
@@ -151,6 +153,7 @@ impl Describe for Event {
             Self::Mail(inner, _) => inner.name(),
             Self::Reply(_, inner) => inner.name(),
             Self::Warning(_) => "warning",
+            Self::Notice(_) => "notice",
         }
     }
 
@@ -161,7 +164,7 @@ impl Describe for Event {
                 describe_headers(inner, headers, fields);
             }
             Self::Reply(_, inner) => inner.fields(fields),
-            Self::Warning(text) => fields.add("text", text.as_str()),
+            Self::Warning(text) | Self::Notice(text) => fields.add("text", text.as_str()),
         }
     }
 }

@@ -70,6 +70,10 @@ impl Admission {
         samples.push(Sample::gauge("sends_waiting", help, count as f64));
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.sends.is_empty()
+    }
+
     pub(crate) fn has_any(&self, to: Public) -> bool {
         self.head(to).is_some()
     }

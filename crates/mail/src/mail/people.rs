@@ -484,6 +484,7 @@ impl Mail {
                 let state = crate::talk::State::Cancelled;
                 let (to, id) = (draft.to, draft.id);
                 if draft.kind == Kind::Own {
+                    self.upcalls.failed(&draft, state);
                     cx.emit(Event::Progress { to, id, state });
                     self.take_back(to, id, cx);
                 }

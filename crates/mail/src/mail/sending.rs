@@ -412,6 +412,9 @@ impl Mail {
         };
         let (to, id, kind, about) = (draft.to, draft.id, draft.kind, draft.about);
         let priority = draft.headers.priority;
+        if matches!(state, State::Expired | State::Refused(_)) {
+            self.upcalls.failed(draft, state);
+        }
         if state == State::Delivered && !draft.is_remembered {
             self.forget_draft(number, cx);
         } else if let Some(row) = row {

@@ -10,8 +10,9 @@ use super::Mail;
 use super::control::Control;
 use crate::headers::Headers;
 use crate::keys::Public;
+use crate::outbox::Draft;
 use crate::parcel::Id;
-use crate::talk::Event;
+use crate::talk::{Event, State};
 
 /// What has happened since the endpoint last asked.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +25,7 @@ pub(crate) struct Upcalls {
     headers: Vec<Headers>,
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,
+    failed_copies: Vec<(String, State)>,
 }
 
 impl Upcalls {
@@ -44,6 +46,19 @@ impl Upcalls {
     /// Notes that a silent contact has been heard, or that a contact has become trusted.
     pub(super) fn reachable(&mut self, who: Public) {
         self.reachable.extend(self.is_enabled.then_some(who));
+    }
+
+    /// Notes that a message has ended undelivered, if it is a copy of a publication. The outbox
+    /// may have forgotten it by the time that its event is handled.
+    pub(super) fn failed(&mut self, draft: &Draft, state: State) {
+        if self.is_enabled && draft.headers.plain_copy().is_some() {
+            self.failed_copies.push((draft.topic.clone(), state));
+        }
+    }
+
+    /// Removes and returns the topics and final states of those copies.
+    pub(crate) fn take_failed_copies(&mut self) -> Vec<(String, State)> {
+        take(&mut self.failed_copies)
     }
 
     /// Removes and returns the headers of events, the control items and the reachable contacts.

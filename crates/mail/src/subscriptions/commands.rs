@@ -1,6 +1,7 @@
 //! The requests and replies of the subscriptions layer.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use peerglass_core::{Describe, Fields};
@@ -168,6 +169,8 @@ pub enum Request {
     Begun(u64),
     /// The application has only another kind of receiver for an item on this topic.
     Misdirected(String),
+    /// Waits until no message, job or publication is left: [`Reply::Drained`].
+    Drain,
 }
 
 /// What the application is told.
@@ -186,6 +189,8 @@ pub enum Reply {
     Published(Result<usize, TopicError>),
     /// Messages for the subscription that are not in the inbox.
     Transient(Delivery),
+    /// Nothing is left. It has the number of missed publications since the start, by reason.
+    Drained(BTreeMap<&'static str, u64>),
 }
 
 impl Describe for Request {
@@ -197,6 +202,7 @@ impl Describe for Request {
             Self::Read(_) => "read",
             Self::Begun(_) => "begun",
             Self::Misdirected(_) => "misdirected",
+            Self::Drain => "drain",
         }
     }
 
@@ -208,6 +214,7 @@ impl Describe for Request {
             Self::Read(receipt) => fields.add("count", receipt.count),
             Self::Begun(number) => fields.add("number", *number),
             Self::Misdirected(topic) => fields.add("topic", topic.as_str()),
+            Self::Drain => {}
         }
     }
 }
@@ -221,6 +228,7 @@ impl Describe for Reply {
             Self::Unsubscribed(_) => "unsubscribed",
             Self::Published(_) => "published",
             Self::Transient(_) => "publications",
+            Self::Drained(_) => "drained",
         }
     }
 

@@ -20,6 +20,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
+use super::account::Miss;
 use super::wire::{Interest, Notice, Version};
 use super::{Host, Layer, Timer};
 use crate::keys::Public;
@@ -246,7 +247,7 @@ impl<P: Host> Layer<'_, P> {
             self.send_list(who, !is_settled, is_private, cx);
         }
         if has_list {
-            self.cancel_copies(who, |_| true, "ended", cx);
+            self.cancel_copies(who, |_| true, Miss::Ended, cx);
             self.hurry_workers(who, cx);
         }
         self.state.links.watch(who, cx);
@@ -359,7 +360,7 @@ impl<P: Host> Layer<'_, P> {
             (link.has_lapsed, link.is_current) = (true, false);
             link.save(who, cx);
         }
-        self.cancel_copies(who, |it| it.is_durable, "lapsed", cx);
+        self.cancel_copies(who, |it| it.is_durable, Miss::Lapsed, cx);
     }
 
     /// Cancels the copies for a contact, except those for the listed subscriptions that it `keeps`.
@@ -367,14 +368,15 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         who: Public,
         keeps: fn(&Interest) -> bool,
-        reason: &'static str,
+        miss: Miss,
         cx: &mut Cx<'_, P>,
     ) {
         let link = self.state.links.entry(who);
         let is_kept = |id| link.list.iter().any(|it| it.id == id && keeps(it));
         let copies = self.mail.waiting_copies(who).filter(|it| !is_kept(it.1));
         for (number, _) in Vec::from_iter(copies) {
-            self.state.note_missed(reason, 1, cx);
+            let topic = self.mail.outbox().get(number).map_or("", |it| &it.topic);
+            self.state.note_missed(miss, topic, 1, cx);
             self.with_mail(cx, |mail, cx| mail.advance(number, State::Cancelled, cx));
         }
     }

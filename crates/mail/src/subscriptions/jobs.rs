@@ -21,6 +21,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time};
 
 use self::job::{Job, Lease, Table};
+use super::account::Miss;
 use super::slots::{Outcome, Report};
 use super::wire::Interest;
 use super::{Host, Layer, Member, Publish, Timer, pattern};
@@ -88,6 +89,10 @@ impl Jobs {
 
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
         self.table.sample(samples);
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.table.len()
     }
 
     pub(super) fn bodies(&self) -> impl Iterator<Item = (&Body, Place)> {
@@ -286,26 +291,27 @@ impl<P: Host> Layer<'_, P> {
     fn end_if_hopeless(&mut self, number: u64, cx: &mut Cx<'_, P>) -> bool {
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
         let (me, job) = (self.mail.identity.key(), self.state.jobs.table.get(number));
-        let reason = match job {
-            Some(job) if job.until <= date => "expired",
+        match job {
+            Some(job) if job.until <= date => {
+                let topic = job.topic.clone();
+                self.state.note_missed(Miss::Expired, &topic, 1, cx);
+            }
             Some(job)
                 if job.failures >= MAX_FAILURES
                     && self.mail.has_room(me, job.length(), cx.config()) =>
             {
                 let job = job.clone();
                 self.bury(job, cx);
-                "dead_letter"
             }
             _ => return false,
-        };
+        }
         self.state.jobs.table.remove(number, cx);
-        self.state.note_missed(reason, 1, cx);
         true
     }
 
     fn bury(&mut self, job: Job, cx: &mut Cx<'_, P>) {
         let (me, Job { topic, group, .. }) = (self.mail.identity.key(), &job);
-        self.state.warn("dead_letter", topic, cx, || {
+        self.state.warn_missed(Miss::DeadLetter, topic, 1, cx, || {
             format!(
                 "workers of the queue group {group:?} have lost a job on {topic:?} {MAX_FAILURES} \
                  times: it is now in this peer's inbox, on the topic {DEAD_LETTERS:?}"

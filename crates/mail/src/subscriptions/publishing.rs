@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::Cx;
 
+use super::account::Miss;
 use super::streams::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::wire::Interest;
@@ -90,7 +91,8 @@ impl<P: Host> Layer<'_, P> {
                 return waiting.insert(members.clone(), tag, call);
             }
             Some((who, _)) if !publish.skips_full => {
-                self.state.note_missed("refused", 1, cx);
+                self.state
+                    .note_missed(Miss::Refused, &publish.draft.topic, 1, cx);
                 Err(no_room(&publish.draft.topic, *who))
             }
             _ => Ok(self.apply_plan(plan, publish, cx)),
@@ -99,7 +101,7 @@ impl<P: Host> Layer<'_, P> {
         reply(tag, Reply::Published(result), cx);
     }
 
-    /// Counts the subscribers that a publication may have missed, and warns if it had no other.
+    /// Counts a publication that has left out a visitor or has reached no subscriber.
     pub(super) fn note_omissions(
         &mut self,
         publish: &Publish,
@@ -108,29 +110,28 @@ impl<P: Host> Layer<'_, P> {
         cx: &mut Cx<'_, P>,
     ) {
         let (topic, count) = (&publish.draft.topic, publish.transient.len().max(1));
-        let unknown = || self.state.links.unknown().find(|it| !self.is_visitor(*it));
-        let (unknown, layer) = (is_unheard.then(unknown).flatten(), &mut *self.state);
-        if omits_visitor {
-            layer.note_missed("visitor", count, cx);
+        if !is_unheard {
+            let omitted = if omits_visitor { count } else { 0 };
+            return self.state.note_missed(Miss::Visitor, topic, omitted, cx);
         }
-        if omits_visitor && is_unheard {
-            layer.warn("visitor", topic, cx, || {
-                format!(
-                    "a publication to {topic:?} has reached no subscriber, because only visitors \
-                     subscribe to it: publish it with `public`, or `add` them as contacts"
-                )
-            });
-        }
-        if let Some(who) = unknown {
-            layer.note_missed("unknown", count, cx);
-            layer.warn("unknown", topic, cx, || {
-                format!(
-                    "a publication to {topic:?} has reached no subscriber, and the contact {} has \
-                     never stated its subscriptions: publish again when it is online, or use `send`",
-                    who.short()
-                )
-            });
-        }
+        let unknown = self.state.links.unknown().find(|it| !self.is_visitor(*it));
+        let (miss, why) = if omits_visitor {
+            let why = "because only visitors subscribe to it: publish it with `public`, or `add` \
+                       them as contacts";
+            (Miss::Visitor, why.to_owned())
+        } else if let Some(who) = unknown {
+            let why = format!(
+                "and the contact {} has never stated its subscriptions: publish again when it is \
+                 online, or use `send`",
+                who.short()
+            );
+            (Miss::Unknown, why)
+        } else {
+            return self.state.note_missed(Miss::NoSubscriber, topic, count, cx);
+        };
+        self.state.warn_missed(miss, topic, count, cx, || {
+            format!("a publication to {topic:?} has reached no subscriber, {why}")
+        });
     }
 
     /// Returns the subscriptions of this peer and of its contacts.
@@ -303,10 +304,12 @@ impl<P: Host> Layer<'_, P> {
                 None => self.save_copy(target, publish, shared, cx),
             }
         }
-        self.state.note_missed("skipped", plan.full.len(), cx);
+        let topic = &publish.draft.topic;
+        self.state
+            .note_missed(Miss::Skipped, topic, plan.full.len(), cx);
         // Last, because it admits waiting sends, which could take the reserved room.
         for who in plan.lapsing {
-            self.state.note_missed("lapsed", 1, cx);
+            self.state.note_missed(Miss::Lapsed, topic, 1, cx);
             self.lapse(who, cx);
         }
         plan.chosen.len() + plan.repeated

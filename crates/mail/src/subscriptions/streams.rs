@@ -11,6 +11,7 @@ use bytes::Bytes;
 use peerglass_core::Cx;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
+use super::account::Miss;
 use super::commands::{Delivery, Receipt};
 use super::wire::Version;
 use super::{Host, Layer, Member, Reply, pattern, reply};
@@ -143,7 +144,7 @@ impl<P: Host> Layer<'_, P> {
             stream.unread = (stream.unread.0 + bytes, stream.unread.1 + count);
             layer.received += count as u64;
         }
-        layer.note_missed("lost", lost as usize, cx);
+        layer.note_missed(Miss::Lost, "", lost as usize, cx);
         match reader {
             Some((tag, _)) => reply(
                 tag,

@@ -5,6 +5,7 @@
 
 use peerglass_core::Cx;
 
+use super::account::Miss;
 use super::{Host, Layer, Reply, Subscribe, TopicError, pattern, reply};
 use crate::headers::Headers;
 use crate::talk::{Command, Letter, Tag};
@@ -41,7 +42,7 @@ impl<P: Host> Layer<'_, P> {
         let entry = headers.subscription.and_then(|id| own.get(id));
         let entry = entry.filter(|it| pattern::matches(&it.interest.pattern, &letter.topic));
         let Some((id, reader)) = entry.map(|it| (it.interest.id, it.reader)) else {
-            return self.discard_copy(letter.number, cx);
+            return self.discard_copy(&letter, cx);
         };
         if headers.is_job() && !self.hold_job(id, &letter, &headers, cx) {
             return;
@@ -90,13 +91,14 @@ impl<P: Host> Layer<'_, P> {
         // They are not lost, because their publishers give them to another member.
         self.release_jobs(cx);
         for (letter, _) in self.mail.received_copies(id, false) {
-            self.discard_copy(letter.number, cx);
+            self.discard_copy(&letter, cx);
         }
     }
 
-    fn discard_copy(&mut self, number: u64, cx: &mut Cx<'_, P>) {
-        self.state.note_missed("unsubscribed", 1, cx);
-        self.remove_received(number, cx);
+    fn discard_copy(&mut self, letter: &Letter, cx: &mut Cx<'_, P>) {
+        self.state
+            .note_missed(Miss::Unsubscribed, &letter.topic, 1, cx);
+        self.remove_received(letter.number, cx);
     }
 
     /// Removes a message from the inbox, without counting or reporting it.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
+use super::account::Miss;
 use super::publishing::Target;
 use super::streams::{Batch, Position, cost};
 use super::waiting::Call;
@@ -113,6 +114,15 @@ impl Outgoing {
             .sum()
     }
 
+    /// Returns the publications that have not left, as topics with counts for each audience.
+    /// `drain` waits for them, and `close` counts them as dropped.
+    pub(super) fn unsent(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.waiting.iter().map(|Pending { call, owed, .. }| {
+            let count = call.publish.transient.len() * owed.as_ref().map_or(1, BTreeSet::len);
+            (call.publish.draft.topic.as_str(), count)
+        })
+    }
+
     pub(super) fn abandon(&mut self, tag: Tag) {
         self.waiting.retain(|it| it.tag != tag);
     }
@@ -195,9 +205,13 @@ impl<P: Host> Layer<'_, P> {
                 Choice::Send(to) => pending.count += usize::from(self.send_batch(&to, publish, cx)),
                 Choice::Skip => {
                     self.state.outgoing.note_slow(audience);
-                    self.state.note_missed("skipped", size, cx);
+                    self.state
+                        .note_missed(Miss::Skipped, &publish.draft.topic, size, cx);
                 }
-                Choice::Absent => self.state.note_missed("absent", size, cx),
+                Choice::Absent => {
+                    self.state
+                        .note_missed(Miss::Absent, &publish.draft.topic, size, cx)
+                }
                 Choice::Wait => {}
             }
         }
@@ -213,8 +227,12 @@ impl<P: Host> Layer<'_, P> {
     }
 
     fn refuse_transient(&mut self, tag: Tag, publish: &Publish, who: Public, cx: &mut Cx<'_, P>) {
-        self.state
-            .note_missed("refused", publish.transient.len(), cx);
+        self.state.note_missed(
+            Miss::Refused,
+            &publish.draft.topic,
+            publish.transient.len(),
+            cx,
+        );
         let why = format!(
             "nothing was published to {:?}, because the subscriber {} has not read the earlier \
              ones: allow more time with `wait`, or use `skip_full`",
@@ -302,7 +320,8 @@ impl<P: Host> Layer<'_, P> {
                 self.save_copy(target, &one, None, cx);
                 has_sent = true;
             } else {
-                self.state.note_missed("skipped", 1, cx);
+                self.state
+                    .note_missed(Miss::Skipped, &publish.draft.topic, 1, cx);
             }
         }
         has_sent
@@ -389,7 +408,7 @@ impl<P: Host> Layer<'_, P> {
             .min(stream.sent.count)
             .saturating_sub(stream.lost);
         stream.lost += lost;
-        self.state.note_missed("lost", lost as usize, cx);
+        self.state.note_missed(Miss::Lost, "", lost as usize, cx);
         self.retry_transient(cx);
     }
 

@@ -23,25 +23,19 @@ const MIN_LINGER: Duration = Duration::from_secs(2);
 const MAX_LINGER: Duration = Duration::from_secs(30);
 /// The interval at which it checks which contacts are still online.
 const POLL: Duration = Duration::from_millis(20);
-const DISCARDED: &str = "closing has discarded the last publications with `durable=False` for a \
-                         subscriber that has not read the earlier ones: publish with \
-                         `skip_full`, or with `wait=SECONDS` to learn of it in the call";
 
 impl Net {
     /// Stops the peer, for all handles to it, and waits until its file is free.
     ///
     /// Contacts that are online first get up to two seconds to receive what was sent to them, or
     /// two round trips of the slowest transport, at most 30 seconds. Cancelling the call, or
-    /// dropping the last handle instead, stops the peer at once.
+    /// dropping the last handle instead, stops the peer at once. Call [`Net::drain`] first to wait
+    /// for everything.
     pub async fn close(self) {
         let stop = StopOnDrop(&self);
         let linger = self.linger().await;
         // Messages that are still undelivered stay on disk.
         let _ = self.timeout(linger, self.flush(linger)).await;
-        if !self.batches.is_empty() {
-            // The peer may have stopped already.
-            let _ = self.calls.send(Call::Warn(DISCARDED.to_owned()));
-        }
         drop(stop);
         self.closed().await;
     }

@@ -103,7 +103,7 @@ impl Machine {
             .pop_if(|event| matches!(event, Event::Reply(..)))?
         {
             Event::Reply(_, reply) => Some(reply),
-            Event::Mail(..) | Event::Warning(_) => None,
+            Event::Mail(..) | Event::Warning(_) | Event::Notice(_) => None,
         }
     }
 

@@ -1,0 +1,168 @@
+//! [`Account`]: the publications that were dropped, by cause.
+//!
+//! A publication is delivered, waits, or is counted here. Every count also reaches the application's
+//! log: the first of a cause and topic at once, and the others as a sum at the next announcement or
+//! when the peer closes. A stream that loses thousands a second therefore logs two lines a minute.
+
+use std::collections::BTreeMap;
+
+use crate::sample::Sample;
+
+/// The most topics that are named for one cause between two announcements.
+const MAX_TOPICS: usize = 16;
+
+/// Why a publication has missed a subscription. `docs/reference/subscriptions.md` has the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Miss {
+    Absent,
+    Closed,
+    DeadLetter,
+    Ended,
+    Expired,
+    Lapsed,
+    Lost,
+    Misdirected,
+    NoSubscriber,
+    Refused,
+    Skipped,
+    TooLong,
+    Unknown,
+    Unsubscribed,
+    Visitor,
+}
+
+impl Miss {
+    /// Returns the `reason` of the metric.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Absent => "absent",
+            Self::Closed => "closed",
+            Self::DeadLetter => "dead_letter",
+            Self::Ended => "ended",
+            Self::Expired => "expired",
+            Self::Lapsed => "lapsed",
+            Self::Lost => "lost",
+            Self::Misdirected => "misdirected",
+            Self::NoSubscriber => "no_subscriber",
+            Self::Refused => "refused",
+            Self::Skipped => "skipped",
+            Self::TooLong => "too_long",
+            Self::Unknown => "unknown",
+            Self::Unsubscribed => "unsubscribed",
+            Self::Visitor => "visitor",
+        }
+    }
+
+    const fn explanation(self) -> &'static str {
+        match self {
+            Self::Absent => "the subscription was closed or its peer offline",
+            Self::Closed => "this peer closed before they had left; call `drain` first",
+            Self::DeadLetter => "workers lost the job too often",
+            Self::Ended => "the subscription has ended, or its peer was removed",
+            Self::Expired => "they expired before a subscriber or a worker had taken them",
+            Self::Lapsed => "the subscriber stopped answering, and is not `durable`",
+            Self::Lost => "they were lost on the way, and only durable ones are sent again",
+            Self::Misdirected => "the topic has only another kind of receiver",
+            Self::NoSubscriber => {
+                "no subscription matches; a subscriber must be a contact of this peer, so `add` it"
+            }
+            Self::Refused => "a subscriber had no room",
+            Self::Skipped => "a subscriber had no room, and `skip_full` left it out",
+            Self::TooLong => "a subscriber's setting `longest` or `room` is too small",
+            Self::Unknown => "a contact has never stated its subscriptions",
+            Self::Unsubscribed => "their subscription ended before they were read",
+            Self::Visitor => "visitors get only what is published with `public`",
+        }
+    }
+}
+
+/// The counts since the start, and those that are not logged yet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Account {
+    totals: BTreeMap<Miss, u64>,
+    /// The topics that were logged since the last announcement, each with the count after its line.
+    /// Those that came with a warning are apart, so that no other line suppresses one.
+    unlogged: BTreeMap<(Miss, bool), BTreeMap<String, u64>>,
+}
+
+impl Account {
+    /// Counts publications, and returns whether the caller has to log them now.
+    pub(super) fn add(&mut self, miss: Miss, is_warning: bool, topic: &str, count: u64) -> bool {
+        let total = self.totals.entry(miss).or_default();
+        *total = total.saturating_add(count);
+        let topics = self.unlogged.entry((miss, is_warning)).or_default();
+        let is_named = topics.len() < MAX_TOPICS || topics.contains_key(topic);
+        let topic = if is_named { topic } else { "" };
+        match topics.get_mut(topic) {
+            Some(sum) => {
+                *sum = sum.saturating_add(count);
+                false
+            }
+            None => topics.insert(topic.to_owned(), 0).is_none(),
+        }
+    }
+
+    /// Returns the lines for what is not logged yet, and begins a new period.
+    pub(super) fn take_lines(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for ((miss, _), topics) in core::mem::take(&mut self.unlogged) {
+            let counted = topics.iter().filter(|(_, count)| **count > 0);
+            lines.extend(counted.map(|(topic, count)| line(miss, topic, *count)));
+        }
+        lines
+    }
+
+    pub(super) fn totals(&self) -> BTreeMap<&'static str, u64> {
+        let totals = self.totals.iter();
+        totals.map(|(miss, count)| (miss.name(), *count)).collect()
+    }
+
+    pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
+        let help = "Publications that were refused, or did not reach a subscription";
+        for (reason, count) in self.totals() {
+            let sample = Sample::counter("publications_missed", help, count as f64);
+            samples.push(sample.with("reason", reason));
+        }
+    }
+}
+
+/// Returns the line of the log. An empty topic stands for an unknown one, or for several.
+pub(super) fn line(miss: Miss, topic: &str, count: u64) -> String {
+    let topic = match topic {
+        "" => String::new(),
+        topic => format!(" topic={topic:?}"),
+    };
+    let (reason, why) = (miss.name(), miss.explanation());
+    format!("publications missed: reason={reason} count={count}{topic}: {why}")
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_lines_are_few_and_add_up_to_the_total(
+            drops in prop::collection::vec((0..40u8, 1..9u64), 0..300),
+        ) {
+            let (mut account, mut lines) = (Account::default(), Vec::new());
+            for (topic, count) in &drops {
+                let topic = topic.to_string();
+                if account.add(Miss::Lost, false, &topic, *count) {
+                    lines.push(line(Miss::Lost, &topic, *count));
+                }
+            }
+            lines.extend(account.take_lines());
+            prop_assert!(lines.len() <= 2 * (MAX_TOPICS + 1));
+            let count = |line: &String| {
+                let (_, rest) = line.split_once("count=")?;
+                rest.split([' ', ':']).next()?.parse::<u64>().ok()
+            };
+            let total: u64 = drops.iter().map(|(_, count)| count).sum();
+            prop_assert_eq!(lines.iter().filter_map(count).sum::<u64>(), total);
+            prop_assert_eq!(account.totals().values().sum::<u64>(), total);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The end of a publisher: waiting until nothing is left, and accounting for what is.
+
+use peerglass_core::Cx;
+
+use super::account::Miss;
+use super::{Host, Layer, Reply, reply};
+
+impl<P: Host> Layer<'_, P> {
+    /// Completes the calls of `drain` if nothing waits any more.
+    pub(super) fn check_drained(&mut self, cx: &mut Cx<'_, P>) {
+        let state = &mut *self.state;
+        let is_drained = !state.draining.is_empty()
+            && self.mail.outbox().own() == 0
+            && self.mail.admission.is_empty()
+            && state.jobs.len() == 0
+            && state.publishing.is_empty()
+            && state.waiting.len() == 0
+            && state.outgoing.unsent().next().is_none();
+        if is_drained {
+            state.log_missed(cx);
+            for tag in state.draining.drain(..) {
+                reply(tag, Reply::Drained(state.account.totals()), cx);
+            }
+        }
+    }
+
+    /// Closes all subscriptions, and counts the publications that are only in memory. The caller of
+    /// a stored one that still waits gets an error instead.
+    pub(crate) fn close(&mut self, cx: &mut Cx<'_, P>) {
+        self.close_subscriptions(|_| true, cx);
+        let state = &mut *self.state;
+        let unplanned = (state.publishing.iter())
+            .map(|(_, _, publish)| (publish.draft.topic.as_str(), publish.transient.len()));
+        let unsent = unplanned.chain(state.outgoing.unsent());
+        for (topic, count) in Vec::from_iter(unsent.map(|(topic, n)| (topic.to_owned(), n))) {
+            state.warn_missed(Miss::Closed, &topic, count, cx, || {
+                format!(
+                    "closing has discarded publications to {topic:?} with `durable=False` that had \
+                     not left: call `drain` first, or publish with `skip_full` if a subscriber \
+                     does not read"
+                )
+            });
+        }
+        state.log_missed(cx);
+        let (messages, jobs) = (self.mail.outbox().own(), state.jobs.len());
+        if messages + jobs > 0 {
+            cx.emit(P::notice(format!(
+                "closing with a backlog: messages={messages} jobs={jobs}: they wait on disk for \
+                 the next start; call `drain` first to see them through"
+            )));
+        }
+    }
+}
