@@ -82,18 +82,20 @@ pub struct SavedFile {
 impl SavedFile {
     /// Opens the file at `path`, or makes it, and reads what is saved there.
     pub fn open(path: &Path) -> Result<(Self, Saved), SavedError> {
+        Self::open_except(path, &[])
+    }
+
+    /// Like [`open`](Self::open), but leaves the values with these labels for [`Self::scan`].
+    #[doc(hidden)]
+    pub fn open_except(path: &Path, labels: &[&str]) -> Result<(Self, Saved), SavedError> {
         let mut builder = Database::builder();
         let database = open_or_create(builder.set_cache_size(CACHE), path)
             .map_err(|error| SavedError::new(path, error))?;
+        let saved = values(&database, labels).map_err(|error| SavedError::new(path, error))?;
         let file = Self {
             path: path.to_owned(),
             database: Some(database),
         };
-        let values = file.values();
-        let mut saved = Saved::new();
-        for (name, value) in values.map_err(|error| SavedError::new(path, error))? {
-            saved.change(Save { name, value });
-        }
         Ok((file, saved))
     }
 
@@ -103,20 +105,18 @@ impl SavedFile {
             .ok_or(redb::Error::DatabaseAlreadyOpen)
     }
 
-    fn values(&self) -> Result<BTreeMap<Name, Option<Vec<u8>>>, redb::Error> {
-        let transaction = self.database()?.begin_write()?;
-        let mut values = BTreeMap::new();
-        for entry in transaction.open_table(SAVED)?.iter()? {
-            let (name, value) = entry?;
-            let (words, number) = name.value();
-            let name = Name {
-                words: words.to_owned().into(),
-                number,
-            };
-            values.insert(name, Some(value.value().to_vec()));
-        }
-        transaction.commit()?;
-        Ok(values)
+    /// Visits the values with this label in the order of their numbers, one in memory at a time.
+    #[doc(hidden)]
+    pub fn scan(&self, label: &str, visit: &mut dyn FnMut(u64, &[u8])) -> Result<(), SavedError> {
+        let mut scan = || {
+            let table = self.database()?.begin_read()?.open_table(SAVED)?;
+            for entry in table.range((label, 0)..=(label, u64::MAX))? {
+                let (name, value) = entry?;
+                visit(name.value().1, value.value());
+            }
+            Ok(())
+        };
+        scan().map_err(|error| self.read_error(error))
     }
 
     /// Returns what `extract` finds in a value. The file counts as damaged if that is nothing.
@@ -132,10 +132,14 @@ impl SavedFile {
             let found = value.and_then(|it| extract(it.value()));
             found.ok_or_else(|| redb::Error::Corrupted(format!("the row `{name}` has changed")))
         };
-        read().map_err(|error| match error {
+        read().map_err(|error| self.read_error(error))
+    }
+
+    fn read_error(&self, error: redb::Error) -> SavedError {
+        match error {
             redb::Error::Io(source) => StorageError::new("read", &self.path, source).into(),
             error => SavedError::new(&self.path, error),
-        })
+        }
     }
 
     /// Makes all changes that one call of a handler wants. When this returns, they survive a power
@@ -160,9 +164,7 @@ impl SavedFile {
     }
 
     fn rewrite(&mut self, saves: impl Iterator<Item = Save>) -> Result<(), redb::Error> {
-        let mut values = self.values()?;
-        values.extend(saves.map(|save| (save.name, save.value)));
-        let values = values.into_iter().map(|(name, value)| Save { name, value });
+        let changes = BTreeMap::from_iter(saves.map(|save| (save.name, save.value)));
         // A symbolic link to the file stays one.
         let path = resolve(&self.path)?;
         let old = File::options().write(true).open(&path)?;
@@ -170,7 +172,7 @@ impl SavedFile {
         let database = Database::builder()
             .set_cache_size(CACHE)
             .create_file(file)?;
-        commit(&database, values)?;
+        copy(self.database()?, &database, changes)?;
         // Only Unix overwrites it, and on Windows the handle would be in the way.
         let old = cfg!(unix).then_some(old);
         let renamed = fs::rename(&new, &path);
@@ -193,6 +195,53 @@ impl SavedFile {
             self.database = Database::builder().set_cache_size(CACHE).open(path).ok();
         })
     }
+}
+
+/// Reads all values, except those with one of `labels`.
+fn values(database: &Database, labels: &[&str]) -> Result<Saved, redb::Error> {
+    // Only a write creates the table of a new file.
+    let transaction = database.begin_write()?;
+    let mut saved = Saved::new();
+    for entry in transaction.open_table(SAVED)?.iter()? {
+        let (name, value) = entry?;
+        if !labels.contains(&name.value().0) {
+            let name = name_of(name.value());
+            let value = Some(value.value().to_vec());
+            saved.change(Save { name, value });
+        }
+    }
+    transaction.commit()?;
+    Ok(saved)
+}
+
+/// Copies a database with `changes`, one value at a time. No replaced value reaches the copy.
+fn copy(
+    from: &Database,
+    to: &Database,
+    changes: BTreeMap<Name, Option<Vec<u8>>>,
+) -> Result<(), redb::Error> {
+    let transaction = to.begin_write()?;
+    {
+        let mut table = transaction.open_table(SAVED)?;
+        for entry in from.begin_read()?.open_table(SAVED)?.iter()? {
+            let (name, value) = entry?;
+            if !changes.contains_key(&name_of(name.value())) {
+                table.insert(name.value(), value.value())?;
+            }
+        }
+        for (name, value) in changes {
+            if let Some(value) = value {
+                table.insert((&*name.words, name.number), &value[..])?;
+            }
+        }
+    }
+    transaction.commit()?;
+    Ok(())
+}
+
+fn name_of((words, number): (&str, u64)) -> Name {
+    let words = words.to_owned().into();
+    Name { words, number }
 }
 
 fn commit(database: &Database, saves: impl Iterator<Item = Save>) -> Result<(), redb::Error> {
