@@ -1,6 +1,7 @@
 """Publish and subscribe, in a world and on sockets."""
 
 import asyncio
+import logging
 import re
 from collections.abc import Iterator
 from datetime import timedelta
@@ -245,3 +246,50 @@ def test_a_blocking_visitor_gets_what_is_public_until_it_is_full(tmp_path: Path)
         assert isinstance(caught.value, net.OutboxFull)
         assert a.publish("news.today", 3, public=True, skip_full=True) == 0
         assert a.publish("news.today", 3, public=True, skip_full=True, wait=0.01) == 0
+
+
+def test_drain_waits_for_jobs_and_the_log_has_every_one_that_expired(
+    world: World, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO, "peerglass.net")
+    shop, done = world.open("shop"), []
+
+    async def work(peer: net.Net) -> None:
+        async for job in peer.subscribe("mail", queue="senders", durable="smtp", prefetch=1):
+            await asyncio.sleep(20)
+            done.append(job.value)
+            job.accept()
+
+    world.start("worker", work)
+    world.introduce("shop", "worker")
+
+    async def main() -> net.Drained:
+        await asyncio.sleep(5)
+        assert (await shop.drain(timeout=0)).missed == {}
+        assert await shop.publish("typo", 0) == 0
+        for number in range(10):
+            await shop.publish("mail", number, expires=30)
+        with pytest.raises(TimeoutError, match="still wait after 10"):
+            await shop.drain(timeout=10)
+        return await shop.drain()
+
+    assert world.run(main()).missed == {"expired": 8, "no_subscriber": 1}
+    assert done == [0, 1]
+    counts = re.findall(r"reason=expired count=(\d+) topic=\"mail\"", caplog.text)
+    assert sum(map(int, counts)) == 8 and "reason=no_subscriber count=1" in caplog.text
+
+
+def test_drain_without_asyncio_and_a_closing_peer_names_its_backlog(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO, "peerglass.net")
+    with net.blocking.open(tmp_path / "a.db", transports=["websocket"]) as peer:
+        jobs = peer.subscribe("t", queue="q", durable="d", prefetch=1)
+        assert [peer.publish("t", number) for number in range(2)] == [1, 1]
+        for _ in range(2):
+            with pytest.raises(TimeoutError):
+                peer.drain(timeout=0)
+            jobs.receive(timeout=60).accept()
+        assert peer.drain(timeout=60).missed == {}
+        peer.publish("t", 2)
+    assert "closing with a backlog: messages=0 jobs=1" in caplog.text

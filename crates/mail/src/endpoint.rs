@@ -35,6 +35,7 @@ use crate::layer::Layer;
 pub use crate::layer::collect;
 use crate::mail::Mail;
 use crate::mail::routed::Routed;
+use crate::paging::Backlog;
 use crate::parcel::Parcel;
 use crate::paths::Path;
 pub use crate::sample::Sample;
@@ -171,6 +172,17 @@ impl Endpoint {
         }
     }
 
+    fn restore_from(backlog: Backlog<'_>, cx: &mut Cx<'_, Self>) -> Option<Self> {
+        let (mail, effects) = collect(cx, cx.config(), |cx| Mail::restore_for(true, backlog, cx));
+        let mut endpoint = Self::new(mail?);
+        // The effects include the messages that are restored for subscriptions.
+        endpoint.subscriptions = Subscriptions::restore(backlog.saved);
+        endpoint.stack().subscriptions().restore_jobs(backlog);
+        endpoint.stack().carry_out(effects, cx);
+        endpoint.start_layers(backlog.saved, cx);
+        Some(endpoint)
+    }
+
     fn start_layers(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
         self.bundles = Bundles::restore(saved);
         self.dialling().start(saved, cx);
@@ -193,13 +205,7 @@ impl Protocol for Endpoint {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let (mail, effects) = collect(cx, cx.config(), |cx| Mail::restore_for(true, saved, cx));
-        let mut endpoint = Self::new(mail?);
-        // The effects include the messages that are restored for subscriptions.
-        endpoint.subscriptions = Subscriptions::restore(saved);
-        endpoint.stack().carry_out(effects, cx);
-        endpoint.start_layers(saved, cx);
-        Some(endpoint)
+        Self::restore_from(saved.into(), cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {

@@ -54,8 +54,13 @@ pub(crate) struct Flow;
 /// What this layer needs from the protocol that hosts it.
 pub(crate) trait Host: layer::Host<Flow> {
     fn timer(timer: Timer) -> Self::Timer;
-    /// Reports the message with this number as done, if it is a job.
-    fn finish_job(layer: &mut Layer<'_, Self>, number: u64, cx: &mut Cx<'_, Self>);
+    /// Tells the publisher of a rejected message, if that is a job. `None`: it is a dead letter.
+    fn reject_job(
+        layer: &mut Layer<'_, Self>,
+        number: u64,
+        delay: Option<Duration>,
+        cx: &mut Cx<'_, Self>,
+    );
 }
 
 type Layer<'a, P> = layer::Layer<'a, Flow, P>;
@@ -84,9 +89,7 @@ impl<P: Host> Layer<'_, P> {
             } => {
                 let is_dead = dead_letter.is_some();
                 self.with_mail(cx, |mail, cx| mail.reject(number, dead_letter, cx));
-                if is_dead {
-                    P::finish_job(self, number, cx);
-                }
+                P::reject_job(self, number, (!is_dead).then_some(delay), cx);
                 cx.wake_in(delay, P::timer(Timer::Redeliver(number)));
             }
         }

@@ -27,7 +27,7 @@ pub struct Headers {
     pub priority: Priority,
     /// The id of the message, request or broadcast. Set in events, and ignored in commands.
     pub id: Option<Id>,
-    /// How often the receiving application has rejected the message. Never on the wire.
+    /// How often the receiving application has rejected the message. On the wire only for a job.
     pub rejections: u32,
     /// The topic that a dead letter was sent on. Never on the wire.
     pub original_topic: Option<String>,
@@ -39,6 +39,8 @@ pub struct Headers {
     pub(crate) deliveries: Option<u32>,
     /// The id that the application sees of a job, whichever copy brings it.
     pub(crate) job: Option<Id>,
+    /// Whether the publisher of a job takes it back when it is rejected. False up to 0.1.3.
+    pub(crate) is_returnable: bool,
     /// The row of the outbox that holds a body for several copies. Never on the wire.
     pub(crate) shared_body: Option<u64>,
     /// The body of a publication for its reader, which may be paged out. Never on the wire.
@@ -64,6 +66,7 @@ impl Headers {
             subscription: None,
             deliveries: None,
             job: None,
+            is_returnable: false,
             shared_body: None,
             body: None,
             has_subscriber: false,
@@ -80,6 +83,12 @@ impl Headers {
     #[must_use]
     pub const fn is_job(&self) -> bool {
         self.deliveries.is_some()
+    }
+
+    /// Returns whether a worker has lost this job before, so that it may be one that kills workers.
+    #[must_use]
+    pub const fn was_lost(&self) -> bool {
+        matches!(self.deliveries, Some(1..))
     }
 
     /// Returns the subscription of a copy that is no job.
@@ -113,6 +122,9 @@ impl Headers {
         if let Some(job) = self.job {
             put_bytes_field(&mut fields, 10, &job.0);
         }
+        if self.is_returnable {
+            put_varint_field(&mut fields, 11, self.rejections.into());
+        }
         if !fields.is_empty() {
             put_bytes_field(out, field, &fields);
         }
@@ -145,6 +157,10 @@ impl Headers {
                 8 => headers.subscription = Some(value.varint()?),
                 9 => headers.deliveries = Some(value.varint()?.try_into().unwrap_or(u32::MAX)),
                 10 => headers.job = Some(Id::read(value.bytes()?)?),
+                11 if headers.is_job() => {
+                    headers.is_returnable = true;
+                    headers.rejections = value.varint()?.try_into().unwrap_or(u32::MAX);
+                }
                 _ => {}
             }
         }

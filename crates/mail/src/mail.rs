@@ -51,6 +51,7 @@ use crate::headers::Headers;
 use crate::keys::{Public, Ring};
 use crate::ledger::Ledger;
 use crate::outbox::{Bodies, Draft, Outbox};
+use crate::paging::Backlog;
 use crate::parcel::{Failure, Id, Item, Kind, Sequence};
 use crate::paths::{Path, Wish};
 use crate::sample::Sample;
@@ -91,6 +92,9 @@ pub struct Mail {
 }
 
 impl Mail {
+    /// The labels of the rows of messages.
+    pub(crate) const MESSAGE_ROWS: [&str; 3] = [Outbox::ROW, Bodies::ROW, Inbox::ROW];
+
     fn with(identity: Identity) -> Self {
         Self {
             identity,
@@ -142,7 +146,7 @@ impl Mail {
     #[doc(hidden)]
     #[must_use]
     pub fn concerns_only_messages(save: &Save) -> bool {
-        [Outbox::ROW, Bodies::ROW, Inbox::ROW].contains(&&*save.name.words)
+        Self::MESSAGE_ROWS.contains(&&*save.name.words)
     }
 
     /// Returns whether `save` only removes a finished message from the outbox. No effect depends on
@@ -507,17 +511,18 @@ impl Mail {
     /// Restores a peer. With layers, the messages that are redelivered have their headers.
     pub(crate) fn restore_for(
         has_layers: bool,
-        saved: &Saved,
+        backlog: Backlog<'_>,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
+        let saved = backlog.saved;
         let mut mail = Self::with(Identity::restore(saved, cx)?);
         mail.upcalls.is_enabled = has_layers;
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().born);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.people = People::restore(saved);
-        mail.outbox = Outbox::restore(saved);
+        mail.outbox = Outbox::restore(backlog);
         mail.finished = Finished::restore(&mail.outbox);
-        mail.inbox = Inbox::restore(saved, &mut mail.upcalls, cx);
+        mail.inbox = Inbox::restore(backlog, &mut mail.upcalls, cx);
         mail.line_up(cx);
         mail.begin(cx);
         Some(mail)
@@ -560,7 +565,7 @@ impl Protocol for Mail {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        Self::restore_for(false, saved, cx)
+        Self::restore_for(false, saved.into(), cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {

@@ -20,14 +20,14 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use peerglass_core::Time;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
-use peerglass_core::{Saved, Time};
 
 pub(crate) use self::bodies::Bodies;
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::keys::Public;
-use crate::paging::{Body, Place};
+use crate::paging::{Backlog, Body, Place};
 use crate::parcel::{Id, Kind, Refusal};
 use crate::talk::State;
 
@@ -99,20 +99,21 @@ pub(crate) struct Outbox {
 impl Outbox {
     pub(crate) const ROW: &'static str = "said";
 
-    pub(crate) fn restore(saved: &Saved) -> Self {
-        let (bodies, contents) = Bodies::restore(saved);
+    pub(crate) fn restore(backlog: Backlog<'_>) -> Self {
+        let (bodies, contents) = Bodies::restore(backlog);
         let mut outbox = Self {
             bodies,
             ..Self::default()
         };
-        for (number, row) in saved.row(Self::ROW) {
+        backlog.scan(Self::ROW, |number, row| {
             // What a later version wrote stays on disk, and waits for that version.
             outbox.next = number + 1;
             if let Ok(draft) = Draft::restore(row, &contents) {
                 outbox.last_finished = outbox.last_finished.max(draft.finish_order);
+                backlog.page_out(&draft.body, draft.place(number));
                 outbox.put(number, draft);
             }
-        }
+        });
         outbox
     }
 
@@ -196,11 +197,7 @@ impl Outbox {
 
     /// Returns each body with its place on disk.
     pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, Place)> {
-        self.waiting()
-            .map(|(number, draft)| match draft.headers.shared_body {
-                Some(row) => (&draft.body, (Bodies::ROW, row, None)),
-                None => (&draft.body, (Self::ROW, number, Some(BODY))),
-            })
+        (self.waiting()).map(|(number, draft)| (&draft.body, draft.place(number)))
     }
 
     /// Adds a message, and gives its number and what is to be saved.
@@ -358,6 +355,14 @@ impl Draft {
         (self.headers.priority, self.body.len() >= LARGE)
     }
 
+    /// Returns where its body is on disk.
+    fn place(&self, number: u64) -> Place {
+        match self.headers.shared_body {
+            Some(row) => (Bodies::ROW, row, None),
+            None => (Outbox::ROW, number, Some(BODY)),
+        }
+    }
+
     fn ids(&self) -> impl Iterator<Item = Id> {
         [self.id].into_iter().chain(self.alias)
     }
@@ -406,7 +411,7 @@ impl Draft {
         out
     }
 
-    fn restore(row: &[u8], bodies: &BTreeMap<u64, Bytes>) -> Result<Self, WireError> {
+    fn restore(row: &[u8], bodies: &BTreeMap<u64, Body>) -> Result<Self, WireError> {
         let key = |bytes: &[u8]| bytes.try_into().map(Public::from_bytes).ok();
         let (mut id, mut to, mut kind, mut topic) = (None, None, Kind::Own, "");
         let (mut body, mut until, mut is_private) = (&[][..], Time::ZERO, false);
@@ -451,7 +456,7 @@ impl Draft {
                 .get(&row)
                 .ok_or(WireError::Invalid("no body"))?
                 .clone(),
-            None => Bytes::copy_from_slice(body),
+            None => Bytes::copy_from_slice(body).into(),
         };
         headers.shared_body = shared;
         Ok(Self {
@@ -459,7 +464,7 @@ impl Draft {
             to: to.ok_or(WireError::Invalid("no receiver"))?,
             kind,
             topic: topic.to_owned(),
-            body: body.into(),
+            body,
             until,
             is_private,
             state,

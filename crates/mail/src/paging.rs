@@ -3,13 +3,15 @@
 //! Every body that waits is part of a saved row. Once those rows are written, a driver may *page
 //! out* the bodies, and each is then read again whenever it is used. That changes no behaviour, so
 //! the simulator, which never does it, runs the same protocol.
+//!
+//! A start does not load a backlog either: [`Backlog`] visits its rows one at a time.
 
 use core::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use peerglass_core::Name;
 use peerglass_core::wire::FieldReader;
+use peerglass_core::{Name, Saved};
 
 /// Shorter bodies stay in memory, because their place on disk would take as much.
 const MIN_PAGED: usize = 128;
@@ -19,6 +21,46 @@ pub trait Rows: Send + Sync {
     /// Returns what `extract` finds in a row. After `None`, the driver must stop the peer before
     /// any further save or output.
     fn read(&self, name: &Name, extract: &dyn Fn(&[u8]) -> Option<Bytes>) -> Option<Bytes>;
+
+    /// Visits the rows with this label in the order of their numbers. `visit` must not read another.
+    /// A failure stops the peer, as in [`Self::read`].
+    fn scan(&self, label: &str, visit: &mut dyn FnMut(u64, &[u8]));
+}
+
+impl fmt::Debug for dyn Rows {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Rows")
+    }
+}
+
+/// The saved state at a start.
+#[derive(Clone, Copy)]
+pub(crate) struct Backlog<'a> {
+    pub(crate) saved: &'a Saved,
+    /// Has the rows of messages and jobs, which `saved` then lacks.
+    pub(crate) rows: Option<&'a Arc<dyn Rows>>,
+}
+
+impl Backlog<'_> {
+    pub(crate) fn scan(self, label: &'static str, mut visit: impl FnMut(u64, &[u8])) {
+        match self.rows {
+            Some(rows) => rows.scan(label, &mut visit),
+            None => (self.saved.row(label)).for_each(|(number, row)| visit(number, row)),
+        }
+    }
+
+    /// Frees a body that was just restored, if it can be read again.
+    pub(crate) fn page_out(self, body: &Body, place: Place) {
+        if let Some(rows) = self.rows.filter(|_| body.is_pageable()) {
+            body.page_out(rows, place);
+        }
+    }
+}
+
+impl<'a> From<&'a Saved> for Backlog<'a> {
+    fn from(saved: &'a Saved) -> Self {
+        Self { saved, rows: None }
+    }
 }
 
 /// The label and the number of a row, and the field of it that holds a body, unless all of it does.

@@ -16,21 +16,25 @@
 //! | `pattern`, `wire` | topics and wildcards; lists of interests and their control items |
 //! | `own` | the table of this peer's subscriptions |
 //! | `exchange` | keeping the lists of contacts current, and noticing dead subscribers |
+//! | `index`, `audience` | finding the subscriptions that match a topic |
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
-//! | `jobs`, `slots` | the two ends of a work queue |
+//! | `jobs`, `slots`, `report` | the two ends of a work queue, and their control item |
 //! | `account`, `closing` | counting and logging what is dropped; `drain` and `close` |
 //! | `transient`, `streams` | the two ends of publications that are not stored |
 
 mod account;
+mod audience;
 mod closing;
 mod commands;
 mod error;
 mod exchange;
+mod index;
 mod jobs;
 mod own;
 mod pattern;
 mod publishing;
+mod report;
 mod slots;
 mod streams;
 mod subscribing;
@@ -42,26 +46,27 @@ mod wire;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use peerglass_core::{Cx, Operation, Saved, Time};
 
 use self::account::{Account, Miss};
 pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
 pub use self::error::{TopicError, TopicErrorKind};
+pub(crate) use self::jobs::JOB_ROWS;
+use self::report::Report;
+use self::streams::Batch;
 pub use self::streams::cost;
 use self::waiting::Call;
-pub use self::wire::check_decoder;
+use self::wire::{Member, Notice};
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::layer;
 use crate::mail::Mail;
-use crate::paging::{Body, Place};
+use crate::paging::Rows;
 use crate::parcel::Refusal;
 use crate::sample::Sample;
 use crate::talk::{State, Tag};
-
-/// A subscription and its peer. At a subscriber, the peer is a publisher.
-type Member = (Public, u64);
 
 /// The timers of this layer.
 #[derive(Clone, Copy, Debug)]
@@ -81,6 +86,7 @@ pub(crate) enum Timer {
 pub(crate) struct Subscriptions {
     own: own::Own,
     links: exchange::Links,
+    index: index::Index,
     /// The calls that wait for an exchange of lists, with the times at which they were made.
     subscribing: Vec<(Tag, Time)>,
     publishing: VecDeque<(Tag, Time, Publish)>,
@@ -100,22 +106,28 @@ pub(crate) struct Subscriptions {
 }
 
 impl Subscriptions {
+    /// Restores all but the jobs, which [`Layer::restore_jobs`] adds.
     pub(crate) fn restore(saved: &Saved) -> Self {
         Self {
             own: own::Own::restore(saved),
             links: exchange::Links::restore(saved),
-            jobs: jobs::Jobs::restore(saved),
+            slots: slots::Slots::restore(saved),
             ..Self::default()
         }
     }
 
     pub(crate) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
-        self.jobs.postpone(delay, cx);
+        self.jobs.postpone(delay, &self.index, cx);
     }
 
-    /// Returns the body of each job, with its place on disk.
-    pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, Place)> {
-        self.jobs.bodies()
+    /// Returns the bytes that [`Self::page_out`] would free.
+    pub(crate) fn resident_bytes(&self) -> usize {
+        self.jobs.resident_bytes()
+    }
+
+    /// Frees the rows of the jobs. All saves so far must be in `rows`.
+    pub(crate) fn page_out(&mut self, rows: &Arc<dyn Rows>) {
+        self.jobs.page_out(rows);
     }
 
     pub(crate) fn sample(&self, mail: &Mail, samples: &mut Vec<Sample>) {
@@ -215,7 +227,8 @@ impl<P: Host> Layer<'_, P> {
                 self.state.publishing.push_back(call);
             }
             Request::Read(receipt) => self.on_read(receipt, cx),
-            Request::Begun(number) => self.state.slots.begin(number),
+            Request::Begun(number) => self.state.slots.begin(number, cx),
+            Request::Begin(number) => self.ask_to_begin(tag, number, cx),
             Request::Drain => self.state.draining.push(tag),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
         }
@@ -271,8 +284,7 @@ impl<P: Host> Layer<'_, P> {
                 return None;
             }
             crate::Event::Letter(ref letter) => {
-                let mut own = self.state.own.interests();
-                headers.has_subscriber = own.any(|it| pattern::matches(&it.pattern, &letter.topic));
+                headers.has_subscriber = self.is_subscribed_to(&letter.topic);
             }
             crate::Event::Progress { to, state, .. } => self.note_progress(to, state, cx),
             _ => {}
@@ -280,10 +292,28 @@ impl<P: Host> Layer<'_, P> {
         Some((event, headers))
     }
 
+    fn is_subscribed_to(&mut self, topic: &str) -> bool {
+        if self.state.own.interests().next().is_none() {
+            return false;
+        }
+        self.refresh_index();
+        let (me, index) = (self.mail.identity.key(), &self.state.index);
+        // This peer's own subscriptions come first in a pool.
+        let is_own = |pool| {
+            index
+                .pool(pool)
+                .members
+                .first()
+                .is_some_and(|it| it.0 == me)
+        };
+        index.matching(topic).into_iter().any(is_own)
+    }
+
     /// Counts the copies that have failed, because no caller watches them.
     fn note_progress(&mut self, to: Public, state: State, cx: &mut Cx<'_, P>) {
         if state == State::Delivered {
             self.state.links.heard(to, cx.now());
+            self.recheck_workers_of(to);
         }
         for (topic, state) in self.mail.upcalls.take_failed_copies() {
             let miss = match state {
@@ -330,4 +360,21 @@ impl<P: Host> Layer<'_, P> {
 
 fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
     cx.emit(P::reply(tag, reply));
+}
+
+/// Decodes a control item, for the fuzzer.
+///
+/// # Panics
+///
+/// If it does not survive a round trip.
+pub fn check_decoder(bytes: &[u8]) {
+    if let Ok(notice) = Notice::decode(bytes) {
+        assert_eq!(Notice::decode(&notice.encode()), Ok(notice));
+    }
+    if let Ok(report) = Report::decode(bytes) {
+        assert_eq!(Report::decode(&report.encode()), Ok(report));
+    }
+    if let Ok(batch) = Batch::decode(&bytes.to_vec().into()) {
+        assert_eq!(Batch::decode(&batch.encode().into()), Ok(batch));
+    }
 }

@@ -134,8 +134,14 @@ impl Driver {
     }
 
     /// Starts the peer, with what it had saved if it is not new. False if that cannot be read.
+    /// The backlog is read from the file, and need not be in `saved`.
     pub(crate) async fn start(&mut self, saved: &Saved) -> Result<bool, SavedError> {
-        if !self.call(Cause::NONE, |peer, cx| start_or_restore(peer, saved, cx)) {
+        let rows = self.host.rows().filter(|_| !saved.is_empty());
+        let has_started = self.call(Cause::NONE, |peer, cx| match &rows {
+            Some(rows) => (Endpoint::restore_paged(saved, rows, cx).map(|it| *peer = it)).is_some(),
+            None => start_or_restore(peer, saved, cx),
+        });
+        if !has_started {
             return Ok(false);
         }
         self.take_first_signals();
@@ -526,7 +532,7 @@ impl Driver {
         {
             self.host.commit();
             self.host.flush().await?;
-            self.host.protocol().page_out(&rows);
+            self.call(Cause::NONE, |peer, _| peer.page_out(&rows));
         }
         Ok(())
     }

@@ -160,6 +160,11 @@ impl<P: Protocol> Host<P> {
         poll_fn(|cx| self.poll_write(cx)).await
     }
 
+    /// Returns the rows of the file, if there is one.
+    pub(crate) fn rows(&self) -> Option<Arc<dyn Rows>> {
+        self.disk.as_ref().map(Disk::rows)
+    }
+
     /// Returns the rows of the file, each time that this many more bytes have been saved.
     pub(crate) fn rows_after(&mut self, bytes: usize) -> Option<Arc<dyn Rows>> {
         let disk = self.disk.as_mut()?;

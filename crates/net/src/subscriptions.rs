@@ -16,8 +16,8 @@
 //! [`topics`](crate::topics).
 
 mod batches;
+mod unread;
 
-use std::collections::VecDeque;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -30,6 +30,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use self::batches::Known;
 pub(crate) use self::batches::{Batches, Taken};
+use self::unread::{Item, Unread};
 use crate::desk::Call;
 use crate::log::trace;
 use crate::message::{Message, Received};
@@ -49,12 +50,12 @@ impl Net {
     /// one of that name is open or has other options.
     pub async fn subscribe(&self, options: impl Into<Subscribe>) -> Result<Subscriber, TopicError> {
         let mut replies = self.submit(Request::Subscribe(options.into()).into());
-        let mut unread = VecDeque::new();
+        let mut unread = Unread::default();
         let accepts = loop {
             match next_reply(&mut replies).await? {
                 Reply::Subscribed(result) => break result?,
                 // One contact may publish while the call waits for another.
-                Reply::Transient(delivery) => unread.push_back(Unread::Transient(delivery)),
+                Reply::Transient(delivery) => unread.push(Item::Transient(delivery)),
                 _ => {}
             }
         };
@@ -193,12 +194,7 @@ pub struct Subscriber {
 
 struct Reader {
     replies: Replies,
-    unread: VecDeque<Unread>,
-}
-
-enum Unread {
-    Stored(Letter, Headers),
-    Transient(Delivery),
+    unread: Unread,
 }
 
 impl Subscriber {
@@ -239,9 +235,9 @@ impl Subscriber {
     }
 
     /// Returns `None` if the next message cannot be loaded.
-    fn pop(&self, unread: &mut VecDeque<Unread>) -> Option<(Letter, Headers)> {
-        let mut delivery = match unread.pop_front()? {
-            Unread::Stored(mut letter, mut headers) => {
+    fn pop(&self, unread: &mut Unread) -> Option<(Letter, Headers)> {
+        let mut delivery = match unread.pop()? {
+            Item::Stored(mut letter, mut headers) => {
                 let body = headers.body.take()?;
                 let loaded = body.load();
                 if loaded.is_none() && !body.is_discarded() {
@@ -251,13 +247,13 @@ impl Subscriber {
                 letter.body = loaded?;
                 return Some((letter, headers));
             }
-            Unread::Transient(delivery) => delivery,
+            Item::Transient(delivery) => delivery,
         };
         let next = delivery.next();
         match delivery.receipt() {
             Some(read) if read.is_awaited() => self.net.notify(Request::Read(read).into()),
             Some(read) => self.net.notify_later(Request::Read(read).into()),
-            None => unread.push_front(Unread::Transient(delivery)),
+            None => unread.put_back(delivery),
         }
         next
     }
@@ -268,19 +264,26 @@ impl Subscriber {
             // All replies are taken first, because the end discards the messages before it.
             let reply = match reader.replies.try_next() {
                 Some(endpoint::Reply::Subscriptions(reply)) => reply,
-                None if !reader.unread.is_empty() => return Some(reader),
-                _ => next_reply(&mut reader.replies).await.ok()?,
+                None if reader.unread.is_ready() => return Some(reader),
+                _ => {
+                    if let Some(number) = reader.unread.ask() {
+                        let begin = Request::Begin(number).into();
+                        self.net.tell(endpoint::Command::Request(self.tag, begin));
+                    }
+                    next_reply(&mut reader.replies).await.ok()?
+                }
             };
             match reply {
                 Reply::Message(letter, headers) => {
-                    reader.unread.push_back(Unread::Stored(letter, headers))
+                    reader.unread.push(Item::Stored(letter, headers))
                 }
-                Reply::Transient(delivery) => reader.unread.push_back(Unread::Transient(delivery)),
+                Reply::Transient(delivery) => reader.unread.push(Item::Transient(delivery)),
+                Reply::MayBegin => reader.unread.permit(),
                 Reply::Ended => self.close(),
                 _ => {}
             }
         }
-        reader.unread.clear();
+        reader.unread = Unread::default();
         None
     }
 }

@@ -100,3 +100,30 @@ async fn what_an_open_subscription_has_not_read_waits_in_its_inbox() {
     assert!(all.next().await.is_none());
     assert_eq!(metric(&bob, "inbox_messages").await, 1);
 }
+
+#[tokio::test]
+async fn short_jobs_stay_on_disk_at_a_restart_and_reach_a_worker_with_a_new_pattern() {
+    let (folder, hub) = (tempfile::tempdir().unwrap(), Hub::default());
+    let open = async |name: &str| open(&folder.path().join(name), &hub).await;
+    let worker = |pattern, name| Subscribe::new(pattern).queue("q").durable(name).prefetch(4);
+    let alice = open("alice").await;
+    drop(alice.subscribe(worker(">", "all")).await.unwrap());
+    for number in 0..COUNT {
+        let topic = format!("{}.{number}", number % 2);
+        assert_eq!(alice.publish(topic, vec![number; 100]).await, Ok(1));
+    }
+    assert!(metric(&alice, "backlog_memory_bytes").await > usize::from(COUNT) * 100);
+    alice.close().await;
+    let alice = open("alice").await;
+    assert_eq!(metric(&alice, "backlog_memory_bytes").await, 0);
+    for (pattern, name, first) in [("1.*", "odd", 1), (">", "all", 0)] {
+        let jobs = alice.subscribe(worker(pattern, name)).await.unwrap();
+        for number in (first..COUNT).step_by(2) {
+            let job = in_time("a job", jobs.next()).await.unwrap();
+            assert!(*job.body() == vec![number; 100], "{number}");
+            job.accept();
+        }
+    }
+    let drained = in_time("the end", alice.drain()).await.unwrap();
+    assert!(drained.missed().is_empty());
+}

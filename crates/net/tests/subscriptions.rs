@@ -1,5 +1,7 @@
 //! The promises of docs/subscriptions.md and its reference page, in a `World`.
 
+mod account;
+mod attempts;
 mod delivery;
 mod faults;
 mod isolation;

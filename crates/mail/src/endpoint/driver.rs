@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use peerglass_core::{Cx, Peer};
+use peerglass_core::{Cx, Peer, Saved};
 
 use super::Endpoint;
 use crate::frame::Message;
-use crate::paging::{Body, Place, Rows};
+use crate::mail::Mail;
+use crate::paging::{Backlog, Body, Place, Rows};
+use crate::subscriptions::JOB_ROWS;
 
 impl Endpoint {
     /// Cuts the next frames for one address to `size` bytes, until it is reported as unreachable.
@@ -25,23 +27,40 @@ impl Endpoint {
         self.with_mail(cx, |mail, cx| mail.requeue(to, message, cx));
     }
 
+    /// Returns the labels of the rows that [`Self::restore_paged`] reads by itself.
+    #[must_use]
+    pub fn backlog_labels() -> Vec<&'static str> {
+        [&Mail::MESSAGE_ROWS[..], &JOB_ROWS].concat()
+    }
+
+    /// Restores a peer with its backlog paged out. `saved` needs none of the rows of that.
+    pub fn restore_paged(
+        saved: &Saved,
+        rows: &Arc<dyn Rows>,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Self> {
+        let rows = Some(rows);
+        Self::restore_from(Backlog { saved, rows }, cx)
+    }
+
     /// Returns the bytes that [`Self::page_out`] would free.
     #[must_use]
     pub fn pageable_bytes(&self) -> usize {
         // Copies that share a row share their bytes.
         let lengths = self.pageable().map(|(body, place)| (place, body.len()));
-        BTreeMap::from_iter(lengths).values().sum()
+        let bodies: usize = BTreeMap::from_iter(lengths).values().sum();
+        bodies + self.subscriptions.resident_bytes()
     }
 
     /// Frees the bodies that wait. All saves so far must be in `rows`.
-    pub fn page_out(&self, rows: &Arc<dyn Rows>) {
+    pub fn page_out(&mut self, rows: &Arc<dyn Rows>) {
+        self.subscriptions.page_out(rows);
         for (body, place) in self.pageable() {
             body.page_out(rows, place);
         }
     }
 
     fn pageable(&self) -> impl Iterator<Item = (&Body, Place)> {
-        let all = self.mail.bodies().chain(self.subscriptions.bodies());
-        all.filter(|(body, _)| body.is_pageable())
+        self.mail.bodies().filter(|(body, _)| body.is_pageable())
     }
 }

@@ -1,6 +1,8 @@
 //! What each layer needs from the endpoint: a place for its timers and replies, and the few calls
 //! that go from one layer to another.
 
+use core::time::Duration;
+
 use bytes::Bytes;
 use peerglass_core::{Cx, Effect, Time};
 
@@ -121,9 +123,17 @@ impl flow::Host for Endpoint {
         Timer::Flow(timer)
     }
 
-    fn finish_job(layer: &mut Layer<'_, Flow, Self>, number: u64, cx: &mut Cx<'_, Self>) {
+    fn reject_job(
+        layer: &mut Layer<'_, Flow, Self>,
+        number: u64,
+        delay: Option<Duration>,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let stack = Stack::join(layer.mail, &mut layer.others);
-        stack.subscriptions().finish_job(number, cx);
+        match delay {
+            Some(delay) => stack.subscriptions().return_job(number, delay, cx),
+            None => stack.subscriptions().finish_job(number, cx),
+        }
     }
 }
 

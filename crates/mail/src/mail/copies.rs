@@ -101,9 +101,9 @@ impl Mail {
         self.inbox.body(number).cloned()
     }
 
-    /// Returns whether a message is in the inbox.
-    pub(crate) fn is_unaccepted(&self, from: Public, id: Id) -> bool {
-        self.inbox.find(from, id).is_some()
+    /// Returns the number of a message, if it is in the inbox.
+    pub(crate) fn find_unaccepted(&self, from: Public, id: Id) -> Option<u64> {
+        self.inbox.find(from, id)
     }
 
     /// Returns whether an undelivered copy for a contact may take a plain carrier.

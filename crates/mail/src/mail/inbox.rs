@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
-use peerglass_core::{Cx, Saved, Time};
+use peerglass_core::{Cx, Time};
 
 use super::Mail;
 use super::seen::{Change, Seen};
@@ -25,7 +25,7 @@ use super::upcalls::Upcalls;
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::keys::Public;
-use crate::paging::{self, Body};
+use crate::paging::{self, Backlog, Body};
 use crate::parcel::Id;
 use crate::talk::{Event, Letter, Timer};
 
@@ -103,16 +103,23 @@ impl Inbox {
     pub(super) const ROW: &'static str = "came";
 
     /// Restores the inbox, and hands over again what was not accepted.
-    pub(super) fn restore(saved: &Saved, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) -> Self {
+    pub(super) fn restore(
+        backlog: Backlog<'_>,
+        upcalls: &mut Upcalls,
+        cx: &mut Cx<'_, Mail>,
+    ) -> Self {
         let mut inbox = Self::default();
-        for (number, row) in saved.row(Self::ROW) {
+        backlog.scan(Self::ROW, |number, row| {
             inbox.next = number + 1;
             if inbox.seen.restore(number, row).is_none()
                 && let Ok(came) = Stored::restore(row)
             {
+                if came.headers.subscription.is_some() {
+                    backlog.page_out(&came.body, (Self::ROW, number, Some(BODY)));
+                }
                 inbox.put(number, came);
             }
-        }
+        });
         inbox.old = inbox.next;
         for number in inbox.came.keys().copied().collect::<Vec<_>>() {
             inbox.offer(number, upcalls, cx);
@@ -393,7 +400,12 @@ impl Stored {
 
     /// Passes it to the application.
     fn emit(&self, number: u64, is_again: bool, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
-        let letter = self.letter(number, self.body.bytes(), is_again);
+        // The reader of a subscription loads the body itself.
+        let body = match self.headers.subscription {
+            Some(_) => self.body.resident().unwrap_or_default(),
+            None => self.body.bytes(),
+        };
+        let letter = self.letter(number, body, is_again);
         upcalls.emit(Event::Letter(letter), self.id, self.headers.clone(), cx);
     }
 

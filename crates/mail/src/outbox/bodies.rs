@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use peerglass_core::Saved;
+
+use crate::paging::{Backlog, Body};
 
 /// How many open messages refer to each row.
 #[derive(Clone, Debug, Default)]
@@ -18,11 +19,13 @@ impl Bodies {
     pub(crate) const ROW: &'static str = "body";
 
     /// Also returns the contents of the rows.
-    pub(super) fn restore(saved: &Saved) -> (Self, BTreeMap<u64, Bytes>) {
-        let rows = saved
-            .row(Self::ROW)
-            .map(|(row, body)| (row, Bytes::copy_from_slice(body)));
-        let contents = BTreeMap::from_iter(rows);
+    pub(super) fn restore(backlog: Backlog<'_>) -> (Self, BTreeMap<u64, Body>) {
+        let mut contents = BTreeMap::new();
+        backlog.scan(Self::ROW, |row, bytes| {
+            let body = Body::from(Bytes::copy_from_slice(bytes));
+            backlog.page_out(&body, (Self::ROW, row, None));
+            contents.insert(row, body);
+        });
         let bodies = Self {
             users: BTreeMap::new(),
             suspects: contents.keys().copied().collect(),

@@ -167,6 +167,8 @@ pub enum Request {
     Read(Receipt),
     /// The application has read the job with this number.
     Begun(u64),
+    /// The reader with this tag wants to pass on the job with this number: [`Reply::MayBegin`].
+    Begin(u64),
     /// The application has only another kind of receiver for an item on this topic.
     Misdirected(String),
     /// Waits until no message, job or publication is left: [`Reply::Drained`].
@@ -189,6 +191,8 @@ pub enum Reply {
     Published(Result<usize, TopicError>),
     /// Messages for the subscription that are not in the inbox.
     Transient(Delivery),
+    /// The application may have the job that its reader has asked for.
+    MayBegin,
     /// Nothing is left. It has the number of missed publications since the start, by reason.
     Drained(BTreeMap<&'static str, u64>),
 }
@@ -201,6 +205,7 @@ impl Describe for Request {
             Self::Publish(_) => "publish",
             Self::Read(_) => "read",
             Self::Begun(_) => "begun",
+            Self::Begin(_) => "begin",
             Self::Misdirected(_) => "misdirected",
             Self::Drain => "drain",
         }
@@ -212,7 +217,7 @@ impl Describe for Request {
             Self::Unsubscribe(name) => fields.add("durable", name.as_str()),
             Self::Publish(publish) => fields.add("topic", publish.draft.topic.as_str()),
             Self::Read(receipt) => fields.add("count", receipt.count),
-            Self::Begun(number) => fields.add("number", *number),
+            Self::Begun(number) | Self::Begin(number) => fields.add("number", *number),
             Self::Misdirected(topic) => fields.add("topic", topic.as_str()),
             Self::Drain => {}
         }
@@ -228,6 +233,7 @@ impl Describe for Reply {
             Self::Unsubscribed(_) => "unsubscribed",
             Self::Published(_) => "published",
             Self::Transient(_) => "publications",
+            Self::MayBegin => "may_begin",
             Self::Drained(_) => "drained",
         }
     }

@@ -42,13 +42,22 @@ const LONGEST_BACKOFF: u32 = 15;
 pub(super) struct Links {
     all: BTreeMap<Public, Link>,
     next_row: u64,
+    /// Grows whenever [`Self::interests`] changes.
+    pub(super) revision: u64,
+    // These spare a publication a look at every contact.
+    /// The revision of the contacts at which each had a link.
+    linked: Option<(u64, usize)>,
+    /// Whether no exchange is private.
+    are_plain: bool,
+    /// No query is awaited beyond this time.
+    last_deadline: Time,
 }
 
 /// The exchange with one contact.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
     row: u64,
-    /// The contact's list.
+    /// The contact's list, ordered by id.
     list: Vec<Interest>,
     version: Version,
     has_lapsed: bool,
@@ -126,6 +135,9 @@ impl Links {
 
     /// Returns whether a contact may yet send its list for a publication made at `called`.
     pub(super) fn delay_publishing(&self, called: Time, now: Time) -> bool {
+        if self.last_deadline <= now {
+            return false;
+        }
         let unknown = self.all.values().filter(|it| !it.is_current);
         let mut queries = unknown.filter_map(|it| it.awaited(called, now));
         queries.any(|it| !it.is_to_visitor)
@@ -162,15 +174,18 @@ impl<P: Host> Layer<'_, P> {
 
     /// Asks for the lists that a publication needs, on the carriers that it may take.
     pub(super) fn link_for_publishing(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
-        if !is_private {
-            self.state.has_published = true;
+        self.state.has_published |= !is_private;
+        if !is_private && !core::mem::replace(&mut self.state.links.are_plain, true) {
             let links = self.state.links.all.iter();
             for who in Vec::from_iter(links.filter(|it| it.1.is_private).map(|it| *it.0)) {
                 self.set_privacy(who, false, cx);
                 self.review_link(who, cx);
             }
         }
-        self.link_contacts(is_private, cx);
+        let contacts = Some(self.mail.people.revision());
+        if core::mem::replace(&mut self.state.links.linked, contacts) != contacts {
+            self.link_contacts(is_private, cx);
+        }
     }
 
     /// Starts an exchange with each contact that has had none.
@@ -185,6 +200,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Makes an exchange plain, or private unless plain work depends on it.
     pub(super) fn set_privacy(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+        self.state.links.are_plain &= !is_private;
         let link = self.state.links.entry(who);
         let has_plain_work = || link.query.is_some() || self.mail.has_plain_copies(who);
         if link.is_private != is_private && !(is_private && has_plain_work()) {
@@ -196,6 +212,8 @@ impl<P: Host> Layer<'_, P> {
     pub(crate) fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         let layer = &mut *self.state;
         layer.outgoing.revive(who);
+        // A visitor may have become a contact.
+        (layer.links.linked, layer.index.revision) = (None, None);
         if layer.is_in_use() || layer.links.get(who).is_some() {
             let link = layer.links.entry(who);
             link.restart_query(cx.now());
@@ -209,6 +227,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Handles an announcement. Delivery reports only the return of a contact that it has missed.
     pub(crate) fn on_announcement(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        self.recheck_workers_of(who);
         let link = self.state.links.all.get_mut(&who);
         if link.is_some_and(|it| it.restart_query(cx.now())) {
             self.review_link(who, cx);
@@ -234,11 +253,13 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         let (asks, has_list) = (notice.asks, notice.list.is_some());
-        link.learn(who, notice, cx);
+        let has_changed = link.learn(who, notice, cx) || has_list;
         let is_settled = link.is_settled(own);
         if is_settled {
             link.query = None;
         }
+        self.state.links.revision += u64::from(has_changed);
+        self.recheck_workers_of(who);
         let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
         if is_private {
             self.set_privacy(who, true, cx);
@@ -272,6 +293,8 @@ impl<P: Host> Layer<'_, P> {
         let Some(person) = self.mail.people.get(who).filter(|_| self.may_link(who, cx)) else {
             if let Some(link) = self.state.links.all.remove(&who) {
                 cx.unsave((ROW, link.row));
+                self.state.links.revision += 1;
+                self.state.links.linked = None;
             }
             return;
         };
@@ -322,10 +345,12 @@ impl<P: Host> Layer<'_, P> {
             query.tries = query.tries.saturating_add(1);
         }
         let lease_end = query.deadline.max(link.heard) + LEASE;
+        let deadline = query.deadline;
         let times = [query.next, query.deadline, lease_end].into_iter();
         if let Some(next) = times.filter(|it| *it > now).min() {
             link.set_alarm(who, next, cx);
         }
+        self.state.links.last_deadline = self.state.links.last_deadline.max(deadline);
         if is_due {
             self.send_list(who, true, is_private, cx);
         }
@@ -359,6 +384,7 @@ impl<P: Host> Layer<'_, P> {
         if !link.has_lapsed && link.list.iter().any(|it| !it.is_durable) {
             (link.has_lapsed, link.is_current) = (true, false);
             link.save(who, cx);
+            self.state.links.revision += 1;
         }
         self.cancel_copies(who, |it| it.is_durable, Miss::Lapsed, cx);
     }
@@ -383,6 +409,12 @@ impl<P: Host> Layer<'_, P> {
 }
 
 impl Link {
+    /// Returns one of the contact's subscriptions, unless it has lapsed.
+    pub(super) fn interest(&self, id: u64) -> Option<&Interest> {
+        let at = self.list.binary_search_by_key(&id, |it| it.id).ok()?;
+        Some(&self.list[at]).filter(|it| it.is_durable || !self.has_lapsed)
+    }
+
     /// Returns the version of the contact's list.
     pub(super) const fn version(&self) -> Version {
         self.version
@@ -415,18 +447,22 @@ impl Link {
             .filter(|it| it.since <= called && now < it.deadline)
     }
 
-    fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) {
+    /// Returns whether the list has another version, or has resumed.
+    fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
         let before = (self.version, self.has_lapsed);
         if let Some(list) = notice.list {
             (self.list, self.version) = (list, notice.version);
+            self.list.sort_by_key(|it| it.id);
         }
         self.is_current = self.version == notice.version;
         self.has_restarted = false;
         self.has_lapsed &= !self.is_current;
         (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
-        if before != (self.version, self.has_lapsed) {
+        let has_changed = before != (self.version, self.has_lapsed);
+        if has_changed {
             self.save(who, cx);
         }
+        has_changed
     }
 
     fn set_alarm<P: Host>(&mut self, who: Public, at: Time, cx: &mut Cx<'_, P>) {

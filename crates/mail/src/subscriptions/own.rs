@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field};
 use peerglass_core::{Cx, Protocol, Saved};
 
-use super::slots::MAX_PREFETCH;
+use super::report::MAX_PREFETCH;
 use super::wire::{self, Interest, MAX_LIST, OVERHEAD};
 use super::{Subscribe, TopicError, pattern};
 use crate::sample::Sample;
@@ -85,6 +85,7 @@ impl Own {
         let prefetch = check_prefetch(&options)?;
         let mut entry = self.entry_for(options, cx.rng().bits())?;
         (entry.interest.prefetch, entry.interest.takes_transient) = (prefetch, true);
+        entry.interest.reports_begun = prefetch > 0;
         entry.save(cx);
         (entry.reader, entry.interest.is_open) = (Some((tag, false)), true);
         self.entries.insert(entry.interest.id, entry);

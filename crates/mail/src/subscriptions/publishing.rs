@@ -1,4 +1,4 @@
-//! Choosing the subscriptions that get a publication, and saving its copies.
+//! Finding room for the copies of a publication, and saving them.
 //!
 //! A [`Plan`] finds room for all copies before anything changes, and one handler saves them in one
 //! transaction. A publication therefore goes to all of its subscriptions or has no effect.
@@ -10,7 +10,6 @@ use peerglass_core::Cx;
 use super::account::Miss;
 use super::streams::MAX_LENGTH;
 use super::waiting::{Call, Members};
-use super::wire::Interest;
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
 use crate::headers::Headers;
 use crate::keys::Public;
@@ -49,16 +48,18 @@ impl Turns {
 pub(super) struct Target {
     pub(super) member: Member,
     pub(super) group: Option<String>,
-    is_durable: bool,
+    pub(super) is_durable: bool,
     /// Whether it takes jobs from its group's queue, instead of copies.
-    is_worker: bool,
+    pub(super) is_worker: bool,
+    /// Whether it stands for that queue, and so takes no turn.
+    pub(super) is_queue: bool,
     pub(super) takes_transient: bool,
     /// Whether it is closed, or its peer cannot be reached.
     pub(super) is_absent: bool,
     /// Whether it lapses if it has no room: a crashed subscriber must not hold up the others.
-    may_lapse: bool,
+    pub(super) may_lapse: bool,
     /// The id that an idempotency key gives its copy.
-    id: Option<Id>,
+    pub(super) id: Option<Id>,
 }
 
 /// The candidates for one copy: a subscription, or the members of a group with the best first.
@@ -80,9 +81,15 @@ impl<P: Host> Layer<'_, P> {
     /// Saves the copies of a publication, refuses it, or lets it wait for room.
     pub(super) fn try_publish(&mut self, tag: Tag, call: Call, cx: &mut Cx<'_, P>) {
         let publish = &call.publish;
-        let (audiences, omits_visitor) = self.audiences(publish, cx);
         let length = publish.draft.length();
-        let plan = self.plan_copies(tag, &audiences, length, cx.config());
+        // Calls wait for whole audiences, so only one that need not wait can look at less.
+        let is_narrow = self.state.waiting.len() == 0;
+        let (mut audiences, omits_visitor) = self.find_audiences(publish, is_narrow, cx);
+        let mut plan = self.plan_copies(tag, &audiences, length, cx.config());
+        if is_narrow && !(plan.full.is_empty() && plan.lapsing.is_empty()) {
+            (audiences, _) = self.audiences(publish, cx);
+            plan = self.plan_copies(tag, &audiences, length, cx.config());
+        }
         let result = match plan.full.first() {
             Some((who, members))
                 if publish.waits && self.could_fit(*who, &audiences, length, cx.config()) =>
@@ -132,99 +139,6 @@ impl<P: Host> Layer<'_, P> {
         self.state.warn_missed(miss, topic, count, cx, || {
             format!("a publication to {topic:?} has reached no subscriber, {why}")
         });
-    }
-
-    /// Returns the subscriptions of this peer and of its contacts.
-    pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
-        let (me, layer) = (self.mail.identity.key(), &*self.state);
-        let own = layer.own.interests().map(move |it| (me, it));
-        let others = layer.links.interests();
-        own.chain(others.filter(|(who, _)| self.mail.people.has(*who)))
-    }
-
-    pub(super) fn interest_of(&self, member: Member) -> Option<&Interest> {
-        let mut interests = self.interests();
-        Some(interests.find(|(who, it)| (*who, it.id) == member)?.1)
-    }
-
-    pub(super) fn is_visitor(&self, who: Public) -> bool {
-        self.mail.people.get(who).is_some_and(|it| it.is_welcomed)
-    }
-
-    /// Returns whether a contact's connections have closed, or it answers no query. One that only
-    /// acknowledges nothing may be slow.
-    pub(super) fn is_dead(&self, who: Public, cx: &Cx<'_, P>) -> bool {
-        let (person, link) = (self.mail.people.get(who), self.state.links.get(who));
-        person.is_some_and(|it| it.paths.are_closed())
-            || link.is_some_and(|it| it.is_unresponsive(cx.now()))
-    }
-
-    /// Returns whether a subscription is open, and a message would reach it now.
-    pub(super) fn is_present(
-        &self,
-        who: Public,
-        interest: &Interest,
-        is_private: bool,
-        cx: &Cx<'_, P>,
-    ) -> bool {
-        let (now, config) = (cx.now(), cx.config());
-        let has_path = self.mail.people.get(who).is_none_or(|it| {
-            it.is_near(now, config.announce) && (!is_private || it.paths.has_private(now, config))
-        });
-        interest.is_open && has_path && !self.is_dead(who, cx)
-    }
-
-    /// Returns the audiences of a publication, and whether a visitor is left out.
-    pub(super) fn audiences(&self, publish: &Publish, cx: &mut Cx<'_, P>) -> (Vec<Audience>, bool) {
-        let (mut audiences, mut groups) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-        let (draft, mut omits_visitor) = (&publish.draft, false);
-        let matches = |(_, it): &(_, &Interest)| pattern::matches(&it.pattern, &draft.topic);
-        for (who, interest) in self.interests().filter(matches) {
-            if !publish.is_public && self.is_visitor(who) {
-                omits_visitor = true;
-                continue;
-            }
-            let target = Target {
-                member: (who, interest.id),
-                group: interest.queue.clone(),
-                is_durable: interest.is_durable,
-                is_worker: interest.prefetch > 0,
-                takes_transient: interest.takes_transient,
-                is_absent: !self.is_present(who, interest, draft.is_private, cx),
-                may_lapse: !interest.is_durable && self.is_dead(who, cx),
-                id: self.id_of_copy(who, interest, draft),
-            };
-            match &interest.queue {
-                Some(group) => groups.entry(group).or_default().push(target),
-                None => audiences.push(vec![target]),
-            }
-        }
-        for mut members in groups.into_values() {
-            // A copy for an absent member that is not durable is likely to be lost.
-            if members.iter().any(|it| !it.is_absent || it.is_durable) {
-                members.retain(|it| !it.is_absent || it.is_durable);
-            }
-            // Otherwise a program that publishes once at each start would always choose the same.
-            cx.rng().shuffle(&mut members);
-            members.sort_by_key(|it| (it.is_absent, self.state.turns.last(it.member)));
-            audiences.push(members);
-        }
-        // The last of the shared room goes to those that would otherwise fail the publication.
-        audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_lapse));
-        (audiences, omits_visitor)
-    }
-
-    /// The members of a group share the id, so a repetition is recognised whoever is a member then.
-    fn id_of_copy(&self, who: Public, interest: &Interest, draft: &Draft) -> Option<Id> {
-        let (key, topic) = (draft.key.as_ref()?.as_bytes(), draft.topic.as_bytes());
-        let (secret, id) = (
-            self.mail.identity.secret().seed(),
-            interest.id.to_be_bytes(),
-        );
-        Some(match &interest.queue {
-            Some(group) => Id::of(&[&secret, b"group", key, topic, group.as_bytes()]),
-            None => Id::of(&[&secret, &who.to_bytes(), key, topic, &id]),
-        })
     }
 
     fn plan_copies(
@@ -296,7 +210,7 @@ impl<P: Host> Layer<'_, P> {
             Some(&publish.draft.body).filter(|it| remote.count() > 1 && it.len() >= MIN_SHARED);
         let shared = body.map(|body| self.with_mail(cx, |mail, cx| mail.share_body(body, cx)));
         for target in &plan.chosen {
-            if target.group.is_some() {
+            if target.group.is_some() && !target.is_queue {
                 self.state.turns.take(target.member);
             }
             match target.job_group() {

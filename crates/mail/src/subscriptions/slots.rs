@@ -3,70 +3,97 @@
 //! A publisher knows only its own leases, so a job may arrive when all slots are taken. It is then
 //! given back, and its publisher queues for a slot. Publishers get slots in turn.
 //!
-//! Nothing is saved. A job belongs to its publisher until that hears that it is done, so a member
-//! that closes or restarts discards those that it holds.
+//! A job belongs to its publisher until that hears that it is done, so a member that closes or
+//! restarts discards those that it holds. It only saves which ones its application has read,
+//! because no other can have caused a crash:
+//!
+//! | lost before | the application gets it |
+//! |---|---|
+//! | never | at once; the mark follows, so a sudden crash may go uncounted |
+//! | once or more | when the mark is on disk and the publisher is told |
+//! | [`SUSPECT`] times | also only alone, so that the jobs that ran beside it are cleared |
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use peerglass_core::Cx;
-use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
+use peerglass_core::{Cx, Saved};
 
-use super::{Host, Layer};
+use super::report::{Outcome, Report};
+use super::{Host, Layer, Reply, reply};
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::control::Control;
 use crate::parcel::{Channel, Id};
-use crate::talk::Letter;
+use crate::talk::{Letter, Tag};
 
-/// The largest `prefetch`. A poll names every job of its member.
-pub(super) const MAX_PREFETCH: u32 = 256;
+/// Marks the jobs that the application has read, by their numbers in the inbox.
+const BEGUN: &str = "begun";
 /// How many outcomes are kept for publishers that have missed their report.
 const OUTCOMES: usize = 4_096;
-
-/// What has become of a job at a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
-    Held,
-    /// The application has accepted it, or made it a dead letter.
-    Done,
-    /// The application has not seen it.
-    Refused,
-    /// The application may have seen it.
-    Lost,
-}
-
-impl Outcome {
-    const ALL: [Self; 4] = [Self::Held, Self::Done, Self::Refused, Self::Lost];
-}
-
-/// The control item of work queues: a member's report, or a publisher's poll for one.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Report {
-    pub(super) subscription: u64,
-    pub(super) is_poll: bool,
-    /// Whether the publisher may send a job. In a poll: whether it has none to send.
-    pub(super) is_free: bool,
-    pub(super) jobs: Vec<(Id, Outcome)>,
-}
+/// A job that was lost this often runs alone. It leaves two attempts before a dead letter.
+const SUSPECT: u32 = 3;
 
 /// A publisher, and whether it is told only by private paths.
 type Source = (Public, bool);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Slots {
-    /// The subscription, source and id of each job, by its number in the inbox.
-    held: BTreeMap<u64, (u64, Source, Id)>,
-    /// The numbers of those that the application has read.
+    /// By their numbers in the inbox.
+    held: BTreeMap<u64, Held>,
+    /// The numbers of those that the application has read, also before a restart.
     begun: BTreeSet<u64>,
-    /// The publishers that wait for a slot, by subscription.
-    queues: BTreeMap<u64, VecDeque<Source>>,
+    /// By the ids of the open subscriptions.
+    readers: BTreeMap<u64, Reader>,
     outcomes: VecDeque<(Public, Id, Outcome)>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Held {
+    subscription: u64,
+    source: Source,
+    id: Id,
+    is_returnable: bool,
+    is_suspect: bool,
+}
+
+/// The slots of one subscription.
+#[derive(Clone, Debug, Default)]
+struct Reader {
+    held: usize,
+    /// The publishers that wait for a slot.
+    queue: VecDeque<Source>,
+    /// The request and the number of the job that the application waits to begin.
+    asked: Option<(Tag, u64)>,
+}
+
 impl Slots {
-    pub(super) fn begin(&mut self, number: u64) {
-        self.begun
-            .extend(self.held.contains_key(&number).then_some(number));
+    pub(super) fn restore(saved: &Saved) -> Self {
+        Self {
+            begun: saved.row(BEGUN).map(|(number, _)| number).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Notes that the application has read a job.
+    pub(super) fn begin<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        if self.held.contains_key(&number) && self.begun.insert(number) {
+            cx.save((BEGUN, number), []);
+        }
+    }
+
+    /// Returns whether the application had read a job, which it now no longer has.
+    fn end<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) -> bool {
+        let was_begun = self.begun.remove(&number);
+        if was_begun {
+            cx.unsave((BEGUN, number));
+        }
+        was_begun
+    }
+
+    /// Returns whether a job can begin without running beside a suspect.
+    fn may_begin(&self, job: &Held) -> bool {
+        let mut running = self.begun.iter().filter_map(|number| self.held.get(number));
+        !running.any(|it| it.subscription == job.subscription && (it.is_suspect || job.is_suspect))
     }
 
     /// Returns what has become of a job that has left the inbox.
@@ -75,8 +102,15 @@ impl Slots {
         known.map_or(Outcome::Lost, |it| it.2)
     }
 
+    fn remember(&mut self, from: Public, (id, outcome): (Id, Outcome)) {
+        if self.outcomes.len() >= OUTCOMES {
+            self.outcomes.pop_front();
+        }
+        self.outcomes.push_back((from, id, outcome));
+    }
+
     fn enqueue(&mut self, subscription: u64, source: Source) {
-        let queue = self.queues.entry(subscription).or_default();
+        let queue = &mut self.readers.entry(subscription).or_default().queue;
         if queue.iter().all(|it| it.0 != source.0) {
             queue.push_back(source);
         }
@@ -92,57 +126,106 @@ impl<P: Host> Layer<'_, P> {
         headers: &Headers,
         cx: &mut Cx<'_, P>,
     ) -> bool {
-        let (source, has_slot) = (
-            (letter.from, headers.is_private),
-            self.has_slot(subscription),
-        );
-        let slots = &mut self.state.slots;
-        if has_slot || slots.held.contains_key(&letter.number) {
-            slots
-                .held
-                .insert(letter.number, (subscription, source, letter.id));
+        let job = Held {
+            subscription,
+            source: (letter.from, headers.is_private),
+            id: letter.id,
+            is_returnable: headers.is_returnable,
+            is_suspect: headers.deliveries >= Some(SUSPECT),
+        };
+        if self.state.slots.held.contains_key(&letter.number) {
+            return true;
+        }
+        if self.has_slot(subscription) {
+            let slots = &mut self.state.slots;
+            slots.held.insert(letter.number, job);
+            slots.readers.entry(subscription).or_default().held += 1;
             return true;
         }
         self.remove_received(letter.number, cx);
-        // One from before a restart is reported as lost when its publisher asks.
-        if !letter.is_again {
-            self.report(
-                subscription,
-                source,
-                (letter.id, Outcome::Refused),
-                false,
-                cx,
-            );
+        if letter.is_again {
+            // It is from before a restart, and is reported when its publisher asks.
+            let outcome = match self.state.slots.end(letter.number, cx) {
+                true => Outcome::Failed,
+                false if headers.was_lost() => Outcome::Refused,
+                false => Outcome::Lost,
+            };
+            self.state.slots.remember(letter.from, (letter.id, outcome));
+        } else {
+            self.report(&job, Outcome::Refused, false, cx);
         }
         false
     }
 
-    /// Reports the message with this number as done, if it is a job.
-    pub(crate) fn finish_job(&mut self, number: u64, cx: &mut Cx<'_, P>) {
-        let Some((subscription, source, id)) = self.state.slots.held.remove(&number) else {
-            return;
-        };
-        self.state.slots.begun.remove(&number);
-        let is_taken = self.offer_slot(subscription, source.0, cx);
-        self.report(subscription, source, (id, Outcome::Done), !is_taken, cx);
+    /// Answers the reader `tag` when the application may have the job with this number.
+    pub(super) fn ask_to_begin(&mut self, tag: Tag, number: u64, cx: &mut Cx<'_, P>) {
+        let slots = &mut self.state.slots;
+        // Otherwise its subscription has closed, and the reader is told that.
+        if let Some(&Held { subscription, .. }) = slots.held.get(&number) {
+            slots.readers.entry(subscription).or_default().asked = Some((tag, number));
+            self.permit_job(subscription, cx);
+        }
     }
 
-    /// Gives back the jobs of subscriptions that are closed, the youngest first.
+    fn permit_job(&mut self, subscription: u64, cx: &mut Cx<'_, P>) {
+        let slots = &mut self.state.slots;
+        let asked = slots.readers.get(&subscription).and_then(|it| it.asked);
+        if let Some((tag, number)) = asked
+            && let Some(&job) = slots.held.get(&number).filter(|it| slots.may_begin(it))
+        {
+            slots.readers.entry(subscription).or_default().asked = None;
+            slots.begin(number, cx);
+            // If the job kills this peer for good, the publisher learns of it in no other way.
+            self.report(&job, Outcome::Running, self.has_slot(subscription), cx);
+            reply(tag, Reply::MayBegin, cx);
+        }
+    }
+
+    /// Reports the message with this number as done, if it is a job.
+    pub(crate) fn finish_job(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        self.free_slot(number, Outcome::Done, cx);
+    }
+
+    /// Returns a rejected message to its publisher, if it is a job. It waits there for `delay`,
+    /// without a slot. A publisher up to 0.1.3 cannot take it, so its job waits here.
+    pub(crate) fn return_job(&mut self, number: u64, delay: Duration, cx: &mut Cx<'_, P>) {
+        let Some(&job) = self.state.slots.held.get(&number) else {
+            return;
+        };
+        if job.is_returnable {
+            self.remove_received(number, cx);
+            self.free_slot(number, Outcome::Rejected(delay), cx);
+        } else {
+            self.state.slots.end(number, cx);
+            self.permit_job(job.subscription, cx);
+        }
+    }
+
+    fn free_slot(&mut self, number: u64, outcome: Outcome, cx: &mut Cx<'_, P>) {
+        let slots = &mut self.state.slots;
+        let Some(job) = slots.held.remove(&number) else {
+            return;
+        };
+        slots.end(number, cx);
+        (slots.readers.entry(job.subscription)).and_modify(|reader| reader.held -= 1);
+        let is_taken = self.offer_slot(job.subscription, job.source.0, cx);
+        self.report(&job, outcome, !is_taken, cx);
+        self.permit_job(job.subscription, cx);
+    }
+
+    /// Gives back the jobs of subscriptions that are closed. The youngest goes first, because a
+    /// publisher up to 0.1.3 blames each job that is its oldest when it is lost.
     pub(super) fn release_jobs(&mut self, cx: &mut Cx<'_, P>) {
         let (own, slots) = (&self.state.own, &mut self.state.slots);
-        slots
-            .queues
-            .retain(|subscription, _| own.is_open(*subscription));
-        let released = slots.held.extract_if(.., |_, it| !own.is_open(it.0));
-        for (number, (subscription, source, id)) in Vec::from_iter(released).into_iter().rev() {
-            let is_begun = self.state.slots.begun.remove(&number);
-            let outcome = if is_begun {
-                Outcome::Lost
-            } else {
-                Outcome::Refused
+        slots.readers.retain(|id, _| own.is_open(*id));
+        let released = (slots.held).extract_if(.., |_, job| !own.is_open(job.subscription));
+        for (number, job) in Vec::from_iter(released).into_iter().rev() {
+            let outcome = match self.state.slots.end(number, cx) {
+                true => Outcome::Failed,
+                false => Outcome::Refused,
             };
             self.remove_received(number, cx);
-            self.report(subscription, source, (id, outcome), false, cx);
+            self.report(&job, outcome, false, cx);
         }
     }
 
@@ -182,20 +265,21 @@ impl<P: Host> Layer<'_, P> {
         let slots = &mut self.state.slots;
         if !is_free && !poll.is_free && self.state.own.is_open(subscription) {
             slots.enqueue(subscription, source);
-        } else if let Some(queue) = slots.queues.get_mut(&subscription) {
-            queue.retain(|it| it.0 != from);
+        } else if let Some(reader) = slots.readers.get_mut(&subscription) {
+            reader.queue.retain(|it| it.0 != from);
         }
         // One that waits for an earlier message is in the inbox, and has no slot yet.
-        let outcome = |id| match self.mail.is_unaccepted(from, id) {
-            true => Outcome::Held,
-            false => slots.outcome(from, id),
+        let outcome = |id| match self.mail.find_unaccepted(from, id) {
+            Some(number) if slots.begun.contains(&number) => Outcome::Running,
+            Some(_) => Outcome::Held,
+            None => slots.outcome(from, id),
         };
+        // The youngest first, as in `release_jobs`.
         let jobs = poll.jobs.iter().rev();
         let answer = Report {
             subscription,
             is_poll: false,
             is_free,
-            // The youngest first, so that only the oldest of those that are lost counts as failed.
             jobs: jobs.map(|(id, _)| (*id, outcome(*id))).collect(),
         };
         if is_free && poll.is_free {
@@ -206,8 +290,8 @@ impl<P: Host> Layer<'_, P> {
 
     /// Offers a free slot to the next publisher. Returns whether that is another than `last`.
     fn offer_slot(&mut self, subscription: u64, last: Public, cx: &mut Cx<'_, P>) -> bool {
-        let queue = self.state.slots.queues.get_mut(&subscription);
-        let next = queue.and_then(VecDeque::pop_front);
+        let reader = self.state.slots.readers.get_mut(&subscription);
+        let next = reader.and_then(|it| it.queue.pop_front());
         let Some((to, is_private)) = next.filter(|it| it.0 != last) else {
             return false;
         };
@@ -220,69 +304,27 @@ impl<P: Host> Layer<'_, P> {
         true
     }
 
-    fn report(
-        &mut self,
-        subscription: u64,
-        source: Source,
-        job: (Id, Outcome),
-        is_free: bool,
-        cx: &mut Cx<'_, P>,
-    ) {
-        let slots = &mut self.state.slots;
-        if !is_free && self.state.own.is_open(subscription) {
-            slots.enqueue(subscription, source);
+    fn report(&mut self, job: &Held, outcome: Outcome, is_free: bool, cx: &mut Cx<'_, P>) {
+        let (slots, (to, is_private)) = (&mut self.state.slots, job.source);
+        if !is_free && self.state.own.is_open(job.subscription) {
+            slots.enqueue(job.subscription, job.source);
         }
-        if slots.outcomes.len() >= OUTCOMES {
-            slots.outcomes.pop_front();
+        if outcome != Outcome::Running {
+            slots.remember(to, (job.id, outcome));
         }
-        slots.outcomes.push_back((source.0, job.0, job.1));
         let report = Report {
-            subscription,
+            subscription: job.subscription,
             is_poll: false,
             is_free,
-            jobs: vec![job],
+            jobs: vec![(job.id, outcome)],
         };
-        self.send_report(source.0, &report, source.1, cx);
+        self.send_report(to, &report, is_private, cx);
     }
 
     fn has_slot(&self, subscription: u64) -> bool {
-        let (own, slots) = (&self.state.own, &self.state.slots);
-        let held = slots
-            .held
-            .values()
-            .filter(|it| it.0 == subscription)
-            .count();
-        let interest = own.get(subscription).map(|it| &it.interest);
+        let reader = self.state.slots.readers.get(&subscription);
+        let held = reader.map_or(0, |it| it.held);
+        let interest = self.state.own.get(subscription).map(|it| &it.interest);
         interest.is_some_and(|it| it.is_open && held < it.prefetch as usize)
-    }
-}
-
-impl Report {
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::new();
-        put_varint_field(&mut out, 1, self.subscription);
-        put_varint_field(&mut out, 2, self.is_poll.into());
-        put_varint_field(&mut out, 3, self.is_free.into());
-        for (id, outcome) in &self.jobs {
-            put_bytes_field(&mut out, 4 + *outcome as u32, &id.0);
-        }
-        out
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
-        let (mut report, mut fields) = (Self::default(), FieldReader::new(bytes));
-        while let Some((field, value)) = fields.next()? {
-            match field {
-                1 => report.subscription = value.varint()?,
-                2 => report.is_poll = value.varint()? != 0,
-                3 => report.is_free = value.varint()? != 0,
-                4..8 if report.jobs.len() < MAX_PREFETCH as usize => {
-                    let outcome = Outcome::ALL[field as usize - 4];
-                    report.jobs.push((Id::read(value.bytes()?)?, outcome));
-                }
-                _ => {}
-            }
-        }
-        Ok(report)
     }
 }

@@ -2,13 +2,16 @@
 
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
-use super::slots::{MAX_PREFETCH, Report};
-use super::streams::Batch;
+use super::report::MAX_PREFETCH;
+use crate::keys::Public;
 
 /// The maximum [`size`] of a list. It is sent whole, so it has to fit into a few frames.
 pub(super) const MAX_LIST: usize = 8 << 10;
 /// What an interest counts besides its pattern and group.
 pub(super) const OVERHEAD: usize = 16;
+
+/// A subscription and its peer. At a subscriber, the peer is a publisher.
+pub(super) type Member = (Public, u64);
 
 /// Orders the lists of one peer: the edition of its card, which grows with each start and after a
 /// restored backup, and the number of changes since its start.
@@ -28,6 +31,8 @@ pub(super) struct Interest {
     pub(super) prefetch: u32,
     /// False for a subscriber up to 0.1.2.
     pub(super) takes_transient: bool,
+    /// Whether it tells which jobs its application has read. False up to 0.1.3.
+    pub(super) reports_begun: bool,
 }
 
 pub(super) fn size<'a>(list: impl IntoIterator<Item = &'a Interest>) -> usize {
@@ -48,6 +53,9 @@ impl Interest {
         put_varint_field(&mut out, 5, self.is_open.into());
         put_varint_field(&mut out, 6, self.prefetch.into());
         put_varint_field(&mut out, 7, self.takes_transient.into());
+        if self.reports_begun {
+            put_varint_field(&mut out, 12, 1);
+        }
         out
     }
 
@@ -62,6 +70,7 @@ impl Interest {
                 5 => interest.is_open = value.varint()? != 0,
                 6 => interest.prefetch = value.varint()?.min(MAX_PREFETCH.into()) as u32,
                 7 => interest.takes_transient = value.varint()? != 0,
+                12 => interest.reports_begun = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -127,23 +136,6 @@ impl Notice {
     }
 }
 
-/// Decodes a control item, for the fuzzer.
-///
-/// # Panics
-///
-/// If it does not survive a round trip.
-pub fn check_decoder(bytes: &[u8]) {
-    if let Ok(notice) = Notice::decode(bytes) {
-        assert_eq!(Notice::decode(&notice.encode()), Ok(notice));
-    }
-    if let Ok(report) = Report::decode(bytes) {
-        assert_eq!(Report::decode(&report.encode()), Ok(report));
-    }
-    if let Ok(batch) = Batch::decode(&bytes.to_vec().into()) {
-        assert_eq!(Batch::decode(&batch.encode().into()), Ok(batch));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -154,12 +146,14 @@ mod tests {
         #[test]
         fn a_notice_round_trips_unless_its_list_is_too_long(
             (version, known, id) in any::<(Version, Version, u64)>(),
-            [asks, is_durable, is_open, takes_transient] in any::<[bool; 4]>(),
+            [asks, is_durable, is_open, takes_transient, reports_begun] in any::<[bool; 5]>(),
             prefetch in 0..=MAX_PREFETCH,
             pattern: String,
             queue: Option<String>,
         ) {
-            let interest = Interest { id, pattern, queue, is_durable, is_open, prefetch, takes_transient };
+            let interest = Interest {
+                id, pattern, queue, is_durable, is_open, prefetch, takes_transient, reports_begun,
+            };
             let most = MAX_LIST / size([&interest]);
             for length in [None, Some(0), Some(most), Some(most + 1)] {
                 let list = length.map(|length| vec![interest.clone(); length]);

@@ -82,8 +82,7 @@ impl<P: Protocol> Disk<P> {
             policy,
             queue: Queue::default(),
             write: None,
-            // The file may hold a backlog already.
-            growth: usize::MAX,
+            growth: 0,
         }
     }
 
@@ -186,6 +185,13 @@ impl Rows for Reader {
         found
             .map_err(|why| (shared.file, shared.failure) = (None, Some(why)))
             .ok()
+    }
+
+    fn scan(&self, label: &str, visit: &mut dyn FnMut(u64, &[u8])) {
+        let mut shared = lock(&self.0);
+        if let Some(Err(why)) = shared.file.as_ref().map(|file| file.scan(label, visit)) {
+            (shared.file, shared.failure) = (None, Some(why));
+        }
     }
 }
 

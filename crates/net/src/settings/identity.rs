@@ -8,6 +8,7 @@ use std::path::Path;
 
 use peerglass_core::Saved;
 use peerglass_mail::Mail;
+use peerglass_mail::endpoint::Endpoint;
 use peerglass_store::{SavedFile, private};
 
 use super::{OpenError, SettingsError};
@@ -36,7 +37,7 @@ pub(super) async fn open(file: &Path, is_anonymous: bool) -> Result<(SavedFile, 
     .into())
 }
 
-/// Opens the file, which no other user may read.
+/// Opens the file, which no other user may read. Its backlog stays on disk.
 fn open_privately(path: &Path) -> Result<(SavedFile, Saved), OpenError> {
     let mut options = OpenOptions::new();
     // An existing file is narrowed once it has turned out to be a peer's.
@@ -46,5 +47,5 @@ fn open_privately(path: &Path) -> Result<(SavedFile, Saved), OpenError> {
         path: path.to_owned(),
         source,
     })?;
-    Ok(SavedFile::open(path)?)
+    Ok(SavedFile::open_except(path, &Endpoint::backlog_labels())?)
 }

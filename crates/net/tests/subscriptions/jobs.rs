@@ -7,21 +7,27 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe, TopicErrorKind};
-use peerglass_net::{Message, Net, Redelivery, Trouble};
+use peerglass_net::{Message, Net, Priority, Redelivery, Trouble};
 use test_support::sized;
 
 use super::{SECOND, Scene, member};
 
-fn worker(prefetch: u32) -> Subscribe {
+pub(super) fn worker(prefetch: u32) -> Subscribe {
     member().durable("oven").prefetch(prefetch)
 }
 
 /// The worker, the text and whether it was marked as a redelivery, for each job that was begun.
-type Log = Rc<RefCell<Vec<(&'static str, String, bool)>>>;
+pub(super) type Log = Rc<RefCell<Vec<(&'static str, String, bool)>>>;
 
 impl Scene {
     /// Starts a worker that takes `time` for each job, and that goes on after restarts.
-    fn start_worker(&mut self, name: &'static str, prefetch: u32, time: Duration, log: &Log) {
+    pub(super) fn start_worker(
+        &mut self,
+        name: &'static str,
+        prefetch: u32,
+        time: Duration,
+        log: &Log,
+    ) {
         let log = Rc::clone(log);
         self.world.start(name, move |net: Net| {
             let log = Rc::clone(&log);
@@ -38,14 +44,14 @@ impl Scene {
         self.world.introduce(name, "publisher");
     }
 
-    fn order(&mut self, jobs: usize) {
+    pub(super) fn order(&mut self, jobs: usize) {
         self.wait(3);
         for number in 0..jobs {
             assert_eq!(self.publish("t", number.to_string()), 1);
         }
     }
 
-    fn unfinished(&mut self) -> usize {
+    pub(super) fn unfinished(&mut self) -> usize {
         self.metric(&self.publisher.clone(), "jobs{")
     }
 }
@@ -175,17 +181,84 @@ fn a_job_that_keeps_killing_its_worker_is_a_dead_letter_and_those_behind_it_are_
 }
 
 #[test]
-fn a_rejected_job_keeps_its_slot_until_it_is_a_dead_letter_of_its_worker() {
+fn a_rejected_job_frees_its_slot_and_ends_as_a_dead_letter_of_its_worker() {
     let mut scene = Scene::new(7);
-    let (_bob, jobs) = scene.subscriber("bob", worker(1));
+    let (bob, jobs) = scene.subscriber("bob", worker(1));
+    let dead = bob.messages("dead");
     scene.publish("t", "a");
     scene.publish("t", "b");
-    for is_again in [false, true] {
+    for (text, is_again) in [("a", false), ("b", false), ("a", true)] {
         let job = scene.run(jobs.next()).unwrap();
-        assert_eq!((job.text(), job.is_again()), (Some("a"), is_again));
-        job.reject(&Redelivery::default().dead_letter("dead", 2));
+        assert_eq!((job.text(), job.is_again()), (Some(text), is_again));
+        match text {
+            "a" => job.reject(&Redelivery::default().dead_letter("dead", 2)),
+            _ => job.accept(),
+        }
     }
-    assert_eq!((scene.read(&jobs), scene.unfinished()), ("b".to_owned(), 0));
+    assert_eq!((scene.read(&jobs), scene.unfinished()), (String::new(), 0));
+    let letter = scene.run(dead.next()).unwrap();
+    assert_eq!((letter.text(), letter.rejections()), (Some("a"), 2));
+}
+
+#[test]
+fn jobs_go_by_priority_and_then_by_age_at_the_publisher_and_in_the_slots() {
+    for (seed, prefetch, restarts) in [(1, 1, false), (2, 1, true), (3, 4, false), (4, 64, true)] {
+        let (mut scene, mut rng) = (Scene::new(seed), Rng::new(seed));
+        let bob = scene.subscriber("bob", worker(prefetch)).0;
+        scene.wait(1);
+        let mut all = Vec::from_iter((0..40).map(|it| (Priority::ALL[rng.index(3)], it)));
+        for (priority, number) in &all {
+            let message = Message::from(format!("{number} ")).priority(*priority);
+            scene.publish(&format!("t.{number}"), message);
+        }
+        if restarts {
+            scene.publisher = scene.world.open("publisher");
+        }
+        let jobs = scene.subscribe(&bob, worker(prefetch));
+        scene.wait(10);
+        all.sort_unstable();
+        let expected = String::from_iter(all.iter().map(|(_, number)| format!("{number} ")));
+        assert_eq!(scene.read(&jobs), expected, "prefetch {prefetch}");
+    }
+}
+
+#[test]
+fn an_urgent_job_overtakes_those_that_a_worker_holds_unread() {
+    let mut scene = Scene::new(16);
+    let (_bob, jobs) = scene.subscriber("bob", worker(8));
+    for (text, priority) in [
+        ("c", Priority::Bulk),
+        ("b", Priority::Normal),
+        ("a", Priority::Urgent),
+    ] {
+        scene.publish("t", Message::from(text).priority(priority));
+        scene.wait(1);
+    }
+    assert_eq!(scene.read(&jobs), "abc");
+}
+
+#[test]
+fn a_worker_gets_the_waiting_jobs_that_match_whenever_its_pattern_appears() {
+    let mut scene = Scene::new(17);
+    let options = |pattern| Subscribe::new(pattern).queue("q").durable("d").prefetch(1);
+    drop(scene.subscriber("away", options(">")));
+    for (topic, text) in [
+        ("a.x", "1"),
+        ("b.x", "2"),
+        ("a.y", "3"),
+        ("c", "4"),
+        ("b.y", "5"),
+    ] {
+        scene.publish(topic, text);
+    }
+    for (name, pattern, texts) in [
+        ("bob", "b.*", "25"),
+        ("carol", "*.y", "3"),
+        ("dave", ">", "14"),
+    ] {
+        let (_net, jobs) = scene.subscriber(name, options(pattern));
+        assert_eq!(scene.read(&jobs), texts);
+    }
 }
 
 #[test]

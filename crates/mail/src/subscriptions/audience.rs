@@ -1,0 +1,234 @@
+//! Finding the subscriptions that match a publication.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use peerglass_core::Cx;
+
+use super::index::Index;
+use super::publishing::{Audience, Target};
+use super::wire::{Interest, Member};
+use super::{Host, Layer, Publish};
+use crate::keys::Public;
+use crate::parcel::Id;
+use crate::talk::Draft;
+
+/// The pools that match a publication.
+#[derive(Default)]
+struct Matches {
+    alone: Vec<usize>,
+    groups: BTreeMap<Arc<str>, Vec<usize>>,
+    omits_visitor: bool,
+}
+
+impl<P: Host> Layer<'_, P> {
+    /// Returns the subscriptions of this peer and of its contacts.
+    pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
+        let (me, layer) = (self.mail.identity.key(), &*self.state);
+        let own = layer.own.interests().map(move |it| (me, it));
+        let others = layer.links.interests();
+        own.chain(others.filter(|(who, _)| self.mail.people.has(*who)))
+    }
+
+    pub(super) fn interest_of(&self, (who, id): Member) -> Option<&Interest> {
+        if who == self.mail.identity.key() {
+            return Some(&self.state.own.get(id)?.interest);
+        }
+        let link = self.state.links.get(who);
+        link.filter(|_| self.mail.people.has(who))?.interest(id)
+    }
+
+    /// Rebuilds the index if a list or the contacts have changed.
+    pub(super) fn refresh_index(&mut self) {
+        let (added, contacts) = self.mail.people.revision();
+        let (own, links) = (self.state.own.changes, self.state.links.revision);
+        let revision = Some([own, links, added, contacts as u64]);
+        if self.state.index.revision == revision {
+            return;
+        }
+        // It differs at each start, or a program that publishes once would always choose the same.
+        let start = self.mail.identity.card(false).number.to_be_bytes();
+        let salt = Id::of(&[&start]).number() as u64;
+        let all = (self.interests()).map(|(who, it)| ((who, it.id), it, self.is_visitor(who)));
+        let mut index = Index::new(all, salt);
+        index.revision = revision;
+        let before = core::mem::replace(&mut self.state.index, index);
+        self.on_new_index(&before);
+    }
+
+    pub(super) fn is_visitor(&self, who: Public) -> bool {
+        self.mail.people.get(who).is_some_and(|it| it.is_welcomed)
+    }
+
+    /// Returns whether a contact's connections have closed, or it answers no query. One that only
+    /// acknowledges nothing may be slow.
+    pub(super) fn is_dead(&self, who: Public, cx: &Cx<'_, P>) -> bool {
+        let (person, link) = (self.mail.people.get(who), self.state.links.get(who));
+        person.is_some_and(|it| it.paths.are_closed())
+            || link.is_some_and(|it| it.is_unresponsive(cx.now()))
+    }
+
+    /// Returns whether a subscription is open, and a message would reach it now.
+    pub(super) fn is_present(
+        &self,
+        who: Public,
+        interest: &Interest,
+        is_private: bool,
+        cx: &Cx<'_, P>,
+    ) -> bool {
+        let (now, config) = (cx.now(), cx.config());
+        let has_path = self.mail.people.get(who).is_none_or(|it| {
+            it.is_near(now, config.announce) && (!is_private || it.paths.has_private(now, config))
+        });
+        interest.is_open && has_path && !self.is_dead(who, cx)
+    }
+
+    /// Returns the audiences of a publication, and whether a visitor is left out.
+    pub(super) fn audiences(
+        &mut self,
+        publish: &Publish,
+        cx: &mut Cx<'_, P>,
+    ) -> (Vec<Audience>, bool) {
+        self.find_audiences(publish, false, cx)
+    }
+
+    /// Does the same. With `is_narrow`, a group has only the member whose turn it is, if one is
+    /// present and has room for a stored copy.
+    pub(super) fn find_audiences(
+        &mut self,
+        publish: &Publish,
+        is_narrow: bool,
+        cx: &mut Cx<'_, P>,
+    ) -> (Vec<Audience>, bool) {
+        let matches = self.match_pools(publish);
+        let mut alone = Vec::from_iter(self.targets(&matches.alone, &publish.draft, cx));
+        let me = self.mail.identity.key();
+        alone.sort_by_key(|it| (it.member.0 != me, it.member));
+        let mut audiences = Vec::from_iter(alone.into_iter().map(|target| vec![target]));
+        for (group, pools) in &matches.groups {
+            let workers = pools
+                .iter()
+                .filter(|it| self.state.index.pool(**it).is_worker);
+            let workers = workers.count();
+            let only = if workers == pools.len() && publish.transient.is_empty() {
+                self.queue_target(group, pools, &publish.draft, cx)
+            } else if workers == 0 && is_narrow {
+                self.target_in_turn(pools, &publish.draft, cx)
+            } else {
+                None
+            };
+            audiences.push(match only {
+                Some(target) => vec![target],
+                None => self.rank_members(pools, &publish.draft, cx),
+            });
+        }
+        audiences.retain(|audience| !audience.is_empty());
+        // The last of the shared room goes to those that would otherwise fail the publication.
+        audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_lapse));
+        (audiences, matches.omits_visitor)
+    }
+
+    fn match_pools(&mut self, publish: &Publish) -> Matches {
+        self.refresh_index();
+        let (index, mut matches) = (&self.state.index, Matches::default());
+        for number in index.matching(&publish.draft.topic) {
+            let pool = index.pool(number);
+            match &pool.group {
+                _ if pool.is_visitor && !publish.is_public => matches.omits_visitor = true,
+                Some(group) => matches
+                    .groups
+                    .entry(Arc::clone(group))
+                    .or_default()
+                    .push(number),
+                None => matches.alone.push(number),
+            }
+        }
+        matches
+    }
+
+    fn targets(
+        &self,
+        pools: &[usize],
+        draft: &Draft,
+        cx: &Cx<'_, P>,
+    ) -> impl Iterator<Item = Target> {
+        let members = pools
+            .iter()
+            .flat_map(|it| &self.state.index.pool(*it).members);
+        members.filter_map(move |member| self.target(*member, draft, cx))
+    }
+
+    fn target(&self, member @ (who, _): Member, draft: &Draft, cx: &Cx<'_, P>) -> Option<Target> {
+        let interest = self.interest_of(member)?;
+        Some(Target {
+            member,
+            group: interest.queue.clone(),
+            is_durable: interest.is_durable,
+            is_worker: interest.prefetch > 0,
+            is_queue: false,
+            takes_transient: interest.takes_transient,
+            is_absent: !self.is_present(who, interest, draft.is_private, cx),
+            may_lapse: !interest.is_durable && self.is_dead(who, cx),
+            id: self.id_of_copy(who, interest, draft),
+        })
+    }
+
+    /// Returns the target that stands for a work queue, whose job any worker may take later.
+    fn queue_target(
+        &self,
+        group: &str,
+        pools: &[usize],
+        draft: &Draft,
+        cx: &Cx<'_, P>,
+    ) -> Option<Target> {
+        // Only the first job of a group gets more room if a worker is present.
+        let is_absent = self.state.jobs.count(group) > 0
+            || self.targets(pools, draft, cx).all(|it| it.is_absent);
+        let first = self.targets(pools, draft, cx).next()?;
+        Some(Target {
+            is_queue: true,
+            is_absent,
+            ..first
+        })
+    }
+
+    fn target_in_turn(&mut self, pools: &[usize], draft: &Draft, cx: &Cx<'_, P>) -> Option<Target> {
+        // The tests below borrow the rest of the layer.
+        let mut index = core::mem::take(&mut self.state.index);
+        let last_turn = |member| self.state.turns.last(member);
+        let is_eligible = |member @ (who, _): Member| {
+            let interest = self.interest_of(member);
+            interest.is_some_and(|it| self.is_present(who, it, draft.is_private, cx))
+                && self.mail.has_room(who, draft.length(), cx.config())
+        };
+        let firsts =
+            (pools.iter()).filter_map(|it| index.next_in_turn(*it, last_turn, is_eligible));
+        let first = firsts.min_by_key(|member| last_turn(*member));
+        self.state.index = index;
+        self.target(first?, draft, cx)
+    }
+
+    /// Returns the members of a group, the best first.
+    fn rank_members(&self, pools: &[usize], draft: &Draft, cx: &mut Cx<'_, P>) -> Audience {
+        let mut members = Vec::from_iter(self.targets(pools, draft, cx));
+        // A copy for an absent member that is not durable is likely to be lost.
+        if members.iter().any(|it| !it.is_absent || it.is_durable) {
+            members.retain(|it| !it.is_absent || it.is_durable);
+        }
+        // Otherwise a program that publishes once at each start would always choose the same.
+        cx.rng().shuffle(&mut members);
+        members.sort_by_key(|it| (it.is_absent, self.state.turns.last(it.member)));
+        members
+    }
+
+    /// The members of a group share the id, so a repetition is recognised whoever is a member then.
+    fn id_of_copy(&self, who: Public, interest: &Interest, draft: &Draft) -> Option<Id> {
+        let (key, topic) = (draft.key.as_ref()?.as_bytes(), draft.topic.as_bytes());
+        let secret = self.mail.identity.secret().seed();
+        let id = interest.id.to_be_bytes();
+        Some(match &interest.queue {
+            Some(group) => Id::of(&[&secret, b"group", key, topic, group.as_bytes()]),
+            None => Id::of(&[&secret, &who.to_bytes(), key, topic, &id]),
+        })
+    }
+}

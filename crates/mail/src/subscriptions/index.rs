@@ -1,0 +1,153 @@
+//! [`Index`]: all known subscriptions, by pattern.
+//!
+//! Subscriptions that differ only in their peers form a [`Pool`], and a trie of tokens leads from a
+//! topic to its pools. The time to publish therefore depends neither on the other topics nor on the
+//! size of a group. Lists change rarely, so the index is rebuilt whole, when it is next needed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::wire::{Interest, Member};
+
+/// The subscriptions of this peer and of its contacts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Index {
+    /// What it was built from. `None`: it has to be rebuilt.
+    pub(super) revision: Option<[u64; 4]>,
+    pools: Vec<Pool>,
+    root: Node,
+}
+
+/// The subscriptions with one pattern, group and role.
+#[derive(Clone, Debug)]
+pub(super) struct Pool {
+    pub(super) pattern: Arc<str>,
+    pub(super) group: Option<Arc<str>>,
+    pub(super) is_worker: bool,
+    pub(super) is_visitor: bool,
+    pub(super) members: Vec<Member>,
+    /// The members of a group by their last turns, as far as [`Index::next_in_turn`] has seen those.
+    order: BTreeSet<(Option<u64>, u64, Member)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Node {
+    /// By token, including `*` and `>`.
+    children: BTreeMap<String, Node>,
+    /// The pools whose patterns end here.
+    pools: Vec<usize>,
+}
+
+impl Index {
+    /// Indexes subscriptions, each with whether its peer is a visitor. `salt` orders the members
+    /// that have had no turn.
+    pub(super) fn new<'a>(
+        subscriptions: impl Iterator<Item = (Member, &'a Interest, bool)>,
+        salt: u64,
+    ) -> Self {
+        let mut pools = BTreeMap::<_, Vec<Member>>::new();
+        for (member, interest, is_visitor) in subscriptions {
+            let is_worker = interest.prefetch > 0 && interest.queue.is_some();
+            let key = (&interest.pattern, &interest.queue, is_worker, is_visitor);
+            pools.entry(key).or_default().push(member);
+        }
+        let mut index = Self::default();
+        for ((pattern, group, is_worker, is_visitor), members) in pools {
+            let node = pattern.split('.').fold(&mut index.root, |node, token| {
+                node.children.entry(token.to_owned()).or_default()
+            });
+            node.pools.push(index.pools.len());
+            let takers = members.iter().filter(|_| group.is_some() && !is_worker);
+            index.pools.push(Pool {
+                pattern: pattern.as_str().into(),
+                group: group.as_deref().map(Arc::from),
+                is_worker,
+                is_visitor,
+                order: takers.map(|it| (None, it.1 ^ salt, *it)).collect(),
+                members,
+            });
+        }
+        index
+    }
+
+    pub(super) fn pool(&self, number: usize) -> &Pool {
+        &self.pools[number]
+    }
+
+    /// Returns the numbers of the pools whose patterns match `topic`, in order.
+    pub(super) fn matching(&self, topic: &str) -> Vec<usize> {
+        let (mut found, mut nodes) = (Vec::new(), vec![&self.root]);
+        for token in topic.split('.') {
+            let rest = nodes.iter().filter_map(|node| node.children.get(">"));
+            found.extend(rest.flat_map(|node| &node.pools));
+            let children = nodes.into_iter().map(|node| &node.children);
+            let next = children.flat_map(|it| [it.get(token), it.get("*")]);
+            nodes = next.flatten().collect();
+            // The topic of a message from another peer may contain wildcards.
+            nodes.dedup_by(|one, other| core::ptr::eq(*one, *other));
+        }
+        found.extend(nodes.iter().flat_map(|node| &node.pools));
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
+    /// Returns the pools of the workers of `group` that take `topic`.
+    pub(super) fn workers_for(&self, group: &str, topic: &str) -> impl Iterator<Item = &Pool> {
+        let pools = self.matching(topic).into_iter().map(|it| self.pool(it));
+        pools.filter(move |pool| pool.is_worker && pool.group.as_deref() == Some(group))
+    }
+
+    /// Returns the pools of all workers.
+    pub(super) fn workers(&self) -> impl Iterator<Item = &Pool> {
+        self.pools.iter().filter(|pool| pool.is_worker)
+    }
+
+    /// Returns the member of a pool that has waited longest for a turn, of those that pass a test.
+    pub(super) fn next_in_turn(
+        &mut self,
+        pool: usize,
+        last_turn: impl Fn(Member) -> Option<u64>,
+        is_eligible: impl Fn(Member) -> bool,
+    ) -> Option<Member> {
+        let order = &mut self.pools[pool].order;
+        loop {
+            let is_outdated = |(turn, _, member): &(_, _, Member)| *turn != last_turn(*member);
+            let first @ (_, tie, member) = *order
+                .iter()
+                .find(|it| is_outdated(it) || is_eligible(it.2))?;
+            if !is_outdated(&first) {
+                return Some(member);
+            }
+            order.remove(&first);
+            order.insert((last_turn(member), tie, member));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::keys::Public;
+    use crate::subscriptions::pattern;
+
+    proptest! {
+        #[test]
+        fn it_finds_what_a_comparison_with_each_pattern_finds(
+            patterns in prop::collection::vec(r"([ab*]\.){0,3}[ab*>]", 0..30),
+            topic in r"([ab*]\.){0,3}[ab*>]",
+        ) {
+            let interest = |(id, pattern)| Interest { id, pattern, ..Interest::default() };
+            let interests = Vec::from_iter((0..).zip(patterns).map(interest));
+            let who = Public::from_bytes([1; 32]);
+            let index = Index::new(interests.iter().map(|it| ((who, it.id), it, false)), 0);
+            let pools = index.matching(&topic).into_iter().map(|it| index.pool(it));
+            let mut found = Vec::from_iter(pools.flat_map(|it| &it.members).map(|it| it.1));
+            found.sort_unstable();
+            let expected = interests.iter().filter(|it| pattern::matches(&it.pattern, &topic));
+            prop_assert_eq!(found, Vec::from_iter(expected.map(|it| it.id)));
+        }
+    }
+}

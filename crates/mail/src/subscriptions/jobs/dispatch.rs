@@ -1,0 +1,234 @@
+//! Leasing waiting jobs to free workers.
+//!
+//! Every input ends with a dispatch, so that looks only at the groups whose jobs or workers have
+//! changed, and there at the heads of the lanes and the best free workers.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use peerglass_core::Cx;
+
+use super::job::{Lease, MAX_FAILURES};
+use super::queue::Class;
+use super::workers::{Held, of_peer};
+use crate::headers::Headers;
+use crate::keys::Public;
+use crate::subscriptions::index::{Index, Pool};
+use crate::subscriptions::wire::{Interest, Member};
+use crate::subscriptions::{Host, Layer};
+use crate::talk::Draft;
+
+/// The shortest interval between two looks at all absent workers. Most returns are noticed at once.
+const RECHECK: Duration = Duration::from_secs(1);
+
+/// The result of a search for the next lease of a group.
+#[derive(Default)]
+struct Search {
+    found: Option<(Class, Member)>,
+    /// The free workers that cannot be reached.
+    absent: Vec<Member>,
+    /// Whether one lacks only room in the outbox or a private path, which no event announces.
+    is_blocked: bool,
+}
+
+impl<P: Host> Layer<'_, P> {
+    /// Leases waiting jobs while a member has a free slot for one.
+    pub(in crate::subscriptions) fn dispatch_jobs(&mut self, cx: &mut Cx<'_, P>) {
+        if self.state.jobs.len() == 0 {
+            return;
+        }
+        self.refresh_index();
+        if self.state.jobs.next_recheck <= cx.now() {
+            self.state.jobs.next_recheck = cx.now() + RECHECK;
+            self.recheck_absent();
+        }
+        let mut blocked = BTreeSet::new();
+        while let Some(group) = self.state.jobs.ready.pop_first() {
+            let search = self.search_lease(&group, cx);
+            for member in search.absent {
+                self.state.jobs.workers.unlist(member);
+                self.state.jobs.workers.absent.insert(member);
+            }
+            if let Some((class, member)) = search.found {
+                self.lease(&group, &class, member, cx);
+                self.state.jobs.set_ready(&group);
+            } else if search.is_blocked {
+                blocked.insert(group);
+            }
+        }
+        self.state.jobs.ready = blocked;
+    }
+
+    /// Finds the most urgent job that a free member may take. Of those members it chooses the one
+    /// with the fewest jobs, and then the one whose turn it is.
+    fn search_lease(&self, group: &str, cx: &Cx<'_, P>) -> Search {
+        let (jobs, mut search) = (&self.state.jobs, Search::default());
+        for (class, head) in jobs
+            .table
+            .queue(group)
+            .map(|it| it.heads())
+            .unwrap_or_default()
+        {
+            let mut is_eligible = |member @ (who, _): Member| {
+                let interest = self.interest_of(member);
+                let Some(interest) = interest.filter(|it| self.is_working(who, it, cx)) else {
+                    search.absent.push(member);
+                    return false;
+                };
+                if !class.is_public && self.is_visitor(who) {
+                    return false;
+                }
+                let can_send = self.is_present(who, interest, class.is_private, cx)
+                    && self.mail.has_room(who, head.length as usize, cx.config());
+                search.is_blocked |= !can_send;
+                can_send
+            };
+            let best = class.patterns.iter().filter_map(|pattern| {
+                let mut free = jobs.workers.free(group, pattern);
+                free.find(|(.., member)| is_eligible(*member))
+            });
+            if let Some((.., member)) = best.min() {
+                search.found = Some((class.clone(), member));
+                break;
+            }
+        }
+        search
+    }
+
+    /// Leases the first job of a lane, unless that has expired or failed meanwhile.
+    fn lease(&mut self, group: &str, class: &Class, member: Member, cx: &mut Cx<'_, P>) {
+        let ((to, subscription), date) = (member, self.date(cx));
+        let table = &mut self.state.jobs.table;
+        let first = table.pop(group, class);
+        let Some((number, (job, body))) = first.and_then(|it| Some((it, table.load(it)?))) else {
+            return;
+        };
+        let attempts = table.attempts(number);
+        if attempts.failures >= MAX_FAILURES {
+            table.place(number, &job, &self.state.index);
+            return self.bury_failed(cx);
+        }
+        if self.end_if_expired(number, &job, date, cx) {
+            return;
+        }
+        let is_private = job.is_private;
+        let draft = Draft {
+            topic: job.topic.clone(),
+            body,
+            life: Some(job.until.since(date)),
+            is_private,
+            ..Draft::default()
+        };
+        let headers = Headers {
+            subscription: Some(subscription),
+            deliveries: Some(attempts.deliveries),
+            rejections: attempts.rejections,
+            is_returnable: true,
+            is_private,
+            ..job.headers.clone()
+        };
+        let id = self.mail.next_copy_id(to, is_private, cx.rng());
+        let jobs = &mut self.state.jobs;
+        jobs.table.lease(number, job, Lease { member, id }, cx);
+        let worker = jobs.workers.activate(member);
+        let was_idle = worker.leases.is_empty();
+        worker.is_private = is_private || worker.is_private && !was_idle;
+        worker.leases.push(Held {
+            id,
+            number,
+            is_begun: false,
+        });
+        if was_idle {
+            self.schedule_poll(member, self.mail.exchange_timeout(to, cx.config()), cx);
+        }
+        self.state.turns.take(member);
+        self.relist(member);
+        // Last, because this peer's own subscription may answer at once.
+        self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));
+    }
+
+    pub(super) fn is_working(&self, who: Public, interest: &Interest, cx: &Cx<'_, P>) -> bool {
+        let worker = self.state.jobs.workers.get((who, interest.id));
+        interest.prefetch > 0
+            && self.is_present(who, interest, false, cx)
+            && !worker.is_some_and(|it| it.is_silent(cx.now()))
+    }
+
+    /// Returns whether a member works, and may take a job with these options.
+    pub(super) fn may_take(
+        &self,
+        member @ (who, _): Member,
+        (is_public, is_private): (bool, bool),
+        cx: &Cx<'_, P>,
+    ) -> bool {
+        self.interest_of(member).is_some_and(|it| {
+            (is_public || !self.is_visitor(who))
+                && self.is_working(who, it, cx)
+                && self.is_present(who, it, is_private, cx)
+        })
+    }
+
+    /// Returns whether a job waits that a member may take.
+    pub(super) fn wants(&self, member: Member, cx: &Cx<'_, P>) -> bool {
+        let Some(Interest { pattern, queue, .. }) = self.interest_of(member) else {
+            return false;
+        };
+        let queue = queue
+            .as_ref()
+            .and_then(|it| self.state.jobs.table.queue(it));
+        queue.into_iter().flat_map(|it| it.classes()).any(|class| {
+            class.patterns.iter().any(|it| **it == **pattern)
+                && self.may_take(member, (class.is_public, class.is_private), cx)
+        })
+    }
+
+    /// Lists a member as free if it has a slot. Whether it can be reached is left to the dispatch.
+    pub(super) fn relist(&mut self, member: Member) {
+        self.state.jobs.workers.unlist(member);
+        let worker = self.state.jobs.workers.get(member);
+        let (held, is_busy) = worker.map_or((0, false), |it| (it.leases.len(), it.is_busy));
+        let is_free = |it: &&Interest| it.is_open && !is_busy && held < it.prefetch as usize;
+        if let Some(interest) = self.interest_of(member).filter(is_free)
+            && let Some(group) = interest.queue.clone()
+        {
+            let pattern = interest.pattern.clone();
+            let rank = (held, self.state.turns.last(member), member);
+            self.state.jobs.set_ready(&group);
+            self.state.jobs.workers.set_free(group, pattern, rank);
+        }
+    }
+
+    pub(super) fn relist_all(&mut self) {
+        self.state.jobs.workers.unlist_all();
+        let members = self.state.index.workers().flat_map(|pool| &pool.members);
+        for member in Vec::from_iter(members.copied()) {
+            self.relist(member);
+        }
+    }
+
+    /// Follows a change of the subscriptions. The lanes know only the patterns of `before`.
+    pub(in crate::subscriptions) fn on_new_index(&mut self, before: &Index) {
+        let state = &mut *self.state;
+        let key = |pool: &Pool| Some((pool.group.clone()?, pool.pattern.clone()));
+        let known = BTreeSet::from_iter(before.workers().filter_map(key));
+        let new = (state.index.workers().filter_map(key)).filter(|it| !known.contains(it));
+        for group in BTreeSet::from_iter(new.map(|(group, _)| group)) {
+            state.jobs.table.reclassify(&group, &state.index);
+        }
+        self.relist_all();
+    }
+
+    pub(super) fn recheck_absent(&mut self) {
+        for member in core::mem::take(&mut self.state.jobs.workers.absent) {
+            self.relist(member);
+        }
+    }
+
+    /// Offers jobs to the absent workers of a contact again, because it has been heard.
+    pub(in crate::subscriptions) fn recheck_workers_of(&mut self, who: Public) {
+        let theirs = self.state.jobs.workers.absent.range(of_peer(who));
+        for member in Vec::from_iter(theirs.copied()) {
+            self.relist(member);
+        }
+    }
+}

@@ -1,0 +1,352 @@
+//! [`Table`]: the jobs of a publisher, in memory and on disk.
+//!
+//! A job is in exactly one place: a lane of its group's [`Queue`], `leased`, `delayed` or `failed`.
+//! A method that takes it from there leaves it to its caller to lease, requeue or remove it.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Protocol, Time};
+
+use super::job::{Attempts, Job, Lease, MAX_FAILURES};
+use super::queue::{Class, Queue};
+use crate::paging::{Backlog, Rows};
+use crate::sample::Sample;
+use crate::subscriptions::index::Index;
+
+const JOB: &str = "job";
+const LEASE: &str = "lease";
+/// The labels of the rows of jobs.
+pub(crate) const JOB_ROWS: [&str; 2] = [JOB, LEASE];
+
+/// What a row in memory takes besides its bytes.
+const OVERHEAD: usize = 96;
+/// The most jobs that one handler expires or lines up again, which bounds its saves and its time.
+const BATCH: usize = 4_096;
+/// The shortest interval between two searches for expired jobs, which look at all.
+const SWEEP: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Table {
+    /// The rows that are not paged out, by numbers, which are in the order of publication.
+    resident: BTreeMap<u64, Bytes>,
+    resident_bytes: usize,
+    /// Has all other rows.
+    disk: Option<Arc<dyn Rows>>,
+    queues: BTreeMap<String, Queue>,
+    /// Of the jobs that have a second row.
+    attempts: BTreeMap<u64, Attempts>,
+    leased: BTreeMap<u64, (Job, Lease)>,
+    /// The rejected jobs, by the dates at which they return.
+    delayed: BTreeSet<(Time, u64)>,
+    /// The jobs that are to become dead letters.
+    failed: BTreeSet<u64>,
+    /// The date of the next search for expired jobs, and of the last.
+    next_sweep: Option<Time>,
+    last_sweep: Time,
+    count: usize,
+    bytes: usize,
+    next: u64,
+}
+
+impl Table {
+    pub(super) fn restore(backlog: Backlog<'_>, index: &Index) -> Self {
+        let mut table = Self {
+            disk: backlog.rows.cloned(),
+            ..Self::default()
+        };
+        let mut leases = BTreeMap::new();
+        backlog.scan(LEASE, |number, row| {
+            if let Ok((attempts, lease)) = Attempts::decode(row) {
+                table.attempts.insert(number, attempts);
+                leases.extend(lease.map(|lease| (number, lease)));
+            }
+        });
+        backlog.scan(JOB, |number, row| {
+            table.next = number + 1;
+            let Ok((job, _)) = Job::decode(row) else {
+                return;
+            };
+            if table.disk.is_none() {
+                table.keep(number, row);
+            }
+            table.count(&job);
+            match leases.remove(&number) {
+                Some(lease) => table.hold(number, job, lease),
+                None => table.place(number, &job, index),
+            }
+        });
+        table
+    }
+
+    pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
+        for (name, queue) in &self.queues {
+            let waiting = queue.count - queue.leased;
+            for (state, count) in [("waiting", waiting), ("held", queue.leased)] {
+                let sample = Sample::gauge("jobs", "Jobs that are not finished", count as f64);
+                samples.push(sample.with("queue", name).with("state", state));
+            }
+        }
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.count
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn groups(&self) -> usize {
+        self.queues.len()
+    }
+
+    pub(super) fn queue(&self, group: &str) -> Option<&Queue> {
+        self.queues.get(group)
+    }
+
+    pub(super) fn attempts(&self, number: u64) -> Attempts {
+        self.attempts.get(&number).copied().unwrap_or_default()
+    }
+
+    pub(super) fn leased(&self, number: u64) -> Option<&Job> {
+        Some(&self.leased.get(&number)?.0)
+    }
+
+    pub(super) fn leases(&self) -> impl Iterator<Item = (u64, &Job, Lease)> {
+        (self.leased.iter()).map(|(number, (job, lease))| (*number, job, *lease))
+    }
+
+    /// Returns a job with its body. `None`: the disk has failed, and the peer stops.
+    pub(super) fn load(&self, number: u64) -> Option<(Job, Bytes)> {
+        let row = self.resident.get(&number).cloned().or_else(|| {
+            let copy = |row: &[u8]| {
+                Job::decode(row)
+                    .is_ok()
+                    .then(|| Bytes::copy_from_slice(row))
+            };
+            self.disk.as_ref()?.read(&(JOB, number).into(), &copy)
+        })?;
+        let (job, body) = Job::decode(&row).ok()?;
+        Some((job, row.slice_ref(body)))
+    }
+
+    pub(super) const fn resident_bytes(&self) -> usize {
+        self.resident_bytes
+    }
+
+    pub(super) fn page_out(&mut self, rows: &Arc<dyn Rows>) {
+        self.resident.clear();
+        self.resident_bytes = 0;
+        self.disk = Some(Arc::clone(rows));
+    }
+
+    pub(super) fn add(
+        &mut self,
+        job: &Job,
+        body: &[u8],
+        index: &Index,
+        cx: &mut Cx<'_, impl Protocol>,
+    ) {
+        let number = self.next;
+        self.next += 1;
+        self.save(number, job, body, cx);
+        self.count(job);
+        self.place(number, job, index);
+    }
+
+    /// Takes the first job of a lane.
+    pub(super) fn pop(&mut self, group: &str, class: &Class) -> Option<u64> {
+        self.queues.get_mut(group)?.pop(class)
+    }
+
+    pub(super) fn lease(
+        &mut self,
+        number: u64,
+        job: Job,
+        lease: Lease,
+        cx: &mut Cx<'_, impl Protocol>,
+    ) {
+        let attempts = self.attempts.entry(number).or_default();
+        attempts.not_before = Time::ZERO;
+        cx.save((LEASE, number), attempts.encode(Some(lease)));
+        self.hold(number, job, lease);
+    }
+
+    /// Takes a job whose lease has ended.
+    pub(super) fn release(&mut self, number: u64) -> Option<Job> {
+        let (job, _) = self.leased.remove(&number)?;
+        self.queues.get_mut(&job.group)?.leased -= 1;
+        Some(job)
+    }
+
+    pub(super) fn requeue(
+        &mut self,
+        number: u64,
+        job: &Job,
+        attempts: Attempts,
+        index: &Index,
+        cx: &mut Cx<'_, impl Protocol>,
+    ) {
+        cx.save((LEASE, number), attempts.encode(None));
+        self.attempts.insert(number, attempts);
+        self.place(number, job, index);
+    }
+
+    /// Counts a failure that was reported after its lease had ended, unless the job is gone.
+    pub(super) fn add_failure(&mut self, number: u64, cx: &mut Cx<'_, impl Protocol>) {
+        if let Some(attempts) = self.attempts.get_mut(&number) {
+            attempts.failures = attempts.failures.saturating_add(1);
+            let lease = self.leased.get(&number).map(|(_, lease)| *lease);
+            cx.save((LEASE, number), attempts.encode(lease));
+        }
+    }
+
+    pub(super) fn remove(&mut self, number: u64, job: &Job, cx: &mut Cx<'_, impl Protocol>) {
+        self.forget(number);
+        cx.unsave((JOB, number));
+        if self.attempts.remove(&number).is_some() {
+            cx.unsave((LEASE, number));
+        }
+        self.count -= 1;
+        self.bytes -= job.length;
+        if let Some(queue) = self.queues.get_mut(&job.group) {
+            queue.count -= 1;
+            queue.bytes -= job.length;
+            if queue.count == 0 {
+                self.queues.remove(&job.group);
+            }
+        }
+    }
+
+    /// Returns the date at which [`Self::take_due`] may next find a job.
+    pub(super) fn next_due(&self) -> Option<Time> {
+        let delayed = self.delayed.first().map(|(date, _)| *date);
+        let sweep = self.next_sweep.filter(|_| self.count > 0);
+        delayed.into_iter().chain(sweep).min()
+    }
+
+    /// Takes the jobs whose delay is over, and those that have expired in their lanes.
+    pub(super) fn take_due(&mut self, date: Time) -> Vec<u64> {
+        let over = self.delayed.extract_if(..=(date, u64::MAX), |_| true);
+        let mut due = Vec::from_iter(over.take(BATCH).map(|(_, number)| number));
+        if self.next_sweep.is_some_and(|next| next <= date) {
+            let queues = self.queues.values_mut();
+            let next = queues
+                .map(|it| it.take_expired(date, BATCH, &mut due))
+                .min();
+            let pause = if due.len() < BATCH {
+                SWEEP
+            } else {
+                SWEEP / 100
+            };
+            self.next_sweep = next.map(|next| next.max(date + pause));
+            self.last_sweep = date;
+        }
+        due
+    }
+
+    /// Takes the jobs that are to become dead letters.
+    pub(super) fn take_failed(&mut self) -> BTreeSet<u64> {
+        core::mem::take(&mut self.failed)
+    }
+
+    /// Sorts the waiting jobs of a group into lanes again, for workers with a new pattern.
+    pub(super) fn reclassify(&mut self, group: &str, index: &Index) {
+        let numbers = self.queues.get_mut(group).map(Queue::take_all);
+        for number in numbers.unwrap_or_default() {
+            if let Some((job, _)) = self.load(number) {
+                self.line_up(number, &job, index);
+            }
+        }
+    }
+
+    /// Moves the dates of all jobs by `delay`.
+    pub(super) fn postpone(
+        &mut self,
+        delay: Duration,
+        index: &Index,
+        cx: &mut Cx<'_, impl Protocol>,
+    ) {
+        let waiting = Vec::from_iter(self.queues.values_mut().flat_map(Queue::take_all));
+        let delayed = core::mem::take(&mut self.delayed).into_iter();
+        let leased = Vec::from_iter(self.leased.keys().copied());
+        let all = (waiting.into_iter().chain(leased)).chain(delayed.map(|(_, number)| number));
+        for number in all.chain(self.take_failed()) {
+            let Some((mut job, body)) = self.load(number) else {
+                return;
+            };
+            job.until += delay;
+            self.save(number, &job, &body, cx);
+            let mut attempts = self.attempts(number);
+            if let Some((leased, _)) = self.leased.get_mut(&number) {
+                *leased = job;
+            } else if attempts.not_before > Time::ZERO {
+                attempts.not_before += delay;
+                self.requeue(number, &job, attempts, index, cx);
+            } else {
+                self.place(number, &job, index);
+            }
+        }
+    }
+
+    /// Puts a job without a lease where its attempts say.
+    pub(super) fn place(&mut self, number: u64, job: &Job, index: &Index) {
+        let attempts = self.attempts(number);
+        if attempts.failures >= MAX_FAILURES {
+            self.failed.insert(number);
+        } else if attempts.not_before > Time::ZERO {
+            self.delayed.insert((attempts.not_before, number));
+        } else {
+            self.line_up(number, job, index);
+        }
+    }
+
+    /// Puts a job into its lane.
+    pub(super) fn line_up(&mut self, number: u64, job: &Job, index: &Index) {
+        let is_retry = self.attempts.get_mut(&number).is_some_and(|attempts| {
+            attempts.not_before = Time::ZERO;
+            attempts.rejections > 0
+        });
+        if let Some(queue) = self.queues.get_mut(&job.group) {
+            queue.push(number, job, is_retry, index);
+        }
+        let sweep = job.until.max(self.last_sweep + SWEEP);
+        self.next_sweep = Some(self.next_sweep.map_or(sweep, |next| next.min(sweep)));
+    }
+
+    fn hold(&mut self, number: u64, job: Job, lease: Lease) {
+        if let Some(queue) = self.queues.get_mut(&job.group) {
+            queue.leased += 1;
+        }
+        self.leased.insert(number, (job, lease));
+    }
+
+    fn count(&mut self, job: &Job) {
+        let queue = self.queues.entry(job.group.clone()).or_default();
+        queue.count += 1;
+        queue.bytes += job.length;
+        self.count += 1;
+        self.bytes += job.length;
+    }
+
+    fn save(&mut self, number: u64, job: &Job, body: &[u8], cx: &mut Cx<'_, impl Protocol>) {
+        let row = job.encode(body);
+        self.forget(number);
+        self.keep(number, &row);
+        cx.save((JOB, number), row);
+    }
+
+    fn keep(&mut self, number: u64, row: &[u8]) {
+        self.resident_bytes += row.len() + OVERHEAD;
+        self.resident.insert(number, Bytes::copy_from_slice(row));
+    }
+
+    fn forget(&mut self, number: u64) {
+        if let Some(row) = self.resident.remove(&number) {
+            self.resident_bytes -= row.len() + OVERHEAD;
+        }
+    }
+}

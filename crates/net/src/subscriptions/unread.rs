@@ -1,0 +1,91 @@
+//! [`Unread`]: what has arrived for a subscription, in the order in which the application gets it.
+//!
+//! Jobs are ordered by priority. One that a worker has lost before may be the reason why it
+//! crashed, so it needs a permit from the endpoint, which first saves that the job has begun. So
+//! does the job after it, which the endpoint holds back if the earlier one has to run alone.
+
+use std::collections::VecDeque;
+
+use peerglass_mail::Letter;
+use peerglass_mail::endpoint::Headers;
+use peerglass_mail::subscriptions::Delivery;
+
+#[derive(Default)]
+pub(super) struct Unread {
+    items: VecDeque<Item>,
+    /// For the first item, which nothing overtakes once it is asked for.
+    permit: Permit,
+    /// Whether the last job was one that had been lost.
+    follows_lost_job: bool,
+}
+
+pub(super) enum Item {
+    Stored(Letter, Headers),
+    Transient(Delivery),
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Permit {
+    #[default]
+    Unasked,
+    Asked,
+    Granted,
+}
+
+impl Unread {
+    pub(super) fn push(&mut self, item: Item) {
+        let fixed = usize::from(self.permit != Permit::Unasked);
+        let overtaken = item.job().map_or(0, |(_, new)| {
+            let is_lower = |it: &&Item| it.job().is_some_and(|(_, it)| it.priority > new.priority);
+            self.items.range(fixed..).rev().take_while(is_lower).count()
+        });
+        self.items.insert(self.items.len() - overtaken, item);
+    }
+
+    /// Returns the rest of a delivery that was taken.
+    pub(super) fn put_back(&mut self, delivery: Delivery) {
+        self.items.push_front(Item::Transient(delivery));
+    }
+
+    /// Returns whether the application may have the first item.
+    pub(super) fn is_ready(&self) -> bool {
+        !self.items.is_empty() && (self.permit == Permit::Granted || self.guarded().is_none())
+    }
+
+    /// Returns the number of a job whose permit the caller has to ask for.
+    pub(super) fn ask(&mut self) -> Option<u64> {
+        let number = self.guarded().filter(|_| self.permit == Permit::Unasked)?;
+        self.permit = Permit::Asked;
+        Some(number)
+    }
+
+    pub(super) fn permit(&mut self) {
+        if self.permit == Permit::Asked {
+            self.permit = Permit::Granted;
+        }
+    }
+
+    pub(super) fn pop(&mut self) -> Option<Item> {
+        let item = self.items.pop_front()?;
+        self.permit = Permit::Unasked;
+        if let Some((_, headers)) = item.job() {
+            self.follows_lost_job = headers.was_lost();
+        }
+        Some(item)
+    }
+
+    /// Returns the number of the first item, if it needs a permit.
+    fn guarded(&self) -> Option<u64> {
+        let (letter, headers) = self.items.front()?.job()?;
+        (self.follows_lost_job || headers.was_lost()).then_some(letter.number)
+    }
+}
+
+impl Item {
+    fn job(&self) -> Option<(&Letter, &Headers)> {
+        match self {
+            Self::Stored(letter, headers) if headers.is_job() => Some((letter, headers)),
+            _ => None,
+        }
+    }
+}
