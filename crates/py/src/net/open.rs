@@ -92,7 +92,7 @@ fn open_net(
         wanted = wanted.log(log);
     }
     if let Some(warning) = wanted.warning() {
-        super::log_warning(links.py(), &warning)?;
+        super::log(links.py(), "warning", &warning)?;
     }
     fork::report(&wanted, &track)?;
     links.py().detach(|| {
