@@ -87,15 +87,21 @@ impl Outflow {
     }
 
     /// Returns whether to probe now: once in a timeout, and more often while the stream is full or
-    /// unanswered.
-    pub(super) fn probe(&mut self, is_stalled: bool, timeout: Duration, now: Time) -> bool {
+    /// unanswered. `drain` has the last batch probed at once.
+    pub(super) fn probe(
+        &mut self,
+        is_stalled: bool,
+        is_draining: bool,
+        timeout: Duration,
+        now: Time,
+    ) -> bool {
         let is_urgent = !self.has_room() || self.stalls_at.is_some();
         // The batches that ask may be lost, or the window has shrunk and none does.
         let is_blind = match self.is_reported {
             true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
             false => self.asked <= self.read,
         };
-        if is_blind && !self.has_room() {
+        if is_blind && (is_draining || !self.has_room()) {
             self.asked = self.sent.offset;
         } else if now < self.probed.0 + if is_urgent { timeout / 8 } else { timeout } {
             return false;

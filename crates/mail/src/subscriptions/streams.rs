@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Cx;
 
+use super::account::Miss;
 use super::batch::{Batch, MAX_UNREAD, Position, Progress, cost};
 use super::commands::{Delivery, Receipt};
 use super::wire::Version;
@@ -140,7 +141,7 @@ impl<P: Host> Layer<'_, P> {
             is_credit_due = is_behind;
             layer.received += count as u64;
         }
-        layer.note_missed("lost", lost as usize, cx);
+        layer.note_missed(Miss::Lost, "", lost as usize, cx);
         if let Some((tag, _)) = reader {
             let delivery = batch.into_delivery(from, first_id, is_private);
             reply(tag, Reply::Transient(delivery), cx);

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
+use super::account::Miss;
 use super::batch::Batch;
 use super::outflow::Outflow;
 use super::publishing::Target;
@@ -97,6 +98,15 @@ impl Outgoing {
             .sum()
     }
 
+    /// Returns the publications that have not left, as topics with counts for each audience.
+    /// `drain` waits for them, and `close` counts them as dropped.
+    pub(super) fn unsent(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.waiting.iter().map(|Pending { call, owed, .. }| {
+            let count = call.publish.transient.len() * owed.as_ref().map_or(1, BTreeSet::len);
+            (call.publish.draft.topic.as_str(), count)
+        })
+    }
+
     pub(super) fn abandon(&mut self, tag: Tag) {
         self.waiting.retain(|it| it.tag != tag);
     }
@@ -162,7 +172,7 @@ impl<P: Host> Layer<'_, P> {
             .filter(|it| it.takes_transient && !it.is_absent)
         {
             self.open_stream(target, cx);
-            self.probe_stream(target.member, publish.draft.is_private, cx);
+            self.probe_stream(target.member, publish.draft.is_private, false, cx);
         }
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
         let choices = Vec::from_iter(audiences.iter().map(choose));
@@ -182,9 +192,13 @@ impl<P: Host> Layer<'_, P> {
                 Choice::Send(to) => pending.count += usize::from(self.send_batch(&to, publish, cx)),
                 Choice::Skip => {
                     self.state.outgoing.note_slow(audience);
-                    self.state.note_missed("skipped", size, cx);
+                    self.state
+                        .note_missed(Miss::Skipped, &publish.draft.topic, size, cx);
                 }
-                Choice::Absent => self.state.note_missed("absent", size, cx),
+                Choice::Absent => {
+                    self.state
+                        .note_missed(Miss::Absent, &publish.draft.topic, size, cx)
+                }
                 Choice::Wait => {}
             }
         }
@@ -200,8 +214,12 @@ impl<P: Host> Layer<'_, P> {
     }
 
     fn refuse_transient(&mut self, tag: Tag, publish: &Publish, who: Public, cx: &mut Cx<'_, P>) {
-        self.state
-            .note_missed("refused", publish.transient.len(), cx);
+        self.state.note_missed(
+            Miss::Refused,
+            &publish.draft.topic,
+            publish.transient.len(),
+            cx,
+        );
         let why = format!(
             "nothing was published to {:?}, because the subscriber {} has not read the earlier \
              ones: allow more time with `wait`, or use `skip_full`",
@@ -301,7 +319,8 @@ impl<P: Host> Layer<'_, P> {
                 self.save_copy(target, &one, None, cx);
                 has_sent = true;
             } else {
-                self.state.note_missed("skipped", 1, cx);
+                self.state
+                    .note_missed(Miss::Skipped, &publish.draft.topic, 1, cx);
             }
         }
         has_sent
@@ -326,7 +345,13 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Sends a probe if one is due, and returns whether the stream has stalled.
-    fn probe_stream(&mut self, member: Member, is_private: bool, cx: &mut Cx<'_, P>) -> bool {
+    fn probe_stream(
+        &mut self,
+        member: Member,
+        is_private: bool,
+        is_draining: bool,
+        cx: &mut Cx<'_, P>,
+    ) -> bool {
         let (now, who) = (cx.now(), member.0);
         let is_stalled = self.state.outgoing.streams.get(&member).is_some_and(|it| {
             let outlet = || self.mail.outlet(who, is_private, now, cx.config());
@@ -334,7 +359,7 @@ impl<P: Host> Layer<'_, P> {
         });
         let timeout = self.mail.exchange_timeout(who, cx.config());
         if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
-            && stream.probe(is_stalled, timeout, now)
+            && stream.probe(is_stalled, is_draining, timeout, now)
         {
             // It has no topic, so it crosses every gateway that subscriptions cross.
             let probe = Batch {
@@ -351,8 +376,9 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Probes the streams whose last batches may be lost, so that both ends count those. The ones
-    /// that have stalled are tried only `at_review`.
-    pub(super) fn settle_streams(&mut self, at_review: bool, cx: &mut Cx<'_, P>) {
+    /// that have stalled are tried only `at_review`. Returns whether an answer is awaited.
+    pub(super) fn settle_streams(&mut self, at_review: bool, cx: &mut Cx<'_, P>) -> bool {
+        let mut is_awaited = false;
         let streams = self.state.outgoing.streams.iter();
         let unsettled = streams.filter(|(_, it)| it.is_unsettled());
         for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
@@ -361,14 +387,18 @@ impl<P: Host> Layer<'_, P> {
             let interest = self.interest_of(member);
             if interest.is_some_and(|it| self.is_present(who, it, is_private, cx))
                 && (at_review || !self.is_stalled(who, &stream, outlet, cx))
-                && !self.probe_stream(member, is_private, cx)
             {
-                self.state
-                    .outgoing
-                    .alarm
-                    .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
+                is_awaited |=
+                    !self.probe_stream(member, is_private, !self.state.draining.is_empty(), cx);
             }
         }
+        if is_awaited {
+            self.state
+                .outgoing
+                .alarm
+                .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
+        }
+        is_awaited
     }
 
     /// Returns false if there is no path.
@@ -387,10 +417,8 @@ impl<P: Host> Layer<'_, P> {
             return true;
         }
         let stream = self.state.outgoing.streams.get(&member);
-        let (body, is_answered) = (
-            batch.encode().into(),
-            stream.is_some_and(|it| it.is_reported),
-        );
+        let is_answered = stream.is_some_and(|it| it.is_reported);
+        let body = (batch.encode().into(), batch.bodies.len());
         self.with_mail(cx, |mail, cx| {
             mail.send_batch(to, body, is_private, is_answered, cx)
         })
@@ -401,9 +429,9 @@ impl<P: Host> Layer<'_, P> {
         if let Some(stream) = stream.filter(|it| it.sent.epoch == credit.start.epoch) {
             let (lost, forgotten) = stream.on_credit(credit, cx.now());
             self.state.outgoing.has_credit |= stream.has_room();
-            self.state.note_missed("lost", lost as usize, cx);
+            self.state.note_missed(Miss::Lost, "", lost as usize, cx);
             self.state
-                .note_missed("unconfirmed", forgotten as usize, cx);
+                .note_missed(Miss::Unconfirmed, "", forgotten as usize, cx);
         }
     }
 

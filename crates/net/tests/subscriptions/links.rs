@@ -122,6 +122,27 @@ fn loss_at_one_subscriber_costs_it_some_publications_and_the_other_nothing() {
 }
 
 #[test]
+fn draining_waits_for_the_last_ones_and_counts_those_that_were_lost() {
+    for is_lost in [false, true] {
+        let mut scene = Scene::on(9, DATAGRAM, SECOND / 10);
+        let (log, publisher) = (scene.reader("bob"), scene.publisher.clone());
+        scene.send(1, Duration::ZERO, &transient(1));
+        if is_lost {
+            scene.world.trouble("lan", Trouble::Cut, SECOND / 100);
+        }
+        scene
+            .run(publisher.publish_with(transient(200_000)))
+            .unwrap();
+        let drained = scene.run(publisher.drain()).unwrap();
+        let lost = drained.missed().get("lost").copied().unwrap_or_default();
+        assert_eq!(
+            (log.borrow().len(), lost),
+            if is_lost { (1, 1) } else { (2, 0) }
+        );
+    }
+}
+
+#[test]
 fn skip_full_skips_no_reader_that_keeps_up_at_any_round_trip() {
     for millis in sized(&[50, 600][..], &[1, 10, 50, 200, 600, 3_000][..]) {
         let mut scene = Scene::on(3, DATAGRAM, Duration::from_millis(*millis));

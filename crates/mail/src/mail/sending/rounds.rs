@@ -64,6 +64,7 @@ pub(in crate::mail) struct Pipe {
 struct Batch {
     flight: Flight,
     label: Option<Label>,
+    publications: usize,
     /// Whether its receiver answers the frame that completes it. Those up to 0.1.3 do not.
     is_answered: bool,
     has_waited: bool,
@@ -103,12 +104,12 @@ impl Pipe {
 }
 
 impl Mail {
-    /// Sends the control item of transient publications, after the earlier ones. False if there is
-    /// no path. `is_answered`: the receiver is later than 0.1.3.
+    /// Sends the control item of so many transient publications, after the earlier ones. False if
+    /// there is no path. `is_answered`: the receiver is later than 0.1.3.
     pub(crate) fn send_batch(
         &mut self,
         to: Public,
-        body: Bytes,
+        (body, publications): (Bytes, usize),
         is_private: bool,
         is_answered: bool,
         cx: &mut Cx<'_, Self>,
@@ -135,6 +136,7 @@ impl Mail {
         pipe.queue.push_back(Batch {
             flight: Flight::new(What::Live, sealed, cx.rng().bits()),
             label,
+            publications,
             is_answered,
             has_waited: false,
         });
@@ -165,6 +167,13 @@ impl Mail {
             progressed: if is_paced { now } else { pipe.answered },
             slack: slack * 2,
         }
+    }
+
+    /// Returns the number of transient publications that have not left completely.
+    pub(crate) fn queued_publications(&self) -> usize {
+        let pipes = self.people.known.values().flat_map(|it| it.pipes.values());
+        let batches = pipes.flat_map(|pipe| &pipe.queue);
+        batches.map(|batch| batch.publications).sum()
     }
 
     /// Returns whether an [`Outlet`] has got room since the last call.
