@@ -4,15 +4,16 @@
 //! and FAST TCP (Wei et al.):
 //!
 //! ```text
-//!   window = 5/4 × rate × shortest round trip + headroom
+//!   product = rate × shortest round trip        window = product + max(product / 4, headroom)
 //! ```
 //!
 //! While the link has capacity to spare, the rate is a window per round trip, so the window grows.
-//! Once the link is full, the rate stops rising, and a quarter of a round trip and the headroom wait
-//! in its queue. Loss may mean that this queue is too short, so it halves the headroom. It leaves
-//! the rest, because random loss on a radio link is no reason to send less than the link delivers.
+//! Once the link is full, the rate stops rising, and the second term waits in its queue. Loss may
+//! mean that this queue is too short, so it halves the headroom. It leaves the product, because
+//! random loss on a radio link is no reason to send less than the link delivers. After a pause, a
+//! window is spread over a round trip.
 //!
-//! Some frames *ask* for a `GOT`. An answer accounts for everything that was sent before that frame.
+//! Some frames *ask* for a `GOT`. An answer accounts for all that was sent before that frame.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -32,7 +33,9 @@ const BURST_FRAMES: usize = 48;
 const MAX_BURST: usize = 768 << 10;
 /// Loss lowers it to no less than this many units.
 const MIN_HEADROOM: usize = 12;
-/// A window has this many rounds, so that one lost answer does not stop it.
+/// The most halvings. One is taken back with each new measurement of the shortest round trip.
+const MAX_LOSSES: u32 = 6;
+/// A window has at least this many rounds, so that one lost answer does not stop it.
 const ROUNDS: usize = 4;
 /// Bounds in units below which a round is not cut: any, and one that fits into a frame.
 const SHORTEST_ROUND: (usize, usize) = (4, 16);
@@ -52,14 +55,18 @@ pub(crate) struct Congestion {
     settled: u64,
     delivered: u64,
     marks: VecDeque<Mark>,
+    /// The earliest time for the next round.
+    paced: Time,
     /// The latest and the shortest round trip of the frames that were sent since `measured`.
     rtt: Option<Duration>,
     shortest: Option<Duration>,
     measured: Time,
+    /// Whether the queue is being emptied, so that the next round measures the path alone.
+    is_draining: bool,
     /// Bytes a second in the previous period and in the one that began at `period`.
     rates: [u64; 2],
     period: Time,
-    /// How many answers have shown a loss since `measured`.
+    /// How often the headroom is halved.
     losses: u32,
     /// Since when round trips have shown that the link is full.
     full_since: Option<Time>,
@@ -82,14 +89,20 @@ struct Mark {
 }
 
 impl Congestion {
-    /// Returns whether another round may leave.
+    /// Returns whether another round may leave now.
     pub(crate) fn is_open(&self, limits: Limits, now: Time) -> bool {
-        self.sent - self.settled < self.window(limits, now)
+        self.opens_at(limits, now).is_some_and(|at| at <= now)
+    }
+
+    /// Returns when another round may leave. `None`: only after an answer.
+    pub(crate) fn opens_at(&self, limits: Limits, now: Time) -> Option<Time> {
+        (self.sent - self.settled < self.window(limits, now)).then_some(self.paced)
     }
 
     /// Returns the number of units in a round.
     pub(crate) fn round(&self, limits: Limits, now: Time) -> usize {
-        let share = (self.window(limits, now) as usize).div_ceil(ROUNDS * UNIT);
+        let window = (self.window(limits, now) as usize).min(burst(limits));
+        let share = window.div_ceil(ROUNDS * UNIT);
         share.max(limits.frame.clamp(SHORTEST_ROUND.0, SHORTEST_ROUND.1))
     }
 
@@ -101,14 +114,16 @@ impl Congestion {
             true => limits.round,
             false => limits.round / ROUNDS,
         };
-        let most = (BURST_FRAMES * limits.frame * UNIT).min(MAX_BURST);
         let headroom = bytes_in(HEADROOM)
-            .min(most as u64)
+            .min(burst(limits) as u64)
             .max((least * UNIT) as u64);
-        let reduced = headroom.checked_shr(self.losses).unwrap_or_default();
-        let headroom = reduced.max((least.min(MIN_HEADROOM) * UNIT) as u64);
-        let in_transit = bytes_in(self.shortest.unwrap_or_default()).min(MAX_WINDOW);
-        (in_transit * 5 / 4 + headroom).min(MAX_WINDOW)
+        let smallest = (least.min(MIN_HEADROOM) * UNIT) as u64;
+        let headroom = (headroom >> self.losses).max(smallest);
+        let product = bytes_in(self.shortest.unwrap_or_default()).min(MAX_WINDOW);
+        if self.is_draining {
+            return (product / 2).max(smallest);
+        }
+        (product + headroom.max(product / 4)).min(MAX_WINDOW)
     }
 
     /// An idle path starts again with the smallest window.
@@ -134,7 +149,12 @@ impl Congestion {
     }
 
     /// Counts a round, and returns the total of bytes sent.
-    pub(crate) fn send(&mut self, bytes: usize) -> u64 {
+    pub(crate) fn send(&mut self, bytes: usize, limits: Limits, now: Time) -> u64 {
+        let share = |bytes: usize| bytes as f64 / self.window(limits, now) as f64;
+        let time_for = |bytes| self.shortest.unwrap_or_default().mul_f64(share(bytes));
+        // Two rounds may leave at once, because timers are coarse.
+        let ahead = time_for(2 * self.round(limits, now) * UNIT);
+        self.paced = self.paced.max(now - ahead) + time_for(bytes);
         self.sent += bytes as u64;
         self.sent
     }
@@ -190,7 +210,7 @@ impl Congestion {
         let rtt = now.since(mark.sent.filter(|sent| *sent >= self.measured)?);
         if has_loss {
             // The highest rate may be that of a burst, which a token bucket lets pass.
-            (self.losses, self.rates) = (self.losses.saturating_add(1), [0; 2]);
+            (self.losses, self.rates) = ((self.losses + 1).min(MAX_LOSSES), [0; 2]);
         }
         let bytes = self.delivered - mark.delivered;
         self.measure(bytes, rtt.max(Duration::from_micros(1)), now);
@@ -204,26 +224,31 @@ impl Congestion {
             (self.rates, self.period) = ([self.rates[1], 0], now);
         }
         self.rates[1] = self.rates[1].max((bytes as f64 / rtt.as_secs_f64()) as u64);
-        if self.shortest.is_none() {
+        if self.shortest.is_none() || core::mem::take(&mut self.is_draining) {
+            self.shortest = None;
             self.measured = now - rtt;
         }
         let shortest = self.shortest.map_or(rtt, |old| old.min(rtt));
         (self.rtt, self.shortest) = (Some(rtt), Some(shortest));
-        self.full_since = (rtt > shortest * 5 / 4).then(|| self.full_since.unwrap_or(now));
-        // The path may have become longer. The smallest window lets its queue drain.
+        self.full_since = (rtt > shortest * 9 / 8).then(|| self.full_since.unwrap_or(now));
+        // The path may have become longer.
         if now >= self.measured + REMEASURE.0.max(shortest * REMEASURE.1) {
-            (self.shortest, self.rates, self.measured) = (None, [0; 2], now);
-            self.losses = 0;
+            (self.is_draining, self.measured) = (true, now);
+            self.losses = self.losses.saturating_sub(1);
         }
     }
+}
+
+fn burst(limits: Limits) -> usize {
+    (BURST_FRAMES * limits.frame * UNIT).min(MAX_BURST)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Sends for a minute through a bottleneck whose delay is `delay(now)`. Returns the share of its
-    /// capacity that was used, and the longest wait in its queue.
+    /// Sends for a minute through a bottleneck whose delay is `delay(now)`. Returns the share of
+    /// its capacity that was used, and the longest wait in its queue.
     fn saturate(rate: u64, delay: impl Fn(Time) -> Duration) -> (f64, Duration) {
         let (mut congestion, limits) = (Congestion::default(), Limits::fast(1));
         let (mut now, mut free, mut longest) = (Time::ZERO, Time::ZERO, Duration::ZERO);
@@ -231,16 +256,22 @@ mod tests {
         while now < Time::from_secs(60) {
             while congestion.is_open(limits, now) {
                 let bytes = congestion.round(limits, now) * UNIT;
-                congestion.send(bytes);
+                congestion.send(bytes, limits, now);
                 congestion.mark(parcel, 0, Some(now), false);
                 longest = longest.max(free.since(now));
                 free = free.max(now) + Duration::from_secs_f64(bytes as f64 / rate as f64);
                 answers.push_back((free + delay(now), parcel));
                 parcel += 1;
             }
-            let (at, parcel) = answers.pop_front().unwrap();
-            now = at;
-            congestion.acknowledge(parcel, |_| true, now);
+            let answer = answers.front().map(|(at, _)| *at);
+            now = answer
+                .into_iter()
+                .chain(congestion.opens_at(limits, now))
+                .min()
+                .unwrap();
+            if let Some((_, parcel)) = answers.pop_front_if(|(at, _)| *at <= now) {
+                congestion.acknowledge(parcel, |_| true, now);
+            }
         }
         (congestion.delivered as f64 / (60 * rate) as f64, longest)
     }
@@ -252,7 +283,10 @@ mod tests {
                 let (used, wait) = saturate(rate, |_| delay);
                 let headroom = Duration::from_secs_f64(80_000.0 / rate as f64);
                 assert!(used > 0.9, "{rate} B/s, {delay:?}: {used}");
-                assert!(wait < delay + headroom, "{rate} B/s, {delay:?}: {wait:?}");
+                assert!(
+                    wait < delay / 3 + headroom,
+                    "{rate} B/s, {delay:?}: {wait:?}"
+                );
             }
         }
     }

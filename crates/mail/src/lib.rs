@@ -60,7 +60,8 @@
 //! | | [`card`], `keys`, `seal` | identities and encryption |
 //! | | [`frame`], `parcel`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
 //! | | `outbox`, `paging`, `flight`, `arriving` | outgoing messages; bodies that wait on disk; fragmentation and reassembly |
-//! | | `paths`, `congestion`, `ledger`, `calendar` | path selection; the window of a path; token buckets; timestamps that survive clock corrections |
+//! | | `paths`, `congestion`, `pipe` | path selection; the window of a path, and what waits for it |
+//! | | `ledger`, `calendar` | token buckets; timestamps that survive clock corrections |
 
 mod arriving;
 #[doc(hidden)]
@@ -95,6 +96,7 @@ pub mod pacing;
 pub mod paging;
 mod parcel;
 mod paths;
+mod pipe;
 mod sample;
 mod seal;
 #[doc(hidden)]

@@ -23,7 +23,7 @@ mod requests;
 mod room;
 pub(crate) mod routed;
 mod seen;
-pub(crate) mod sending;
+mod sending;
 pub(crate) mod upcalls;
 mod visitors;
 

@@ -12,7 +12,6 @@ use super::holding::Backoff;
 use super::privacy::PrivateSearch;
 use super::receiving::PendingAcks;
 use super::room::{Credit, Refused};
-use super::sending::rounds::Pipe;
 use super::sending::window::Window;
 use crate::card::Card;
 use crate::flight::Flight;
@@ -20,6 +19,7 @@ use crate::keys::Public;
 use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
+use crate::pipe::Pipe;
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event, Strangers};
 

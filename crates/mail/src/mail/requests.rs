@@ -18,10 +18,10 @@ use peerglass_core::{Cx, Time};
 
 use super::Mail;
 use super::receiving::Origin;
-use super::sending::rounds::Pipe;
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Failure, Id, Item};
+use crate::pipe::Pipe;
 use crate::talk::{Command, Event, Timer, Unanswered};
 
 /// The minimum time for which a request may stay open.

@@ -17,7 +17,7 @@
 //! publications, share a congestion window in `rounds`.
 
 mod retries;
-pub(crate) mod rounds;
+mod rounds;
 pub(super) mod window;
 
 use core::time::Duration;

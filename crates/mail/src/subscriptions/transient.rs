@@ -18,7 +18,7 @@ use super::publishing::Target;
 use super::waiting::Call;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::keys::Public;
-use crate::mail::sending::rounds::Outlet;
+use crate::pipe::Outlet;
 use crate::sample::Sample;
 use crate::talk::Tag;
 

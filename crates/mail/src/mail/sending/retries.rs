@@ -31,7 +31,7 @@ impl Mail {
         if !person.alarm.fire(now) {
             return;
         }
-        self.time_out_batches(who, cx);
+        self.resume_pipes(who, cx);
         self.probe_flights(who, cx);
         self.hedge(who, cx);
         let lost = self.lost_flights(who, now);
@@ -230,8 +230,12 @@ impl Mail {
                     .min()
             }
         };
-        let batches = person.pipes.values().filter_map(|pipe| pipe.deadline);
-        if let Some(next) = batches.chain(next).min().filter(|next| *next < Time::MAX) {
+        let pipes = person
+            .pipes
+            .values()
+            .flat_map(|pipe| [pipe.deadline, pipe.resumes])
+            .flatten();
+        if let Some(next) = pipes.chain(next).min().filter(|next| *next < Time::MAX) {
             person.alarm.set(next, Timer::Person(who), cx);
         }
     }

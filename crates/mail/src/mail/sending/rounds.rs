@@ -20,16 +20,15 @@ use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
 use super::send;
-use crate::congestion::Congestion;
 use crate::flight::{ASKING, Flight, LARGE, Limits, What, has_unit};
 use crate::frame::UNIT;
 use crate::headers::Priority;
 use crate::keys::Public;
-use crate::labels::Label;
 use crate::mail::Mail;
 use crate::mail::pacer::Share;
 use crate::parcel::{Channel, Id, Item};
 use crate::paths::{Path, Wish};
+use crate::pipe::{Batch, Outlet, Pipe};
 use crate::talk::Config;
 
 /// A queue of this many bytes takes no further publications. They wait in their calls, where they
@@ -39,69 +38,6 @@ const MAX_QUEUED: usize = 16 << 10;
 const MIN_TIMEOUT: Duration = Duration::from_millis(100);
 /// The time without an answer after which the queued batches are lost.
 const ABANDONED: Duration = Duration::from_secs(10);
-
-/// What is sent to one contact by one path.
-#[derive(Clone, Debug, Default)]
-pub(in crate::mail) struct Pipe {
-    pub(super) congestion: Congestion,
-    /// The batches that have not left completely, and their bytes.
-    queue: VecDeque<Batch>,
-    queued: usize,
-    /// The path of the batches before these, which they must not overtake while that answers.
-    follows: Option<Path>,
-    /// The total of the window after the last round of a batch, and after the last that asked.
-    turn: u64,
-    awaited: Option<u64>,
-    /// When a batch goes on without an answer, and after how long that is.
-    pub(super) deadline: Option<Time>,
-    timeout: Duration,
-    /// The time of the last answer, and the sum of the timeouts since.
-    answered: Time,
-    waited: Duration,
-}
-
-#[derive(Clone, Debug)]
-struct Batch {
-    flight: Flight,
-    label: Option<Label>,
-    publications: usize,
-    /// Whether its receiver answers the frame that completes it. Those up to 0.1.3 do not.
-    is_answered: bool,
-    has_waited: bool,
-}
-
-/// The state of the path that transient publications take to a contact.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Outlet {
-    /// Whether another batch would have to queue.
-    pub(crate) is_full: bool,
-    /// For how long the link has been full or unanswered. Zero while only the window is too small.
-    pub(crate) congested_for: Duration,
-    /// When it last showed progress, and how much later than its round trip an answer may come.
-    pub(crate) progressed: Time,
-    pub(crate) slack: Duration,
-}
-
-impl Pipe {
-    /// Returns whether batches wait, or the last of them may not have arrived.
-    pub(in crate::mail) const fn is_busy(&self) -> bool {
-        self.deadline.is_some()
-    }
-
-    /// Passes an answer to the window, and returns its measurement.
-    pub(super) fn acknowledge(
-        &mut self,
-        parcel: u64,
-        has_arrived: impl Fn(u32) -> bool,
-        now: Time,
-    ) -> Option<(usize, Duration)> {
-        let sample = self.congestion.acknowledge(parcel, has_arrived, now);
-        self.awaited
-            .take_if(|end| self.congestion.has_settled(*end));
-        (self.answered, self.waited, self.deadline) = (now, Duration::ZERO, None);
-        sample
-    }
-}
 
 impl Mail {
     /// Sends the control item of so many transient publications, after the earlier ones. False if
@@ -193,6 +129,11 @@ impl Mail {
         if let Some(person) = self.people.get_mut(who)
             && let Some(pipe) = person.pipes.get_mut(&path)
         {
+            let opens = pipe.congestion.opens_at(limits, cx.now());
+            pipe.resumes = opens.filter(|at| {
+                let mut flights = person.flights.values();
+                *at > cx.now() && (!pipe.queue.is_empty() || flights.any(Flight::has_unsent))
+            });
             if let Some(last) = pipe.queue.back_mut() {
                 last.has_waited = true;
             }
@@ -268,7 +209,7 @@ impl Mail {
             round.ask(if is_last { ASKING } else { 1 });
         }
         if let Some(congestion) = congestion {
-            flight.turn = congestion.send(round.cost);
+            flight.turn = congestion.send(round.cost, limits, now);
             congestion.mark(
                 flight.parcel,
                 round.last,
@@ -302,7 +243,7 @@ impl Mail {
         let is_over = !batch.flight.has_unsent();
         pipe.follows = None;
         if batch.is_answered || !is_over {
-            pipe.turn = congestion.send(round.cost);
+            pipe.turn = congestion.send(round.cost, limits, now);
             // Closing waits for the answer to the end of the queue.
             let is_last = is_over && batch.has_waited && pipe.queue.is_empty();
             if congestion.unmarked() >= units * UNIT || !was_open || is_last {
@@ -360,15 +301,16 @@ impl Mail {
         true
     }
 
-    /// Lets the batches go on whose rounds have had no answer, or gives them up. Their subscriber
-    /// counts those as lost, and tells the publisher.
-    pub(super) fn time_out_batches(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    /// Sends the rounds whose time has come. Batches without an answer go on too, or are given up:
+    /// their subscriber counts those as lost, and tells the publisher.
+    pub(super) fn resume_pipes(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
         let mut late = Vec::new();
         for (path, pipe) in &mut person.pipes {
             if pipe.deadline.take_if(|at| *at <= cx.now()).is_none() {
+                late.extend(pipe.resumes.filter(|at| *at <= cx.now()).map(|_| *path));
                 continue;
             }
             late.push(*path);
