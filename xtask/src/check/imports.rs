@@ -1,7 +1,7 @@
 //! The layers inside a crate: no import points up in `mail`, and no import cycle grows.
 //!
-//! A file imports another if a path in its code leads there, also through a re-export of the crate's
-//! root. Tests do not count.
+//! A file imports another if a path in its code leads there, also through a re-export of the
+//! crate's root. Tests do not count.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -64,7 +64,7 @@ pub enum Request {
     Bundles(bundles::Request),
     /// For [`detached`].
     Detached(detached::Request),
-    /// Asks which contacts have not acknowledged an answer yet.
+    /// Asks which contacts are still being sent an answer or transient publications.
     Answering,
 }
 
@@ -92,7 +92,7 @@ pub enum Reply {
     Bundles(bundles::Reply),
     /// From [`detached`].
     Detached(detached::Reply),
-    /// The contacts that have not acknowledged an answer yet.
+    /// The contacts that are still being sent an answer or transient publications.
     Answering(Vec<crate::Public>),
 }
 

@@ -21,7 +21,6 @@ use super::receiving::Origin;
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Failure, Id, Item};
-use crate::pipe::Pipe;
 use crate::talk::{Command, Event, Timer, Unanswered};
 
 /// The minimum time for which a request may stay open.
@@ -491,7 +490,10 @@ impl Mail {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.people.select_active(|it| {
             it.live.iter().chain(it.flights.keys()).any(is_answer)
-                || it.pipes.values().any(Pipe::is_busy)
+                || it
+                    .pipes
+                    .iter()
+                    .any(|(path, pipe)| pipe.is_busy() || self.pacer.backlog(*path) > 0)
         })
     }
 

@@ -72,11 +72,15 @@ impl Net {
     /// answers.
     async fn flush(&self, linger: Duration) -> Result<(), Stopped> {
         // The pings have to follow the transient publications.
-        while !self.batches.is_empty() && !self.calls.is_closed() {
+        let mut people = loop {
+            let is_handed_over = self.batches.is_empty();
+            let (answering, mut people) = (self.answering().await?, self.people().await?);
+            people.retain(|contact| contact.is_here);
+            if is_handed_over && !people.iter().any(|it| answering.contains(&it.card.key)) {
+                break people;
+            }
             self.sleep(POLL).await;
-        }
-        let mut people = self.people().await?;
-        people.retain(|contact| contact.is_here);
+        };
         let mut pinged: BTreeSet<Public> = people.iter().map(|it| it.card.key).collect();
         let mut pings: FuturesUnordered<_> =
             pinged.iter().map(|key| self.ping(*key, linger)).collect();
