@@ -26,9 +26,10 @@ WORKER = {"queue": "q", "durable": "d", "prefetch": 8}
 
 
 def publisher() -> AbstractAsyncContextManager[net.Net]:
-    Path("publisher.toml").write_text(f"waiting = {10**7}\nroom = {10**9}\n")
+    limits = f'file = "publisher.db"\nwaiting = {10**7}\nroom = {10**9}\n'
+    Path("publisher.toml").write_text(limits)
     options = {"listen": ADDRESS, "strangers": "welcome", "transports": ["websocket"]}
-    return net.open("publisher.db", settings="publisher.toml", **options)
+    return net.open(settings="publisher.toml", **options)
 
 
 def peak() -> float:
