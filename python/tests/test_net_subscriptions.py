@@ -293,3 +293,33 @@ def test_drain_without_asyncio_and_a_closing_peer_names_its_backlog(
         assert peer.drain(timeout=60).missed == {}
         peer.publish("t", 2)
     assert "closing with a backlog: messages=0 jobs=1" in caplog.text
+
+
+@pytest.mark.parametrize("drains", [True, False])
+@pytest.mark.parametrize("rate", [2_000, 10_000_000])
+def test_closing_warns_of_each_publication_that_a_slow_link_has_not_taken(
+    world: World, caplog: pytest.LogCaptureFixture, rate: int, drains: bool
+) -> None:
+    world.set_rate("lan", rate)
+    sensor, read = world.open("sensor"), []
+
+    async def receive(peer: net.Net) -> None:
+        async for message in peer.subscribe("t"):
+            read.append(message)
+
+    world.start("base", receive)
+    world.introduce("sensor", "base")
+
+    async def main() -> None:
+        await asyncio.sleep(10)
+        for _ in range(20):
+            await sensor.publish("t", bytes(1000), durable=False)
+        if drains:
+            await sensor.drain()
+        await sensor.close()
+        await asyncio.sleep(100)
+
+    world.run(main())
+    discarded = sum(map(int, re.findall(r"reason=closed count=(\d+)", caplog.text)))
+    assert len(read) + discarded == 20
+    assert (discarded > 0) == (rate == 2_000 and not drains)

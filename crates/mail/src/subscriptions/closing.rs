@@ -34,16 +34,21 @@ impl<P: Host> Layer<'_, P> {
         let unplanned = (state.publishing.iter())
             .map(|(_, _, publish)| (publish.draft.topic.as_str(), publish.transient.len()));
         let unsent = unplanned.chain(state.outgoing.unsent());
+        // Those that wait for a link are encrypted already, so their topics are unknown.
+        let unsent = unsent.chain([("", self.mail.queued_publications())]);
         for (topic, count) in Vec::from_iter(unsent.map(|(topic, n)| (topic.to_owned(), n))) {
             state.warn_missed(Miss::Closed, &topic, count, cx, || {
+                let to = match topic.is_empty() {
+                    true => String::new(),
+                    false => format!(" to {topic:?}"),
+                };
                 format!(
-                    "closing has discarded publications to {topic:?} with `durable=False` that had \
-                     not left: call `drain` first, or publish with `skip_full` if a subscriber \
-                     does not read"
+                    "closing has discarded publications{to} with `durable=False` that had not \
+                     left: call `drain` first, or publish with `skip_full` if a subscriber does \
+                     not read"
                 )
             });
         }
-        state.note_missed(Miss::Closed, "", self.mail.queued_publications(), cx);
         state.log_missed(cx);
         let (messages, jobs) = (self.mail.outbox().own(), state.jobs.len());
         if messages + jobs > 0 {

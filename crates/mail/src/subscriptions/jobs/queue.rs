@@ -2,7 +2,7 @@
 //!
 //! Jobs that the same workers may take, and that have one priority, wait in one *lane*. Finding the
 //! next job therefore looks only at the heads of the lanes, however many jobs no free worker may
-//! take. A lane holds 16 bytes for each job; all else is in the job's row.
+//! take. A lane holds only the numbers of its jobs, as ranges; all else is in their rows.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -25,20 +25,43 @@ pub(super) struct Class {
     pub(super) patterns: Vec<Arc<str>>,
 }
 
-/// A job in a lane.
+/// Jobs of a lane that have consecutive numbers, and expire in the same second.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Entry {
-    pub(super) number: u64,
-    /// The date at which it expires, rounded up to seconds.
-    until: u32,
+pub(super) struct Run {
+    first: u64,
+    count: u32,
+    /// The length of the longest, for which the outbox must have room.
     pub(super) length: u32,
+    /// The date at which they expire, rounded up to seconds.
+    until: Time,
+}
+
+impl Run {
+    /// Appends a run of one job if it fits, and returns whether it did.
+    fn extend(&mut self, next: Self) -> bool {
+        let fits = next.first == self.first + u64::from(self.count)
+            && self.count < u32::MAX
+            && next.until == self.until;
+        if fits {
+            self.count += 1;
+            self.length = self.length.max(next.length);
+        }
+        fits
+    }
+
+    /// Removes the first job of a run that is not empty.
+    const fn pop(&mut self) -> u64 {
+        self.first += 1;
+        self.count -= 1;
+        self.first - 1
+    }
 }
 
 /// The jobs of one group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
     /// None is empty.
-    lanes: BTreeMap<Class, VecDeque<Entry>>,
+    lanes: BTreeMap<Class, VecDeque<Run>>,
     was_retry: bool,
     /// All unfinished jobs, their bytes, and how many of them are leased.
     pub(super) count: usize,
@@ -60,31 +83,27 @@ impl Queue {
             patterns,
         };
         let seconds = job.until.as_nanos().div_ceil(1_000_000_000);
-        let entry = Entry {
-            number,
-            until: seconds.try_into().unwrap_or(u32::MAX),
+        let run = Run {
+            first: number,
+            count: 1,
             length: job.length.try_into().unwrap_or(u32::MAX),
+            until: Time::from_nanos(seconds.saturating_mul(1_000_000_000)),
         };
         let lane = self.lanes.entry(class).or_default();
-        match lane.back() {
-            Some(last) if !is_retry && number < last.number => {
-                lane.insert(lane.partition_point(|it| it.number < number), entry);
-            }
-            _ => lane.push_back(entry),
+        if !is_retry && lane.back().is_some_and(|last| number < last.first) {
+            lane.insert(lane.partition_point(|it| it.first < number), run);
+        } else if !lane.back_mut().is_some_and(|last| last.extend(run)) {
+            lane.push_back(run);
         }
     }
 
     /// Returns the head of each lane, the most urgent first. Within a priority, retries and other
     /// jobs alternate, so that neither starves the other.
-    pub(super) fn heads(&self) -> Vec<(&Class, Entry)> {
+    pub(super) fn heads(&self) -> Vec<(&Class, Run)> {
         let heads = (self.lanes.iter()).filter_map(|(class, lane)| Some((class, *lane.front()?)));
         let mut heads = Vec::from_iter(heads);
         heads.sort_unstable_by_key(|(class, head)| {
-            (
-                class.priority,
-                class.is_retry == self.was_retry,
-                head.number,
-            )
+            (class.priority, class.is_retry == self.was_retry, head.first)
         });
         heads
     }
@@ -95,18 +114,20 @@ impl Queue {
 
     pub(super) fn pop(&mut self, class: &Class) -> Option<u64> {
         let lane = self.lanes.get_mut(class)?;
-        let head = lane.pop_front()?;
+        let number = lane.front_mut()?.pop();
+        lane.pop_front_if(|run| run.count == 0);
         if lane.is_empty() {
             self.lanes.remove(class);
         }
         self.was_retry = class.is_retry;
-        Some(head.number)
+        Some(number)
     }
 
     /// Empties the lanes, and returns the numbers of their jobs in order.
     pub(super) fn take_all(&mut self) -> Vec<u64> {
-        let entries = core::mem::take(&mut self.lanes).into_values().flatten();
-        let mut numbers = Vec::from_iter(entries.map(|entry| entry.number));
+        let runs = core::mem::take(&mut self.lanes).into_values().flatten();
+        let ranges = runs.flat_map(|run| run.first..run.first + u64::from(run.count));
+        let mut numbers = Vec::from_iter(ranges);
         numbers.sort_unstable();
         numbers
     }
@@ -121,23 +142,73 @@ impl Queue {
     ) -> Time {
         let mut next = Time::MAX;
         self.lanes.retain(|_, lane| {
-            lane.retain(|entry| {
-                let until = Time::from_secs(entry.until.into());
-                // The last second that fits stands for all later ones.
-                let until = if entry.until == u32::MAX {
-                    Time::MAX
-                } else {
-                    until
-                };
-                let is_kept = date < until || expired.len() >= limit;
-                match is_kept {
-                    true => next = next.min(until),
-                    false => expired.push(entry.number),
+            lane.retain_mut(|run| {
+                while run.count > 0 && run.until <= date && expired.len() < limit {
+                    expired.push(run.pop());
                 }
-                is_kept
+                if run.count > 0 {
+                    next = next.min(run.until);
+                }
+                run.count > 0
             });
             !lane.is_empty()
         });
         next
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn job(priority: Priority, until: u64) -> Job {
+        Job {
+            headers: priority.into(),
+            until: Time::from_secs(until),
+            ..Job::default()
+        }
+    }
+
+    fn pop(queue: &mut Queue) -> Option<u64> {
+        let class = queue.heads().first()?.0.clone();
+        queue.pop(&class)
+    }
+
+    #[test]
+    fn a_burst_of_jobs_takes_one_run() {
+        let mut queue = Queue::default();
+        for number in 0..1_000 {
+            queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+        }
+        assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
+        assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
+    }
+
+    proptest! {
+        #[test]
+        fn it_behaves_as_a_sorted_list_when_jobs_return_and_expire(
+            jobs in prop::collection::vec((0..2usize, 1..3u64), 0..60),
+            returned in 0..9usize,
+            limit in 1..9usize,
+        ) {
+            let jobs = Vec::from_iter(jobs.iter().map(|it| job(Priority::ALL[it.0], it.1)));
+            let (mut queue, index) = (Queue::default(), Index::default());
+            for (number, job) in (0..).zip(&jobs) {
+                queue.push(number, job, false, &index);
+            }
+            for number in Vec::from_iter((0..returned).filter_map(|_| pop(&mut queue))) {
+                queue.push(number, &jobs[number as usize], false, &index);
+            }
+            let (date, mut expired) = (Time::from_secs(1), Vec::new());
+            while queue.take_expired(date, expired.len() + limit, &mut expired) <= date {}
+            expired.sort_unstable();
+            let (due, mut left): (Vec<u64>, Vec<u64>) =
+                (0..jobs.len() as u64).partition(|it| jobs[*it as usize].until <= date);
+            left.sort_by_key(|it| jobs[*it as usize].headers.priority);
+            prop_assert_eq!(expired, due);
+            prop_assert_eq!(Vec::from_iter(core::iter::from_fn(|| pop(&mut queue))), left);
+        }
     }
 }
