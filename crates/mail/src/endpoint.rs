@@ -36,6 +36,7 @@ use crate::layer::Layer;
 pub use crate::layer::collect;
 use crate::mail::Mail;
 use crate::mail::routed::Routed;
+use crate::paging::Backlog;
 use crate::parcel::Parcel;
 use crate::paths::Path;
 pub use crate::sample::Sample;
@@ -81,14 +82,7 @@ impl Endpoint {
 
     /// Like [`Protocol::restore`], for a member of `group`.
     pub fn restore_in(group: Option<Group>, saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let restore = |cx: &mut Cx<'_, Mail>| Mail::restore_for(true, group, saved, cx);
-        let (mail, effects) = collect(cx, cx.config(), restore);
-        let mut endpoint = Self::new(mail?);
-        // The effects include the messages that are restored for subscriptions.
-        endpoint.subscriptions = Subscriptions::restore(saved);
-        endpoint.stack().carry_out(effects, cx);
-        endpoint.start_layers(saved, cx);
-        Some(endpoint)
+        Self::restore_from(group, saved.into(), cx)
     }
 
     /// Returns the group of which this peer is a member.
@@ -142,9 +136,7 @@ impl Endpoint {
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         self.stack().services().withdraw(cx);
-        self.stack()
-            .subscriptions()
-            .close_subscriptions(|_| true, cx);
+        self.stack().subscriptions().close(cx);
         self.with_mail(cx, Mail::leave);
         self.stack().gateways().close(cx);
     }
@@ -197,6 +189,23 @@ impl Endpoint {
                 cx.emit(Event::Reply(tag, Reply::Answering(self.mail.answering())));
             }
         }
+    }
+
+    fn restore_from(
+        group: Option<Group>,
+        backlog: Backlog<'_>,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Self> {
+        let (mail, effects) = collect(cx, cx.config(), |cx| {
+            Mail::restore_for(true, group, backlog, cx)
+        });
+        let mut endpoint = Self::new(mail?);
+        // The effects include the messages that are restored for subscriptions.
+        endpoint.subscriptions = Subscriptions::restore(backlog.saved);
+        endpoint.stack().subscriptions().restore_jobs(backlog);
+        endpoint.stack().carry_out(effects, cx);
+        endpoint.start_layers(backlog.saved, cx);
+        Some(endpoint)
     }
 
     fn start_layers(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {

@@ -52,6 +52,7 @@ use crate::headers::Headers;
 use crate::keys::{Public, Ring};
 use crate::ledger::Ledger;
 use crate::outbox::{Bodies, Draft, Outbox};
+use crate::paging::Backlog;
 use crate::parcel::{Failure, Id, Item, Kind, Sequence};
 use crate::paths::{Path, Wish};
 use crate::sample::Sample;
@@ -82,6 +83,8 @@ pub struct Mail {
     /// The senders that wait for room in the inbox.
     wants: Vec<room::Want>,
     arriving: Arriving,
+    /// The receiver and the path of each batch that waits for a `GOT`, by its parcel number.
+    batches: BTreeMap<u64, (Public, Path)>,
     requests: Requests,
     /// How many items found no room, by their kind.
     overflows: BTreeMap<&'static str, u64>,
@@ -92,6 +95,9 @@ pub struct Mail {
 }
 
 impl Mail {
+    /// The labels of the rows of messages.
+    pub(crate) const MESSAGE_ROWS: [&str; 3] = [Outbox::ROW, Bodies::ROW, Inbox::ROW];
+
     fn with(identity: Identity) -> Self {
         Self {
             identity,
@@ -108,6 +114,7 @@ impl Mail {
             inbox: Inbox::default(),
             wants: Vec::new(),
             arriving: Arriving::default(),
+            batches: BTreeMap::new(),
             requests: Requests::default(),
             overflows: BTreeMap::new(),
             upkeep: Alarm::default(),
@@ -143,7 +150,7 @@ impl Mail {
     #[doc(hidden)]
     #[must_use]
     pub fn concerns_only_messages(save: &Save) -> bool {
-        [Outbox::ROW, Bodies::ROW, Inbox::ROW].contains(&&*save.name.words)
+        Self::MESSAGE_ROWS.contains(&&*save.name.words)
     }
 
     /// Returns whether `save` only removes a finished message from the outbox. No effect depends on
@@ -236,6 +243,7 @@ impl Mail {
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.arriving.sweep(cx.now());
+        self.sweep_pipes(cx.now());
         self.sweep_requests(cx.now());
         self.requests.watch_deadlines(cx);
         self.check_gaps(cx);
@@ -510,18 +518,19 @@ impl Mail {
     pub(crate) fn restore_for(
         has_layers: bool,
         group: Option<Group>,
-        saved: &Saved,
+        backlog: Backlog<'_>,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
+        let saved = backlog.saved;
         let mut mail = Self::with(Identity::restore(saved, cx)?);
         mail.identity.set_group(group);
         mail.upcalls.is_enabled = has_layers;
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().born);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.people = People::restore(saved);
-        mail.outbox = Outbox::restore(saved);
+        mail.outbox = Outbox::restore(backlog);
         mail.finished = Finished::restore(&mail.outbox);
-        mail.inbox = Inbox::restore(saved, &mut mail.upcalls, cx);
+        mail.inbox = Inbox::restore(backlog, &mut mail.upcalls, cx);
         mail.line_up(cx);
         mail.begin(cx);
         Some(mail)
@@ -564,7 +573,7 @@ impl Protocol for Mail {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        Self::restore_for(false, None, saved, cx)
+        Self::restore_for(false, None, saved.into(), cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
@@ -597,6 +606,7 @@ impl Protocol for Mail {
         for person in self.people.known.values() {
             person.paths.iter().for_each(|known| visit(known.path.peer));
             person.pending.path.iter().for_each(|path| visit(path.peer));
+            person.pipes.keys().for_each(|path| visit(path.peer));
             let flights = person.flights.values();
             flights
                 .flat_map(|flight| &flight.paths)

@@ -39,7 +39,7 @@ use crate::connect::Problems;
 use crate::desk::{Call, Desk, Wanted};
 use crate::failure::Failures;
 use crate::handles::held_by;
-use crate::host::{Host, start_or_restore_with};
+use crate::host::Host;
 use crate::log::TARGET;
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
@@ -134,12 +134,17 @@ impl Driver {
     }
 
     /// Starts the peer, with what it had saved if it is not new. False if that cannot be read.
+    /// The backlog is read from the file, and need not be in `saved`.
     pub(crate) async fn start(&mut self, saved: &Saved) -> Result<bool, SavedError> {
-        let group = self.host.protocol().group();
-        let is_started = self.call(Cause::NONE, |peer, cx| {
-            start_or_restore_with(peer, saved, cx, |cx| Endpoint::restore_in(group, saved, cx))
+        let rows = self.host.rows().filter(|_| !saved.is_empty());
+        let has_started = self.call(Cause::NONE, |peer, cx| {
+            match &rows {
+                Some(rows) => *peer = Endpoint::restore_paged(peer.group(), saved, rows, cx)?,
+                None => peer.start(cx),
+            }
+            Some(())
         });
-        if !is_started {
+        if has_started.is_none() {
             return Ok(false);
         }
         self.take_first_signals();
@@ -530,7 +535,7 @@ impl Driver {
         {
             self.host.commit();
             self.host.flush().await?;
-            self.host.protocol().page_out(&rows);
+            self.call(Cause::NONE, |peer, _| peer.page_out(&rows));
         }
         Ok(())
     }

@@ -160,6 +160,11 @@ impl<P: Protocol> Host<P> {
         poll_fn(|cx| self.poll_write(cx)).await
     }
 
+    /// Returns the rows of the file, if there is one.
+    pub(crate) fn rows(&self) -> Option<Arc<dyn Rows>> {
+        self.disk.as_ref().map(Disk::rows)
+    }
+
     /// Returns the rows of the file, each time that this many more bytes have been saved.
     pub(crate) fn rows_after(&mut self, bytes: usize) -> Option<Arc<dyn Rows>> {
         let disk = self.disk.as_mut()?;
@@ -185,19 +190,9 @@ pub(crate) fn start_or_restore<P: Protocol>(
     saved: &Saved,
     cx: &mut Cx<'_, P>,
 ) -> bool {
-    start_or_restore_with(peer, saved, cx, |cx| P::restore(saved, cx))
-}
-
-/// Does the same with another function to restore it.
-pub(crate) fn start_or_restore_with<P: Protocol>(
-    peer: &mut P,
-    saved: &Saved,
-    cx: &mut Cx<'_, P>,
-    restore: impl FnOnce(&mut Cx<'_, P>) -> Option<P>,
-) -> bool {
     if saved.is_empty() {
         peer.start(cx);
         return true;
     }
-    restore(cx).map(|it| *peer = it).is_some()
+    P::restore(saved, cx).map(|it| *peer = it).is_some()
 }

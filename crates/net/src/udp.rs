@@ -4,14 +4,18 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::io::ReadBuf;
 use tokio::net::UdpSocket;
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// The largest datagram there is.
 const LARGEST: usize = 65_507;
+/// The size of socket buffers, which all contacts share: the largest congestion window.
+const BUFFER: usize = 2 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Sockets {
@@ -98,6 +102,9 @@ fn bind(port: u16) -> io::Result<UdpSocket> {
         // A datagram must fit the send buffer there, which has 9,216 bytes by default.
         socket.set_send_buffer_size(2 * LARGEST)?;
     }
+    // Systems grant less or refuse, which only makes a burst more likely to lose datagrams.
+    let _ = socket.set_send_buffer_size(BUFFER);
+    let _ = socket.set_recv_buffer_size(BUFFER);
     socket.set_broadcast(true)?;
     socket.set_nonblocking(true)?;
     socket.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into())?;
@@ -133,6 +140,13 @@ impl Interface {
     pub(crate) fn holds(&self, ip: Ipv4Addr) -> bool {
         self.ip & self.mask == ip & self.mask
     }
+}
+
+/// Ticks whenever a transport should check whether the machine has joined or left a network.
+pub(crate) fn interface_checks() -> Interval {
+    let mut checks = interval(Duration::from_secs(5));
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    checks
 }
 
 /// This machine's addresses that have a broadcast address; the loopback's if there is no other.

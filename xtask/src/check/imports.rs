@@ -1,7 +1,7 @@
 //! The layers inside a crate: no import points up in `mail`, and no import cycle grows.
 //!
-//! A file imports another if a path in its code leads there, also through a re-export of the crate's
-//! root. Tests do not count.
+//! A file imports another if a path in its code leads there, also through a re-export of the
+//! crate's root. Tests do not count.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ const CYCLES: &[(&str, usize)] = &[
     ("crates/lab/src/files/mod.rs", 78),
     ("crates/maelstrom/src/workloads/mod.rs", 31),
     ("crates/mail/src/mail.rs", 18),
-    ("crates/mail/src/subscriptions.rs", 13),
+    ("crates/mail/src/subscriptions.rs", 11),
     ("crates/mesh/src/sessions.rs", 13),
     ("crates/mesh/src/wire.rs", 10),
     ("crates/net/src/carriers.rs", 38),

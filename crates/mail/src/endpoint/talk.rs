@@ -42,6 +42,8 @@ pub enum Event {
     Reply(Tag, Reply),
     /// Something that is probably a mistake of the application, with its remedy.
     Warning(String),
+    /// A line for the application's log that needs no attention.
+    Notice(String),
 }
 
 /// A request, by layer.
@@ -62,7 +64,7 @@ pub enum Request {
     Bundles(bundles::Request),
     /// For [`detached`].
     Detached(detached::Request),
-    /// Asks which contacts have not acknowledged an answer yet.
+    /// Asks which contacts are still being sent an answer or transient publications.
     Answering,
 }
 
@@ -90,7 +92,7 @@ pub enum Reply {
     Bundles(bundles::Reply),
     /// From [`detached`].
     Detached(detached::Reply),
-    /// The contacts that have not acknowledged an answer yet.
+    /// The contacts that are still being sent an answer or transient publications.
     Answering(Vec<crate::Public>),
 }
 
@@ -151,6 +153,7 @@ impl Describe for Event {
             Self::Mail(inner, _) => inner.name(),
             Self::Reply(_, inner) => inner.name(),
             Self::Warning(_) => "warning",
+            Self::Notice(_) => "notice",
         }
     }
 
@@ -161,7 +164,7 @@ impl Describe for Event {
                 describe_headers(inner, headers, fields);
             }
             Self::Reply(_, inner) => inner.fields(fields),
-            Self::Warning(text) => fields.add("text", text.as_str()),
+            Self::Warning(text) | Self::Notice(text) => fields.add("text", text.as_str()),
         }
     }
 }

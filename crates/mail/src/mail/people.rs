@@ -19,6 +19,7 @@ use crate::keys::Public;
 use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
+use crate::pipe::Pipe;
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event, Strangers};
 
@@ -88,6 +89,9 @@ pub(crate) struct Person {
     /// Requests and answers that are not on their way.
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
+    pub(super) pipes: BTreeMap<Path, Pipe>,
+    /// The paths of the last plain and the last private batch of transient publications.
+    pub(super) batch_paths: [Option<Path>; 2],
     pub(super) pending: PendingAcks,
     pub(super) alarm: Alarm,
 }
@@ -128,6 +132,8 @@ impl Person {
             refused: Refused::default(),
             live: VecDeque::new(),
             flights: BTreeMap::new(),
+            pipes: BTreeMap::new(),
+            batch_paths: [None; 2],
             pending: PendingAcks::default(),
             alarm: Alarm::default(),
         }
@@ -510,6 +516,7 @@ impl Mail {
                 let state = crate::talk::State::Cancelled;
                 let (to, id) = (draft.to, draft.id);
                 if draft.kind == Kind::Own {
+                    self.upcalls.failed(&draft, state);
                     cx.emit(Event::Progress { to, id, state });
                     self.take_back(to, id, cx);
                 }

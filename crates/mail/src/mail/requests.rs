@@ -485,11 +485,16 @@ impl Mail {
         self.send_live(from, id, cx);
     }
 
-    /// Returns the contacts to which an answer is queued or in flight.
+    /// Returns the contacts to which an answer or a transient publication is queued or in flight.
     pub(crate) fn answering(&self) -> Vec<Public> {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
-        self.people
-            .select_active(|it| it.live.iter().chain(it.flights.keys()).any(is_answer))
+        self.people.select_active(|it| {
+            it.live.iter().chain(it.flights.keys()).any(is_answer)
+                || it
+                    .pipes
+                    .iter()
+                    .any(|(path, pipe)| pipe.is_busy() || self.pacer.backlog(*path) > 0)
+        })
     }
 
     /// Sends a request or an answer, unless it is on its way.

@@ -20,6 +20,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
+use super::account::Miss;
 use super::wire::{Interest, Notice, Version};
 use super::{Host, Layer, Timer};
 use crate::keys::Public;
@@ -41,13 +42,22 @@ const LONGEST_BACKOFF: u32 = 15;
 pub(super) struct Links {
     all: BTreeMap<Public, Link>,
     next_row: u64,
+    /// Grows whenever [`Self::interests`] changes.
+    pub(super) revision: u64,
+    // These spare a publication a look at every contact.
+    /// The revision of the contacts at which each had a link.
+    linked: Option<(u64, usize)>,
+    /// Whether no exchange is private.
+    are_plain: bool,
+    /// No query is awaited beyond this time.
+    last_deadline: Time,
 }
 
 /// The exchange with one contact.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
     row: u64,
-    /// The contact's list.
+    /// The contact's list, ordered by id.
     list: Vec<Interest>,
     version: Version,
     has_lapsed: bool,
@@ -125,6 +135,9 @@ impl Links {
 
     /// Returns whether a contact may yet send its list for a publication made at `called`.
     pub(super) fn delay_publishing(&self, called: Time, now: Time) -> bool {
+        if self.last_deadline <= now {
+            return false;
+        }
         let unknown = self.all.values().filter(|it| !it.is_current);
         let mut queries = unknown.filter_map(|it| it.awaited(called, now));
         queries.any(|it| !it.is_to_visitor)
@@ -161,15 +174,18 @@ impl<P: Host> Layer<'_, P> {
 
     /// Asks for the lists that a publication needs, on the carriers that it may take.
     pub(super) fn link_for_publishing(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
-        if !is_private {
-            self.state.has_published = true;
+        self.state.has_published |= !is_private;
+        if !is_private && !core::mem::replace(&mut self.state.links.are_plain, true) {
             let links = self.state.links.all.iter();
             for who in Vec::from_iter(links.filter(|it| it.1.is_private).map(|it| *it.0)) {
                 self.set_privacy(who, false, cx);
                 self.review_link(who, cx);
             }
         }
-        self.link_contacts(is_private, cx);
+        let contacts = Some(self.mail.people.revision());
+        if core::mem::replace(&mut self.state.links.linked, contacts) != contacts {
+            self.link_contacts(is_private, cx);
+        }
     }
 
     /// Starts an exchange with each contact that has had none.
@@ -184,6 +200,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Makes an exchange plain, or private unless plain work depends on it.
     pub(super) fn set_privacy(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+        self.state.links.are_plain &= !is_private;
         let link = self.state.links.entry(who);
         let has_plain_work = || link.query.is_some() || self.mail.has_plain_copies(who);
         if link.is_private != is_private && !(is_private && has_plain_work()) {
@@ -195,6 +212,8 @@ impl<P: Host> Layer<'_, P> {
     pub(crate) fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, P>) {
         let layer = &mut *self.state;
         layer.outgoing.revive(who);
+        // A visitor may have become a contact.
+        (layer.links.linked, layer.index.revision) = (None, None);
         if layer.is_in_use() || layer.links.get(who).is_some() {
             let link = layer.links.entry(who);
             link.restart_query(cx.now());
@@ -208,6 +227,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Handles an announcement. Delivery reports only the return of a contact that it has missed.
     pub(crate) fn on_announcement(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        self.recheck_workers_of(who);
         let link = self.state.links.all.get_mut(&who);
         if link.is_some_and(|it| it.restart_query(cx.now())) {
             self.review_link(who, cx);
@@ -233,20 +253,26 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         let (asks, has_list) = (notice.asks, notice.list.is_some());
-        link.learn(who, notice, cx);
+        let has_changed = link.learn(who, notice, cx) || has_list;
         let is_settled = link.is_settled(own);
         if is_settled {
             link.query = None;
         }
+        self.state.links.revision += u64::from(has_changed);
+        self.recheck_workers_of(who);
         let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
         if is_private {
             self.set_privacy(who, true, cx);
         }
-        if asks || !is_settled {
+        let link = self.state.links.entry(who);
+        if !link.is_current && link.query.is_none() && link.is_private == is_private {
+            // The contact has begun the exchange. Publications have to wait for its list too.
+            self.query(who, true, self.is_visitor(who), cx);
+        } else if asks || !is_settled {
             self.send_list(who, !is_settled, is_private, cx);
         }
         if has_list {
-            self.cancel_copies(who, |_| true, "ended", cx);
+            self.cancel_copies(who, |_| true, Miss::Ended, cx);
             self.hurry_workers(who, cx);
         }
         self.state.links.watch(who, cx);
@@ -271,6 +297,8 @@ impl<P: Host> Layer<'_, P> {
         let Some(person) = self.mail.people.get(who).filter(|_| self.may_link(who, cx)) else {
             if let Some(link) = self.state.links.all.remove(&who) {
                 cx.unsave((ROW, link.row));
+                self.state.links.revision += 1;
+                self.state.links.linked = None;
             }
             return;
         };
@@ -321,10 +349,12 @@ impl<P: Host> Layer<'_, P> {
             query.tries = query.tries.saturating_add(1);
         }
         let lease_end = query.deadline.max(link.heard) + LEASE;
+        let deadline = query.deadline;
         let times = [query.next, query.deadline, lease_end].into_iter();
         if let Some(next) = times.filter(|it| *it > now).min() {
             link.set_alarm(who, next, cx);
         }
+        self.state.links.last_deadline = self.state.links.last_deadline.max(deadline);
         if is_due {
             self.send_list(who, true, is_private, cx);
         }
@@ -358,8 +388,9 @@ impl<P: Host> Layer<'_, P> {
         if !link.has_lapsed && link.list.iter().any(|it| !it.is_durable) {
             (link.has_lapsed, link.is_current) = (true, false);
             link.save(who, cx);
+            self.state.links.revision += 1;
         }
-        self.cancel_copies(who, |it| it.is_durable, "lapsed", cx);
+        self.cancel_copies(who, |it| it.is_durable, Miss::Lapsed, cx);
     }
 
     /// Cancels the copies for a contact, except those for the listed subscriptions that it `keeps`.
@@ -367,20 +398,27 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         who: Public,
         keeps: fn(&Interest) -> bool,
-        reason: &'static str,
+        miss: Miss,
         cx: &mut Cx<'_, P>,
     ) {
         let link = self.state.links.entry(who);
         let is_kept = |id| link.list.iter().any(|it| it.id == id && keeps(it));
         let copies = self.mail.waiting_copies(who).filter(|it| !is_kept(it.1));
         for (number, _) in Vec::from_iter(copies) {
-            self.state.note_missed(reason, 1, cx);
+            let topic = self.mail.outbox().get(number).map_or("", |it| &it.topic);
+            self.state.note_missed(miss, topic, 1, cx);
             self.with_mail(cx, |mail, cx| mail.advance(number, State::Cancelled, cx));
         }
     }
 }
 
 impl Link {
+    /// Returns one of the contact's subscriptions, unless it has lapsed.
+    pub(super) fn interest(&self, id: u64) -> Option<&Interest> {
+        let at = self.list.binary_search_by_key(&id, |it| it.id).ok()?;
+        Some(&self.list[at]).filter(|it| it.is_durable || !self.has_lapsed)
+    }
+
     /// Returns the version of the contact's list.
     pub(super) const fn version(&self) -> Version {
         self.version
@@ -413,18 +451,22 @@ impl Link {
             .filter(|it| it.since <= called && now < it.deadline)
     }
 
-    fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) {
+    /// Returns whether the list has another version, or has resumed.
+    fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
         let before = (self.version, self.has_lapsed);
         if let Some(list) = notice.list {
             (self.list, self.version) = (list, notice.version);
+            self.list.sort_by_key(|it| it.id);
         }
         self.is_current = self.version == notice.version;
         self.has_restarted = false;
         self.has_lapsed &= !self.is_current;
         (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
-        if before != (self.version, self.has_lapsed) {
+        let has_changed = before != (self.version, self.has_lapsed);
+        if has_changed {
             self.save(who, cx);
         }
+        has_changed
     }
 
     fn set_alarm<P: Host>(&mut self, who: Public, at: Time, cx: &mut Cx<'_, P>) {

@@ -1,0 +1,214 @@
+//! [`Queue`]: the order in which the jobs of one group wait.
+//!
+//! Jobs that the same workers may take, and that have one priority, wait in one *lane*. Finding the
+//! next job therefore looks only at the heads of the lanes, however many jobs no free worker may
+//! take. A lane holds only the numbers of its jobs, as ranges; all else is in their rows.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use peerglass_core::Time;
+
+use super::job::Job;
+use crate::headers::Priority;
+use crate::subscriptions::index::Index;
+
+/// What the jobs of a lane have in common.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Class {
+    priority: Priority,
+    /// Whether they return after a rejection.
+    is_retry: bool,
+    pub(super) is_public: bool,
+    pub(super) is_private: bool,
+    /// The patterns of the group's workers that match their topics.
+    pub(super) patterns: Vec<Arc<str>>,
+}
+
+/// Jobs of a lane that have consecutive numbers, and expire in the same second.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Run {
+    first: u64,
+    count: u32,
+    /// The length of the longest, for which the outbox must have room.
+    pub(super) length: u32,
+    /// The date at which they expire, rounded up to seconds.
+    until: Time,
+}
+
+impl Run {
+    /// Appends a run of one job if it fits, and returns whether it did.
+    fn extend(&mut self, next: Self) -> bool {
+        let fits = next.first == self.first + u64::from(self.count)
+            && self.count < u32::MAX
+            && next.until == self.until;
+        if fits {
+            self.count += 1;
+            self.length = self.length.max(next.length);
+        }
+        fits
+    }
+
+    /// Removes the first job of a run that is not empty.
+    const fn pop(&mut self) -> u64 {
+        self.first += 1;
+        self.count -= 1;
+        self.first - 1
+    }
+}
+
+/// The jobs of one group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Queue {
+    /// None is empty.
+    lanes: BTreeMap<Class, VecDeque<Run>>,
+    was_retry: bool,
+    /// All unfinished jobs, their bytes, and how many of them are leased.
+    pub(super) count: usize,
+    pub(super) bytes: usize,
+    pub(super) leased: usize,
+}
+
+impl Queue {
+    /// Lines up a job. One that was taken back returns to its place, and a retry goes last.
+    pub(super) fn push(&mut self, number: u64, job: &Job, is_retry: bool, index: &Index) {
+        let pools = index.workers_for(&job.group, &job.topic);
+        let mut patterns = Vec::from_iter(pools.map(|pool| Arc::clone(&pool.pattern)));
+        patterns.dedup();
+        let class = Class {
+            priority: job.headers.priority,
+            is_retry,
+            is_public: job.is_public,
+            is_private: job.is_private,
+            patterns,
+        };
+        let seconds = job.until.as_nanos().div_ceil(1_000_000_000);
+        let run = Run {
+            first: number,
+            count: 1,
+            length: job.length.try_into().unwrap_or(u32::MAX),
+            until: Time::from_nanos(seconds.saturating_mul(1_000_000_000)),
+        };
+        let lane = self.lanes.entry(class).or_default();
+        if !is_retry && lane.back().is_some_and(|last| number < last.first) {
+            lane.insert(lane.partition_point(|it| it.first < number), run);
+        } else if !lane.back_mut().is_some_and(|last| last.extend(run)) {
+            lane.push_back(run);
+        }
+    }
+
+    /// Returns the head of each lane, the most urgent first. Within a priority, retries and other
+    /// jobs alternate, so that neither starves the other.
+    pub(super) fn heads(&self) -> Vec<(&Class, Run)> {
+        let heads = (self.lanes.iter()).filter_map(|(class, lane)| Some((class, *lane.front()?)));
+        let mut heads = Vec::from_iter(heads);
+        heads.sort_unstable_by_key(|(class, head)| {
+            (class.priority, class.is_retry == self.was_retry, head.first)
+        });
+        heads
+    }
+
+    pub(super) fn classes(&self) -> impl Iterator<Item = &Class> {
+        self.lanes.keys()
+    }
+
+    pub(super) fn pop(&mut self, class: &Class) -> Option<u64> {
+        let lane = self.lanes.get_mut(class)?;
+        let number = lane.front_mut()?.pop();
+        lane.pop_front_if(|run| run.count == 0);
+        if lane.is_empty() {
+            self.lanes.remove(class);
+        }
+        self.was_retry = class.is_retry;
+        Some(number)
+    }
+
+    /// Empties the lanes, and returns the numbers of their jobs in order.
+    pub(super) fn take_all(&mut self) -> Vec<u64> {
+        let runs = core::mem::take(&mut self.lanes).into_values().flatten();
+        let ranges = runs.flat_map(|run| run.first..run.first + u64::from(run.count));
+        let mut numbers = Vec::from_iter(ranges);
+        numbers.sort_unstable();
+        numbers
+    }
+
+    /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the first
+    /// of the others expires.
+    pub(super) fn take_expired(
+        &mut self,
+        date: Time,
+        limit: usize,
+        expired: &mut Vec<u64>,
+    ) -> Time {
+        let mut next = Time::MAX;
+        self.lanes.retain(|_, lane| {
+            lane.retain_mut(|run| {
+                while run.count > 0 && run.until <= date && expired.len() < limit {
+                    expired.push(run.pop());
+                }
+                if run.count > 0 {
+                    next = next.min(run.until);
+                }
+                run.count > 0
+            });
+            !lane.is_empty()
+        });
+        next
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn job(priority: Priority, until: u64) -> Job {
+        Job {
+            headers: priority.into(),
+            until: Time::from_secs(until),
+            ..Job::default()
+        }
+    }
+
+    fn pop(queue: &mut Queue) -> Option<u64> {
+        let class = queue.heads().first()?.0.clone();
+        queue.pop(&class)
+    }
+
+    #[test]
+    fn a_burst_of_jobs_takes_one_run() {
+        let mut queue = Queue::default();
+        for number in 0..1_000 {
+            queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+        }
+        assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
+        assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
+    }
+
+    proptest! {
+        #[test]
+        fn it_behaves_as_a_sorted_list_when_jobs_return_and_expire(
+            jobs in prop::collection::vec((0..2usize, 1..3u64), 0..60),
+            returned in 0..9usize,
+            limit in 1..9usize,
+        ) {
+            let jobs = Vec::from_iter(jobs.iter().map(|it| job(Priority::ALL[it.0], it.1)));
+            let (mut queue, index) = (Queue::default(), Index::default());
+            for (number, job) in (0..).zip(&jobs) {
+                queue.push(number, job, false, &index);
+            }
+            for number in Vec::from_iter((0..returned).filter_map(|_| pop(&mut queue))) {
+                queue.push(number, &jobs[number as usize], false, &index);
+            }
+            let (date, mut expired) = (Time::from_secs(1), Vec::new());
+            while queue.take_expired(date, expired.len() + limit, &mut expired) <= date {}
+            expired.sort_unstable();
+            let (due, mut left): (Vec<u64>, Vec<u64>) =
+                (0..jobs.len() as u64).partition(|it| jobs[*it as usize].until <= date);
+            left.sort_by_key(|it| jobs[*it as usize].headers.priority);
+            prop_assert_eq!(expired, due);
+            prop_assert_eq!(Vec::from_iter(core::iter::from_fn(|| pop(&mut queue))), left);
+        }
+    }
+}
