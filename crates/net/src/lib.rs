@@ -90,8 +90,9 @@ pub use failure::DialFailure;
 pub use message::{
     Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Redelivery, Stranger,
 };
+pub use net::drain::Drained;
 pub use net::{
-    Answer, AskError, Drained, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,
+    Answer, AskError, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,
     TimeoutError, Undelivered,
 };
 pub use payload::Payload;

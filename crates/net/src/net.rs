@@ -1,7 +1,7 @@
 //! [`Net`]: the messaging API for applications.
 
 mod close;
-mod drain;
+pub(crate) mod drain;
 mod request;
 mod waiting;
 
@@ -17,7 +17,6 @@ use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswe
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub use self::drain::Drained;
 pub use self::request::{Answer, Request, RequestError};
 use crate::carriers::covert::Covert;
 use crate::connect::Problems;
