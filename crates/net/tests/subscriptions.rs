@@ -11,6 +11,7 @@ mod links;
 mod matrix;
 mod privacy;
 mod rejection;
+mod sockets;
 mod transient;
 mod waiting;
 

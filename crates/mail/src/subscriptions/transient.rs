@@ -60,6 +60,14 @@ struct Pending {
     count: usize,
 }
 
+impl Pending {
+    /// Returns whether it may go on before earlier ones: at a deadline, or to a new group member.
+    fn depends_on_time(&self) -> bool {
+        let is_group = |it: &AudienceId| matches!(it, AudienceId::Group(_));
+        self.call.deadline.is_some() || self.owed.iter().flatten().any(is_group)
+    }
+}
+
 /// Names an audience while the members of its group change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum AudienceId {
@@ -331,16 +339,23 @@ impl<P: Host> Layer<'_, P> {
     fn open_stream(&mut self, target: &Target, cx: &Cx<'_, P>) {
         let (who, edition) = (target.member.0, self.mail.identity.card(false).number);
         let outgoing = &mut self.state.outgoing;
-        let count = outgoing.streams.range((who, 0)..=(who, u64::MAX)).count();
+        let is_reported = target.reports_backlog && who != self.mail.identity.key();
+        // Without reports, the streams to one peer share what its path can take at once.
+        let shares = match is_reported {
+            true => 1,
+            false => outgoing
+                .streams
+                .range((who, 0)..=(who, u64::MAX))
+                .count()
+                .max(1),
+        };
         let stream = outgoing.streams.entry(target.member).or_default();
         if stream.edition != edition {
             let first = edition.saturating_mul(1 << 24);
             outgoing.epochs = outgoing.epochs.max(first).saturating_add(1);
             *stream = Outflow::new(edition, outgoing.epochs);
         }
-        stream.is_reported = target.reports_backlog && who != self.mail.identity.key();
-        // Without reports, the streams to one peer share what its path can take at once.
-        let shares = if stream.is_reported { 1 } else { count.max(1) };
+        stream.is_reported = is_reported;
         stream.window = (self.mail.burst(who, cx.config()) / shares).max(1) as u64;
     }
 
@@ -449,17 +464,25 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Retries the publications that wait. Only a timer can end the wait of one whose subscriptions
-    /// are all awaited by earlier ones.
+    /// Retries the publications that wait. There may be thousands, so those whose subscriptions are
+    /// all awaited by earlier ones are passed over.
     fn retry_transient(&mut self, is_timer: bool, cx: &mut Cx<'_, P>) {
-        self.state.outgoing.held.clear();
-        for pending in core::mem::take(&mut self.state.outgoing.waiting) {
+        let awaited = core::mem::take(&mut self.state.outgoing.held);
+        let mut rest = core::mem::take(&mut self.state.outgoing.waiting);
+        while (is_timer || !awaited.is_subset(&self.state.outgoing.held))
+            && let Some(pending) = rest.pop_front()
+        {
             let outgoing = &mut self.state.outgoing;
-            if !is_timer && pending.awaited.is_subset(&outgoing.held) {
+            if !(is_timer && pending.depends_on_time()) && pending.awaited.is_subset(&outgoing.held)
+            {
                 outgoing.waiting.push_back(pending);
             } else {
                 self.try_transient(pending, cx);
             }
+        }
+        let waiting = &mut self.state.outgoing.waiting;
+        for pending in core::mem::replace(waiting, rest).into_iter().rev() {
+            waiting.push_front(pending);
         }
     }
 }

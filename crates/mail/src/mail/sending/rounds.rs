@@ -129,11 +129,9 @@ impl Mail {
         if let Some(person) = self.people.get_mut(who)
             && let Some(pipe) = person.pipes.get_mut(&path)
         {
-            let opens = pipe.congestion.opens_at(limits, cx.now());
-            pipe.resumes = opens.filter(|at| {
-                let mut flights = person.flights.values();
-                *at > cx.now() && (!pipe.queue.is_empty() || flights.any(Flight::has_unsent))
-            });
+            let waits = !pipe.queue.is_empty() || person.flights.values().any(Flight::has_unsent);
+            let opens = waits.then(|| pipe.congestion.opens_at(limits, cx.now()));
+            pipe.resumes = opens.flatten().filter(|at| *at > cx.now());
             if let Some(last) = pipe.queue.back_mut() {
                 last.has_waited = true;
             }
@@ -158,7 +156,8 @@ impl Mail {
         now: Time,
     ) -> Option<Option<Id>> {
         let person = self.people.get(who)?;
-        let pipe = person.pipes.get(&path)?;
+        let has_work = |pipe: &&Pipe| !pipe.queue.is_empty() || !person.flights.is_empty();
+        let pipe = person.pipes.get(&path).filter(has_work)?;
         let is_open = pipe.congestion.is_open(limits, now);
         let flights = person.flights.iter().filter(|(_, flight)| {
             let may_send = flight.is_idle() || is_open && flight.len() >= LARGE;
