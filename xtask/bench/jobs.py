@@ -41,8 +41,10 @@ async def publish(peer: net.Net, count: int, size: int, topics: int = 1) -> None
     async def one(number: int) -> None:
         assert await peer.publish(f"t.{number % topics}", os.urandom(size), public=True) == 1
 
-    for first in range(0, count, AT_ONCE):
-        await asyncio.gather(*map(one, range(first, min(count, first + AT_ONCE))))
+    # Calls in progress hold several copies of their bodies, and are no backlog.
+    step = min(AT_ONCE, 500_000 // size)
+    for first in range(0, count, step):
+        await asyncio.gather(*map(one, range(first, min(count, first + step))))
 
 
 async def fill(count: int, size: int, options: dict[str, Any]) -> float:

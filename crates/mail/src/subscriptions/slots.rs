@@ -54,6 +54,8 @@ struct Held {
     id: Id,
     is_returnable: bool,
     is_suspect: bool,
+    /// Whether it waits here after a rejection, or has done so.
+    was_rejected: bool,
 }
 
 /// The slots of one subscription.
@@ -132,6 +134,7 @@ impl<P: Host> Layer<'_, P> {
             id: letter.id,
             is_returnable: headers.is_returnable,
             is_suspect: headers.deliveries >= Some(SUSPECT),
+            was_rejected: false,
         };
         if self.state.slots.held.contains_key(&letter.number) {
             return true;
@@ -196,7 +199,9 @@ impl<P: Host> Layer<'_, P> {
             self.remove_received(number, cx);
             self.free_slot(number, Outcome::Rejected(delay), cx);
         } else {
-            self.state.slots.end(number, cx);
+            let slots = &mut self.state.slots;
+            (slots.held.entry(number)).and_modify(|job| job.was_rejected = true);
+            slots.end(number, cx);
             self.permit_job(job.subscription, cx);
         }
     }
@@ -213,17 +218,22 @@ impl<P: Host> Layer<'_, P> {
         self.permit_job(job.subscription, cx);
     }
 
-    /// Gives back the jobs of subscriptions that are closed. The youngest goes first, because a
-    /// publisher up to 0.1.3 blames each job that is its oldest when it is lost.
+    /// Gives back the jobs of subscriptions that are closed.
     pub(super) fn release_jobs(&mut self, cx: &mut Cx<'_, P>) {
         let (own, slots) = (&self.state.own, &mut self.state.slots);
         slots.readers.retain(|id, _| own.is_open(*id));
         let released = (slots.held).extract_if(.., |_, job| !own.is_open(job.subscription));
+        let mut ended = Vec::new();
         for (number, job) in Vec::from_iter(released).into_iter().rev() {
-            let outcome = match self.state.slots.end(number, cx) {
+            let outcome = match slots.end(number, cx) {
                 true => Outcome::Failed,
+                false if job.was_rejected => Outcome::Lost,
                 false => Outcome::Refused,
             };
+            ended.push((number, job, outcome));
+        }
+        ended.sort_by_key(|(.., outcome)| blame_order(*outcome));
+        for (number, job, outcome) in ended {
             self.remove_received(number, cx);
             self.report(&job, outcome, false, cx);
         }
@@ -274,13 +284,13 @@ impl<P: Host> Layer<'_, P> {
             Some(_) => Outcome::Held,
             None => slots.outcome(from, id),
         };
-        // The youngest first, as in `release_jobs`.
-        let jobs = poll.jobs.iter().rev();
+        let mut jobs = Vec::from_iter(poll.jobs.iter().rev().map(|(id, _)| (*id, outcome(*id))));
+        jobs.sort_by_key(|(_, outcome)| blame_order(*outcome));
         let answer = Report {
             subscription,
             is_poll: false,
             is_free,
-            jobs: jobs.map(|(id, _)| (*id, outcome(*id))).collect(),
+            jobs,
         };
         if is_free && poll.is_free {
             self.offer_slot(subscription, from, cx);
@@ -327,4 +337,10 @@ impl<P: Host> Layer<'_, P> {
         let interest = self.state.own.get(subscription).map(|it| &it.interest);
         interest.is_some_and(|it| it.is_open && held < it.prefetch as usize)
     }
+}
+
+/// Orders outcomes that are otherwise the youngest first. A publisher up to 0.1.3 blames a lost job
+/// only if it is the oldest that is left, so an older one that was not read has to end before it.
+const fn blame_order(outcome: Outcome) -> bool {
+    matches!(outcome, Outcome::Lost | Outcome::Failed)
 }
