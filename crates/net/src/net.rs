@@ -1,7 +1,7 @@
 //! [`Net`]: the messaging API for applications.
 
 mod close;
-mod drain;
+pub(crate) mod drain;
 mod joining;
 mod request;
 mod waiting;
@@ -18,7 +18,6 @@ use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswe
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub use self::drain::Drained;
 pub use self::request::{Answer, Request, RequestError};
 use crate::carriers::covert::Covert;
 use crate::connect::Problems;
