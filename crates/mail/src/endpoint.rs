@@ -177,7 +177,10 @@ impl Endpoint {
         let mut endpoint = Self::new(mail?);
         // The effects include the messages that are restored for subscriptions.
         endpoint.subscriptions = Subscriptions::restore(backlog.saved);
-        endpoint.stack().subscriptions().restore_jobs(backlog);
+        endpoint
+            .stack()
+            .subscriptions()
+            .restore_jobs(backlog, cx.now());
         endpoint.stack().carry_out(effects, cx);
         endpoint.start_layers(backlog.saved, cx);
         Some(endpoint)

@@ -55,12 +55,13 @@ pub(crate) struct Flow;
 pub(crate) trait Host: layer::Host<Flow> {
     fn timer(timer: Timer) -> Self::Timer;
     /// Tells the publisher of a rejected message, if that is a job. `None`: it is a dead letter.
+    /// Returns whether the publisher has taken it back.
     fn reject_job(
         layer: &mut Layer<'_, Self>,
         number: u64,
         delay: Option<Duration>,
         cx: &mut Cx<'_, Self>,
-    );
+    ) -> bool;
 }
 
 type Layer<'a, P> = layer::Layer<'a, Flow, P>;
@@ -89,8 +90,9 @@ impl<P: Host> Layer<'_, P> {
             } => {
                 let is_dead = dead_letter.is_some();
                 self.with_mail(cx, |mail, cx| mail.reject(number, dead_letter, cx));
-                P::reject_job(self, number, (!is_dead).then_some(delay), cx);
-                cx.wake_in(delay, P::timer(Timer::Redeliver(number)));
+                if !P::reject_job(self, number, (!is_dead).then_some(delay), cx) {
+                    cx.wake_in(delay, P::timer(Timer::Redeliver(number)));
+                }
             }
         }
     }

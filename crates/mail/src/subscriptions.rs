@@ -230,7 +230,7 @@ impl<P: Host> Layer<'_, P> {
                 self.state.publishing.push_back(call);
             }
             Request::Read(receipt) => self.on_read(receipt, cx),
-            Request::Begun(number) => self.state.slots.begin(number, cx),
+            Request::Begun(number) => self.state.slots.read(number, cx),
             Request::Begin(number) => self.ask_to_begin(tag, number, cx),
             Request::Drain => self.state.draining.push(tag),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
@@ -250,6 +250,7 @@ impl<P: Host> Layer<'_, P> {
     /// Does the periodic work, at the start and at each announcement.
     pub(crate) fn review(&mut self, cx: &mut Cx<'_, P>) {
         self.state.log_missed(cx);
+        self.state.account.begin_period();
         self.review_streams();
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
@@ -257,6 +258,7 @@ impl<P: Host> Layer<'_, P> {
         self.state.outgoing.retain(&members);
         self.settle_streams(true, cx);
         self.review_jobs(cx);
+        self.review_slots(cx);
         self.resume_waiting(cx);
     }
 

@@ -14,6 +14,7 @@ mod rejection;
 mod sockets;
 mod transient;
 mod waiting;
+mod witnesses;
 
 use std::time::Duration;
 

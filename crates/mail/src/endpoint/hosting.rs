@@ -128,11 +128,14 @@ impl flow::Host for Endpoint {
         number: u64,
         delay: Option<Duration>,
         cx: &mut Cx<'_, Self>,
-    ) {
+    ) -> bool {
         let stack = Stack::join(layer.mail, &mut layer.others);
         match delay {
             Some(delay) => stack.subscriptions().return_job(number, delay, cx),
-            None => stack.subscriptions().finish_job(number, cx),
+            None => {
+                stack.subscriptions().finish_job(number, cx);
+                false
+            }
         }
     }
 }

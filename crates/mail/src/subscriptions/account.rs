@@ -68,7 +68,9 @@ impl Miss {
             Self::NoSubscriber => {
                 "no subscription matches; a subscriber must be a contact of this peer, so `add` it"
             }
-            Self::Refused => "a subscriber had no room",
+            Self::Refused => {
+                "a subscriber had no room or no key for them, or a friend refused to hold them"
+            }
             Self::Skipped => "a subscriber had no room, and `skip_full` left it out",
             Self::TooLong => "a subscriber's setting `longest` or `room` is too small",
             Self::Unconfirmed => "the subscriber restarted before it had confirmed them",
@@ -105,14 +107,19 @@ impl Account {
         }
     }
 
-    /// Returns the lines for what is not logged yet, and begins a new period.
+    /// Returns the lines for what is not logged yet.
     pub(super) fn take_lines(&mut self) -> Vec<String> {
         let mut lines = Vec::new();
-        for ((miss, _), topics) in core::mem::take(&mut self.unlogged) {
-            let counted = topics.iter().filter(|(_, count)| **count > 0);
-            lines.extend(counted.map(|(topic, count)| line(miss, topic, *count)));
+        for ((miss, _), topics) in &mut self.unlogged {
+            let counted = topics.iter_mut().filter(|(_, count)| **count > 0);
+            lines.extend(counted.map(|(topic, count)| line(*miss, topic, core::mem::take(count))));
         }
         lines
+    }
+
+    /// Lets each cause and topic be logged at once again. It follows [`Self::take_lines`].
+    pub(super) fn begin_period(&mut self) {
+        self.unlogged.clear();
     }
 
     pub(super) fn totals(&self) -> BTreeMap<&'static str, u64> {

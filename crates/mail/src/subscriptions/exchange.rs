@@ -419,6 +419,10 @@ impl Link {
         Some(&self.list[at]).filter(|it| it.is_durable || !self.has_lapsed)
     }
 
+    pub(super) fn has_worker(&self) -> bool {
+        self.list.iter().any(|it| it.prefetch > 0)
+    }
+
     /// Returns the version of the contact's list.
     pub(super) const fn version(&self) -> Version {
         self.version

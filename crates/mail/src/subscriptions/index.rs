@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::pattern::check_pattern;
 use super::wire::{Interest, Member};
 
 /// The subscriptions of this peer and of its contacts.
@@ -53,6 +54,10 @@ impl Index {
         }
         let mut index = Self::default();
         for ((pattern, group, is_worker, is_visitor), members) in pools {
+            // Contacts are not trusted to have checked it, and its length bounds the trie's depth.
+            if check_pattern(pattern).is_err() {
+                continue;
+            }
             let node = pattern.split('.').fold(&mut index.root, |node, token| {
                 node.children.entry(token.to_owned()).or_default()
             });

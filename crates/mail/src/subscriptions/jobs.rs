@@ -43,6 +43,7 @@ use super::account::Miss;
 use super::index::Index;
 use super::{Host, Layer, Member, Publish, Timer};
 use crate::headers::Headers;
+use crate::keys::Public;
 use crate::mail::admission::fits_share;
 use crate::paging::{Backlog, Rows};
 use crate::parcel::Id;
@@ -65,6 +66,8 @@ pub(super) struct Jobs {
     heard: Time,
     /// The silent workers whose last poll has failed while no other was heard either.
     unwitnessed: BTreeSet<Member>,
+    /// The peers whose workers could not be polled as witnesses, since one was last heard.
+    unreachable: BTreeSet<Public>,
     /// When other workers may next be polled as witnesses.
     next_witnesses: Time,
     /// Until when workers may still be reconnecting after an outage of this peer.
@@ -133,7 +136,7 @@ impl Jobs {
 }
 
 impl<P: Host> Layer<'_, P> {
-    pub(crate) fn restore_jobs(&mut self, backlog: Backlog<'_>) {
+    pub(crate) fn restore_jobs(&mut self, backlog: Backlog<'_>, now: Time) {
         self.refresh_index();
         let jobs = &mut self.state.jobs;
         jobs.table = Table::restore(backlog, &self.state.index);
@@ -145,7 +148,11 @@ impl<P: Host> Layer<'_, P> {
                 number,
                 is_begun: false,
             });
-            jobs.workers.schedule(lease.member, Time::ZERO);
+            jobs.workers.schedule(lease.member, now);
+        }
+        if jobs.workers.next_poll().is_some() {
+            // The backoff of a worker may have grown for any time.
+            jobs.recover_from(Duration::MAX, now);
         }
         self.relist_all();
     }

@@ -12,11 +12,14 @@
 //! | never | at once; the mark follows, so a sudden crash may go uncounted |
 //! | once or more | when the mark is on disk and the publisher is told |
 //! | [`SUSPECT`] times | also only alone, so that the jobs that ran beside it are cleared |
+//!
+//! An application may keep a job for ever, so one that has held up another for [`PATIENCE`] stops
+//! doing so. Two suspects never run together.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use peerglass_core::{Cx, Saved};
+use peerglass_core::{Cx, Saved, Time};
 
 use super::report::{Outcome, Report};
 use super::{Host, Layer, Reply, reply};
@@ -32,6 +35,8 @@ const BEGUN: &str = "begun";
 const OUTCOMES: usize = 4_096;
 /// A job that was lost this often runs alone. It leaves two attempts before a dead letter.
 const SUSPECT: u32 = 3;
+/// How long a job waits for those beside which it should not run.
+const PATIENCE: Duration = Duration::from_secs(300);
 
 /// A publisher, and whether it is told only by private paths.
 type Source = (Public, bool);
@@ -56,6 +61,10 @@ struct Held {
     is_suspect: bool,
     /// Whether it waits here after a rejection, or has done so.
     was_rejected: bool,
+    /// Whether the application has got it. The read that had a permit may have been cancelled.
+    is_read: bool,
+    /// Whether another job has waited too long for it.
+    is_overdue: bool,
 }
 
 /// The slots of one subscription.
@@ -66,6 +75,7 @@ struct Reader {
     queue: VecDeque<Source>,
     /// The request and the number of the job that the application waits to begin.
     asked: Option<(Tag, u64)>,
+    asked_at: Time,
 }
 
 impl Slots {
@@ -77,7 +87,12 @@ impl Slots {
     }
 
     /// Notes that the application has read a job.
-    pub(super) fn begin<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+    pub(super) fn read<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) {
+        self.held.entry(number).and_modify(|job| job.is_read = true);
+        self.begin(number, cx);
+    }
+
+    fn begin<P: Host>(&mut self, number: u64, cx: &mut Cx<'_, P>) {
         if self.held.contains_key(&number) && self.begun.insert(number) {
             cx.save((BEGUN, number), []);
         }
@@ -95,7 +110,11 @@ impl Slots {
     /// Returns whether a job can begin without running beside a suspect.
     fn may_begin(&self, job: &Held) -> bool {
         let mut running = self.begun.iter().filter_map(|number| self.held.get(number));
-        !running.any(|it| it.subscription == job.subscription && (it.is_suspect || job.is_suspect))
+        let conflicts = |it: &Held| match it.is_overdue {
+            true => it.is_suspect && job.is_suspect,
+            false => it.is_suspect || job.is_suspect,
+        };
+        !running.any(|it| it.subscription == job.subscription && conflicts(it))
     }
 
     /// Returns what has become of a job that has left the inbox.
@@ -135,6 +154,8 @@ impl<P: Host> Layer<'_, P> {
             is_returnable: headers.is_returnable,
             is_suspect: headers.deliveries >= Some(SUSPECT),
             was_rejected: false,
+            is_read: false,
+            is_overdue: false,
         };
         if self.state.slots.held.contains_key(&letter.number) {
             return true;
@@ -165,7 +186,33 @@ impl<P: Host> Layer<'_, P> {
         let slots = &mut self.state.slots;
         // Otherwise its subscription has closed, and the reader is told that.
         if let Some(&Held { subscription, .. }) = slots.held.get(&number) {
-            slots.readers.entry(subscription).or_default().asked = Some((tag, number));
+            let reader = slots.readers.entry(subscription).or_default();
+            (reader.asked, reader.asked_at) = (Some((tag, number)), cx.now());
+            self.permit_job(subscription, cx);
+        }
+    }
+
+    /// Stops waiting for the jobs that have held up another for too long.
+    pub(super) fn review_slots(&mut self, cx: &mut Cx<'_, P>) {
+        let readers = self.state.slots.readers.iter();
+        let blocked =
+            readers.filter(|(_, it)| it.asked.is_some() && it.asked_at + PATIENCE <= cx.now());
+        for subscription in Vec::from_iter(blocked.map(|(id, _)| *id)) {
+            let (Slots { held, begun, .. }, mut count) = (&mut self.state.slots, 0);
+            for (number, job) in held {
+                if job.subscription == subscription && begun.contains(number) && !job.is_overdue {
+                    job.is_overdue = true;
+                    count += 1;
+                }
+            }
+            if let Some(entry) = self.state.own.get(subscription).filter(|_| count > 0) {
+                let (pattern, seconds) = (&entry.interest.pattern, PATIENCE.as_secs());
+                cx.emit(P::warning(format!(
+                    "the worker for {pattern:?} has been held up for {seconds} s by {count} of its \
+                     jobs, because a job that was lost {SUSPECT} times should run alone: accept or \
+                     reject every job that is read"
+                )));
+            }
             self.permit_job(subscription, cx);
         }
     }
@@ -191,19 +238,23 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns a rejected message to its publisher, if it is a job. It waits there for `delay`,
     /// without a slot. A publisher up to 0.1.3 cannot take it, so its job waits here.
-    pub(crate) fn return_job(&mut self, number: u64, delay: Duration, cx: &mut Cx<'_, P>) {
+    /// Returns whether it has left the inbox.
+    pub(crate) fn return_job(&mut self, number: u64, delay: Duration, cx: &mut Cx<'_, P>) -> bool {
         let Some(&job) = self.state.slots.held.get(&number) else {
-            return;
+            return false;
         };
         if job.is_returnable {
             self.remove_received(number, cx);
             self.free_slot(number, Outcome::Rejected(delay), cx);
         } else {
             let slots = &mut self.state.slots;
-            (slots.held.entry(number)).and_modify(|job| job.was_rejected = true);
+            (slots.held.entry(number)).and_modify(|job| {
+                (job.was_rejected, job.is_read, job.is_overdue) = (true, false, false);
+            });
             slots.end(number, cx);
             self.permit_job(job.subscription, cx);
         }
+        job.is_returnable
     }
 
     fn free_slot(&mut self, number: u64, outcome: Outcome, cx: &mut Cx<'_, P>) {
@@ -225,7 +276,7 @@ impl<P: Host> Layer<'_, P> {
         let released = (slots.held).extract_if(.., |_, job| !own.is_open(job.subscription));
         let mut ended = Vec::new();
         for (number, job) in Vec::from_iter(released).into_iter().rev() {
-            let outcome = match slots.end(number, cx) {
+            let outcome = match slots.end(number, cx) && job.is_read {
                 true => Outcome::Failed,
                 false if job.was_rejected => Outcome::Lost,
                 false => Outcome::Refused,

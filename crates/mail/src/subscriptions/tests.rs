@@ -1,13 +1,16 @@
-//! What subscribers and publications leave on a publisher's disk.
+//! What subscribers leave on a publisher's disk, and peers that a `World` cannot imitate.
 
 use peerglass_core::{Peer, Protocol};
 
+use super::report::{Outcome, Report};
 use super::wire::{Interest, Notice};
-use super::{Publish, Reply, Request};
+use super::{Publish, Reply, Request, Subscribe};
 use crate::credits::tests::machine::{DAY, Machine};
+use crate::headers::Headers;
 use crate::mail::control::Control;
 use crate::mail::presence::here;
-use crate::parcel::Channel;
+use crate::parcel::{Channel, Id};
+use crate::talk::Letter;
 use crate::{Command, Message, Public, Strangers, dialling, endpoint};
 
 /// Returns a publisher with a visitor that has a durable subscription.
@@ -21,14 +24,18 @@ fn publisher(setting: dialling::Request) -> Machine {
 
 /// Adds a visitor with a subscription, and returns its key.
 fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> Public {
-    let visitor = Machine::new(number);
-    let (carrier, frame) = (0, here(visitor.endpoint.mail.card(), false));
-    host.call(|it, cx| it.on_message(Peer(number.into()), Message { carrier, frame }, cx));
     let interest = Interest {
         pattern: ">".to_owned(),
         is_durable,
         ..Interest::default()
     };
+    subscribe_with(host, number, interest)
+}
+
+fn subscribe_with(host: &mut Machine, number: u8, interest: Interest) -> Public {
+    let visitor = Machine::new(number);
+    let (carrier, frame) = (0, here(visitor.endpoint.mail.card(), false));
+    host.call(|it, cx| it.on_message(Peer(number.into()), Message { carrier, frame }, cx));
     let notice = Notice {
         version: (1, 1),
         list: Some(vec![interest]),
@@ -119,4 +126,102 @@ fn a_full_subscriber_stops_a_topic_only_until_its_connection_closes() {
     assert_eq!(publish(&mut host), None);
     host.call(|it, cx| it.on_unreachable(Peer(2), cx));
     assert_eq!(publish(&mut host), Some(1));
+}
+
+#[test]
+fn a_pattern_beyond_the_limit_is_not_indexed() {
+    for (tokens, pools) in [(128, 1), (129, 0), (4_000, 0)] {
+        let mut host = Machine::new(0);
+        host.config.strangers = Strangers::Welcome;
+        let pattern = vec!["a"; tokens].join(".");
+        let interest = Interest {
+            pattern: pattern.clone(),
+            ..Interest::default()
+        };
+        subscribe_with(&mut host, 1, interest);
+        host.call(|it, _| it.stack().subscriptions().refresh_index());
+        assert_eq!(
+            host.endpoint.subscriptions.index.matching(&pattern).len(),
+            pools
+        );
+    }
+}
+
+#[test]
+fn only_a_worker_that_does_not_report_its_reads_has_its_oldest_lost_job_charged() {
+    for (reports_begun, dead) in [(false, Some(1)), (true, None)] {
+        let mut host = Machine::new(0);
+        host.config.strangers = Strangers::Welcome;
+        let interest = Interest {
+            pattern: ">".to_owned(),
+            queue: Some("q".to_owned()),
+            is_durable: true,
+            is_open: true,
+            prefetch: 2,
+            reports_begun,
+            ..Interest::default()
+        };
+        let worker = subscribe_with(&mut host, 1, interest);
+        for topic in ["old", "young"] {
+            let mut publish = Publish::default();
+            (publish.draft.topic, publish.is_public) = (topic.to_owned(), true);
+            host.request(Request::Publish(publish).into());
+        }
+        for _ in 0..5 {
+            let copies = Vec::from_iter(host.endpoint.mail.outbox().waiting().map(|it| it.1.id));
+            let report = Report {
+                is_free: true,
+                jobs: copies
+                    .iter()
+                    .rev()
+                    .take(2)
+                    .map(|id| (*id, Outcome::Lost))
+                    .collect(),
+                ..Report::default()
+            };
+            host.call(|it, cx| {
+                it.stack()
+                    .subscriptions()
+                    .on_job_report(worker, &report, cx)
+            });
+            host.call(|it, cx| it.stack().subscriptions().after_input(cx));
+        }
+        let totals = host.endpoint.subscriptions.account.totals();
+        assert_eq!(totals.get("dead_letter").copied(), dead);
+        let last = host.endpoint.mail.outbox().waiting().last();
+        assert_eq!(last.unwrap().1.topic, "young");
+    }
+}
+
+#[test]
+fn a_rejected_job_keeps_its_slot_if_its_publisher_cannot_take_it_back() {
+    for is_returnable in [false, true] {
+        let (mut host, publisher) = Machine::pair();
+        let options = Subscribe::new(">").queue("q").durable("d").prefetch(1);
+        host.request(Request::Subscribe(options).into());
+        let own = &host.endpoint.subscriptions.own;
+        let subscription = own.interests().next().unwrap().id;
+        let headers = Headers {
+            deliveries: Some(0),
+            is_returnable,
+            ..Headers::default()
+        };
+        let job = |number: u8| Letter {
+            number: number.into(),
+            id: Id([number; 16]),
+            from: publisher.key(),
+            topic: "t".to_owned(),
+            body: bytes::Bytes::new(),
+            is_again: false,
+        };
+        host.call(|it, cx| {
+            let mut layer = it.stack().subscriptions();
+            assert!(layer.hold_job(subscription, &job(1), &headers, cx));
+            assert_eq!(layer.return_job(1, DAY, cx), is_returnable);
+            assert_eq!(
+                layer.hold_job(subscription, &job(2), &headers, cx),
+                is_returnable
+            );
+        });
+    }
 }

@@ -90,7 +90,7 @@ fn check_account(options: &Subscribe, names: &[&'static str], size: usize, fault
             scene.publisher = scene.world.open("publisher");
         }
         Fault::ReceiverKilled => scene.world.restart(names[0]),
-        Fault::Removal if *options != worker(2) => {
+        Fault::Removal => {
             for contact in scene.run(scene.publisher.clone().people()).unwrap() {
                 scene.publisher.remove(contact.card.key);
             }

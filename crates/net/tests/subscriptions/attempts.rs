@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::channel::mpsc;
 use futures::{FutureExt, StreamExt, stream};
-use peerglass_net::{Net, Received, Redelivery};
+use peerglass_net::{Message, Net, Priority, Received, Redelivery};
 use test_support::sized;
 
 use super::jobs::{Log, worker};
@@ -305,4 +305,48 @@ fn rejected_jobs_keep_their_delay_and_their_count_and_hold_up_no_other() {
             }
         }
     }
+}
+
+#[test]
+fn a_job_that_is_kept_for_ever_holds_up_a_worker_with_a_suspect_only_for_minutes() {
+    for keeps_suspect in [false, true] {
+        let mut scene = Scene::new(6);
+        let (bob, mut jobs) = scene.subscriber("bob", worker(3));
+        scene.publish("t", "suspect");
+        for _ in 0..3 {
+            assert!(scene.run(jobs.next()).is_some());
+            jobs.close();
+            scene.wait(1);
+            jobs = scene.subscribe(&bob, worker(3));
+        }
+        let (priority, order) = match keeps_suspect {
+            true => (Priority::Normal, ["suspect", "other"]),
+            false => (Priority::Urgent, ["other", "suspect"]),
+        };
+        scene.publish("t", Message::from("other").priority(priority));
+        scene.wait(1);
+        let kept = scene.run(jobs.next()).unwrap();
+        assert!(scene.world.run_within(SECOND * 295, jobs.next()).is_none());
+        let next = scene.world.run_within(SECOND * 80, jobs.next()).flatten();
+        let next = next.unwrap();
+        assert_eq!([kept.text(), next.text()], order.map(Some));
+        next.accept();
+        scene.order(5);
+        assert_eq!(scene.read(&jobs), "01234");
+    }
+}
+
+#[test]
+fn a_job_that_was_ready_but_not_read_is_not_charged_when_its_worker_closes() {
+    let mut scene = Scene::new(7);
+    let (bob, mut jobs) = scene.subscriber("bob", worker(1));
+    scene.publish("t", "a");
+    assert!(scene.run(jobs.next()).is_some());
+    for _ in 0..8 {
+        jobs.close();
+        scene.wait(1);
+        jobs = scene.subscribe(&bob, worker(1));
+        assert!(scene.run(jobs.readable()));
+    }
+    assert_eq!(scene.read(&jobs), "a");
 }

@@ -2,6 +2,7 @@
 
 use peerglass_net::{About, Config, Message, Tier, Trouble, World};
 
+use super::jobs::worker;
 use super::{SECOND, Scene, durable, member};
 
 /// Returns a scene whose announcements are so rare that an idle LAN is silent.
@@ -55,4 +56,22 @@ fn a_subscriber_without_a_private_path_gets_only_plain_publications() {
     scene.wait(300);
     assert_eq!(scene.publish("t", "c"), 2);
     assert_eq!(scene.read(&all), "c");
+}
+
+#[test]
+fn a_worker_that_cannot_witness_for_a_private_job_still_gets_plain_ones() {
+    for carriers in [&["lan"][..], &["lan", "tor"]] {
+        let mut scene = scene(2);
+        let (_alice, first) = scene.subscriber("alice", worker(1));
+        scene.publish("t", private("a"));
+        let _running = scene.run(first.next()).unwrap();
+        scene.world.open_on("bob", carriers);
+        let (_bob, second) = scene.subscriber("bob", worker(1));
+        scene.wait(30);
+        scene.world.trouble("tor", Trouble::Cut, SECOND * 9_000);
+        scene.wait(200);
+        scene.publish("t", "b");
+        let job = scene.world.run_within(SECOND * 60, second.next()).flatten();
+        assert_eq!(job.unwrap().text(), Some("b"), "{carriers:?}");
+    }
 }

@@ -3,17 +3,20 @@
 //! An unanswered poll does not show which end is cut off. A worker's silence therefore counts only
 //! while it is *witnessed*: while workers on other peers answer. Idle ones are polled for that.
 //! After an outage of the publisher, workers redial with a backoff that has grown with the outage,
-//! so the first to return does not condemn the others until that is over.
+//! so the first to return does not condemn the others until that is over. A restart and a
+//! suspension are outages too.
 
 use core::time::Duration;
 
 use peerglass_core::{Cx, Time};
 
+use super::Jobs;
 use super::job::Job;
-use super::workers::{Held, Silence};
+use super::workers::{Held, Recalled, Silence};
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Id, Refusal};
+use crate::subscriptions::exchange::Link;
 use crate::subscriptions::report::{MAX_PREFETCH, Outcome, Report};
 use crate::subscriptions::wire::Member;
 use crate::subscriptions::{Host, Layer, Timer};
@@ -35,6 +38,14 @@ const WITNESSES: usize = 3;
 const WITNESS_PAUSE: Duration = Duration::from_secs(1);
 /// A worker must not be able to keep the publisher busy with one job.
 const MIN_DELAY: Duration = Duration::from_millis(1);
+
+impl Jobs {
+    /// Gives workers the time to reconnect after an outage of this peer.
+    pub(super) fn recover_from(&mut self, outage: Duration, now: Time) {
+        let until = now + outage.min(REDIAL) + SILENCE;
+        self.recovering_until = self.recovering_until.max(until);
+    }
+}
 
 impl<P: Host> Layer<'_, P> {
     pub(in crate::subscriptions) fn on_job_report(
@@ -69,16 +80,32 @@ impl<P: Host> Layer<'_, P> {
         let Some(worker) = jobs.workers.get_mut(member) else {
             return;
         };
-        if let Some(at) = worker.recalled.iter().position(|it| it.id == id) {
-            let Held { number, .. } = worker.recalled.remove(at);
-            if outcome == Outcome::Failed {
-                jobs.table.add_failure(number, cx);
+        if matches!(outcome, Outcome::Held | Outcome::Running) {
+            if let Some(held) = worker.leases.iter_mut().find(|it| it.id == id) {
+                held.is_begun |= outcome == Outcome::Running;
             }
-        } else if !matches!(outcome, Outcome::Held | Outcome::Running) {
+        } else if let Some(at) = worker.recalled.iter().position(|it| it.id == id) {
+            let recalled = worker.recalled.remove(at);
+            match outcome {
+                Outcome::Done => jobs.table.remove_unleased(recalled.number, cx),
+                Outcome::Failed if !recalled.is_blamed => {
+                    jobs.table.add_failure(recalled.number, cx);
+                }
+                _ => {}
+            }
+        } else if worker.leases.iter().any(|it| it.id == id) {
             self.end_lease(member, id, outcome, true, cx);
-        } else if let Some(held) = worker.leases.iter_mut().find(|it| it.id == id) {
-            held.is_begun |= outcome == Outcome::Running;
+            // Its acknowledgement is lost, and the worker may exit before it is asked again.
+            let has_arrived = matches!(outcome, Outcome::Done | Outcome::Rejected(_));
+            if has_arrived && self.mail.outbox().is_open(member.0, id) {
+                self.cancel_copy(member.0, id, cx);
+            }
         }
+    }
+
+    fn cancel_copy(&mut self, to: Public, id: Id, cx: &mut Cx<'_, P>) {
+        let cancel = Command::Cancel { to, id };
+        self.with_mail(cx, |mail, cx| mail.execute(cancel, Headers::default(), cx));
     }
 
     /// Returns whether the lease counts against its job.
@@ -144,29 +171,37 @@ impl<P: Host> Layer<'_, P> {
 
     /// Takes back jobs, the youngest first so that only one of them is the oldest.
     fn take_back(&mut self, member @ (to, _): Member, leases: &[Held], cx: &mut Cx<'_, P>) {
-        for &held @ Held { id, .. } in leases.iter().rev() {
+        for &Held { id, number, .. } in leases.iter().rev() {
             let has_arrived = !self.mail.outbox().is_open(to, id);
-            let cancel = Command::Cancel { to, id };
-            self.with_mail(cx, |mail, cx| mail.execute(cancel, Headers::default(), cx));
-            if !self.end_lease(member, id, Outcome::Lost, has_arrived, cx)
-                && let Some(worker) = self.state.jobs.workers.get_mut(member)
+            self.cancel_copy(to, id, cx);
+            let is_blamed = self.end_lease(member, id, Outcome::Lost, has_arrived, cx);
+            if let Some(worker) = self.state.jobs.workers.get_mut(member)
                 && worker.recalled.len() < MAX_PREFETCH as usize
             {
-                worker.recalled.push(held);
+                worker.recalled.push(Recalled {
+                    id,
+                    number,
+                    is_blamed,
+                });
             }
         }
     }
 
-    /// Notes that this peer's own network works, because a contact has been heard.
+    /// Notes that this peer's own network works, if the contact that was heard has a worker.
     fn note_witness(&mut self, who: Public, cx: &mut Cx<'_, P>) {
-        if who == self.mail.identity.key() {
+        if !self.state.links.get(who).is_some_and(Link::has_worker) {
             return;
         }
         let (now, jobs) = (cx.now(), &mut self.state.jobs);
-        let silences = (jobs.workers.active_of(who)).filter_map(|(_, worker)| worker.silence);
+        // One that was not polled has no silence of its own by which to measure the outage.
+        let was_unreachable = core::mem::take(&mut jobs.unreachable).contains(&who);
+        let others = jobs.unwitnessed.iter().filter(|_| was_unreachable);
+        let others = others.filter_map(|member| jobs.workers.get(*member));
+        let workers = jobs.workers.active_of(who).map(|it| it.1).chain(others);
+        let silences = workers.filter_map(|worker| worker.silence);
         let outages = silences.filter(|it| it.silent_at <= now && jobs.heard < it.silent_at);
         if let Some(outage) = outages.map(|it| now.since(it.since.max(jobs.heard))).max() {
-            jobs.recovering_until = now + outage.min(REDIAL) + SILENCE;
+            jobs.recover_from(outage, now);
         }
         jobs.heard = now;
         for member in core::mem::take(&mut jobs.unwitnessed) {
@@ -193,19 +228,40 @@ impl<P: Host> Layer<'_, P> {
 
     /// Takes back the jobs of members that have left or are silent, and polls those that are due.
     pub(super) fn check_workers(&mut self, members: Vec<Member>, cx: &mut Cx<'_, P>) {
+        // A poll that is far overdue shows that this process was suspended.
+        let lateness = self
+            .state
+            .jobs
+            .workers
+            .next_poll()
+            .map(|at| cx.now().since(at));
+        if let Some(outage) = lateness.filter(|it| *it > SILENCE) {
+            self.state.jobs.recover_from(outage, cx.now());
+        }
         for member in members {
             self.refresh_index();
             let is_due = self.state.jobs.workers.is_due(member, cx.now());
             let is_witnessed = is_due && self.end_round(member, cx);
             let forfeited = self.forfeited(member, cx);
             self.take_back(member, &forfeited, cx);
+            let Jobs { workers, table, .. } = &mut self.state.jobs;
+            if let Some(worker) = workers.get_mut(member) {
+                worker.recalled.retain(|it| table.was_leased(it.number));
+            }
             let Some(worker) = self.state.jobs.workers.get(member) else {
                 continue;
             };
-            let is_needed = worker.silence.is_some()
+            // The silence of one without jobs serves only to keep new ones from it. An absent one
+            // gets none anyway, and silence on a private path says nothing about plain jobs.
+            let is_absent = worker.silence.is_some() && !self.is_reachable(member, false, cx);
+            let is_excused = is_absent || worker.is_private && worker.is_silent(cx.now());
+            let is_needed = worker.silence.is_some() && !is_excused
                 || !worker.recalled.is_empty()
                 || worker.is_busy && self.wants(member, cx);
             if worker.leases.is_empty() && (!is_needed || self.has_left(member)) {
+                if is_absent && !self.has_left(member) {
+                    self.state.jobs.unreachable.insert(member.0);
+                }
                 self.state.jobs.workers.deactivate(member);
                 self.relist(member);
             } else if is_due {
@@ -262,24 +318,29 @@ impl<P: Host> Layer<'_, P> {
         if cx.now() < jobs.next_witnesses {
             return;
         }
+        let mut unreachable = Vec::new();
         let is_candidate = |member: &Member| {
-            ![me, suspect].contains(&member.0)
-                && !self.has_left(*member)
-                && jobs
-                    .workers
-                    .get(*member)
-                    .is_none_or(|it| it.silence.is_none())
+            if [me, suspect].contains(&member.0) || self.has_left(*member) {
+                return false;
+            }
+            if !self.is_reachable(*member, false, cx) {
+                unreachable.push(member.0);
+                return false;
+            }
+            // A private job must cause no frame on a plain carrier.
+            let may_poll = jobs.workers.get(*member).is_none_or(|it| {
+                it.silence.is_none() && (!is_private || it.is_private || it.leases.is_empty())
+            });
+            may_poll && self.is_reachable(*member, is_private, cx)
         };
         let members = self.state.index.workers().flat_map(|pool| &pool.members);
         let witnesses = Vec::from_iter(members.copied().filter(is_candidate).take(WITNESSES));
         self.state.jobs.next_witnesses = cx.now() + WITNESS_PAUSE;
+        self.state.jobs.unreachable.extend(unreachable);
         for member in witnesses {
             let worker = self.state.jobs.workers.activate(member);
-            // A private job must cause no frame on a plain carrier.
             if worker.leases.is_empty() {
                 worker.is_private = is_private;
-            } else if is_private && !worker.is_private {
-                continue;
             }
             self.poll(member, cx);
         }
@@ -323,6 +384,11 @@ impl<P: Host> Layer<'_, P> {
         (leases.filter(|held| self.mail.outbox().is_open(member.0, held.id))).collect()
     }
 
+    fn is_reachable(&self, member: Member, is_private: bool, cx: &Cx<'_, P>) -> bool {
+        let interest = self.interest_of(member);
+        interest.is_some_and(|it| self.is_present(member.0, it, is_private, cx))
+    }
+
     fn has_left(&self, member: Member) -> bool {
         self.interest_of(member).is_none_or(|it| !it.is_open)
     }
@@ -351,13 +417,15 @@ impl<P: Host> Layer<'_, P> {
         };
         worker.silence.get_or_insert(first).polled = now;
         // A copy that is still on its way would be reported as lost.
-        let arrived = (worker.leases.iter()).filter(|it| !self.mail.outbox().is_open(to, it.id));
-        let named = arrived.chain(&worker.recalled).take(MAX_PREFETCH as usize);
+        let leased = worker.leases.iter().map(|it| it.id);
+        let arrived = leased.filter(|id| !self.mail.outbox().is_open(to, *id));
+        let recalled = worker.recalled.iter().map(|it| it.id);
+        let named = arrived.chain(recalled).take(MAX_PREFETCH as usize);
         let poll = Report {
             subscription,
             is_poll: true,
             is_free: !is_wanted,
-            jobs: named.map(|held| (held.id, Outcome::Held)).collect(),
+            jobs: named.map(|id| (id, Outcome::Held)).collect(),
         };
         let is_private = worker.is_private;
         self.schedule_poll(member, pause, cx);

@@ -123,6 +123,22 @@ impl Queue {
         Some(number)
     }
 
+    /// Takes a job from anywhere in its lane, and returns whether it was in one.
+    pub(super) fn take(&mut self, number: u64) -> bool {
+        let has_job = |run: &Run| (run.first..run.first + u64::from(run.count)).contains(&number);
+        let mut lanes = self.lanes.values_mut();
+        let Some((at, lane)) = lanes.find_map(|it| Some((it.iter().position(has_job)?, it))) else {
+            return false;
+        };
+        let mut after = lane[at];
+        lane[at].count = (number - after.first) as u32;
+        (after.first, after.count) = (number + 1, after.count - lane[at].count - 1);
+        lane.insert(at + 1, after);
+        lane.retain(|run| run.count > 0);
+        self.lanes.retain(|_, lane| !lane.is_empty());
+        true
+    }
+
     /// Empties the lanes, and returns the numbers of their jobs in order.
     pub(super) fn take_all(&mut self) -> Vec<u64> {
         let runs = core::mem::take(&mut self.lanes).into_values().flatten();
@@ -184,6 +200,19 @@ mod tests {
         }
         assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
         assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
+    }
+
+    #[test]
+    fn a_job_is_taken_from_any_place_in_a_run() {
+        for (count, taken) in [(1, 0), (3, 0), (3, 1), (3, 2), (3, 3)] {
+            let mut queue = Queue::default();
+            for number in 0..count {
+                queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+            }
+            assert_eq!(queue.take(taken), taken < count);
+            let left = Vec::from_iter(core::iter::from_fn(|| pop(&mut queue)));
+            assert_eq!(left, Vec::from_iter((0..count).filter(|it| *it != taken)));
+        }
     }
 
     proptest! {

@@ -111,6 +111,11 @@ impl Table {
         self.attempts.get(&number).copied().unwrap_or_default()
     }
 
+    /// Returns whether a job is unfinished, and has had a lease.
+    pub(super) fn was_leased(&self, number: u64) -> bool {
+        self.attempts.contains_key(&number)
+    }
+
     pub(super) fn leased(&self, number: u64) -> Option<&Job> {
         Some(&self.leased.get(&number)?.0)
     }
@@ -201,6 +206,22 @@ impl Table {
             attempts.failures = attempts.failures.saturating_add(1);
             let lease = self.leased.get(&number).map(|(_, lease)| *lease);
             cx.save((LEASE, number), attempts.encode(lease));
+        }
+    }
+
+    /// Removes a job that was finished after its lease had ended, unless it has another lease.
+    pub(super) fn remove_unleased(&mut self, number: u64, cx: &mut Cx<'_, impl Protocol>) {
+        if self.was_leased(number)
+            && !self.leased.contains_key(&number)
+            && let Some((job, _)) = self.load(number)
+        {
+            let delayed = (self.attempts(number).not_before, number);
+            let is_taken = self.failed.remove(&number)
+                || self.delayed.remove(&delayed)
+                || (self.queues.get_mut(&job.group)).is_some_and(|queue| queue.take(number));
+            if is_taken {
+                self.remove(number, &job, cx);
+            }
         }
     }
 

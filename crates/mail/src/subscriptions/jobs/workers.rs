@@ -29,8 +29,8 @@ pub(super) struct Workers {
 pub(super) struct Worker {
     /// The oldest first.
     pub(super) leases: Vec<Held>,
-    /// The leases that its silence has ended, of which it may yet report that it had read them.
-    pub(super) recalled: Vec<Held>,
+    /// The leases that its silence has ended, of which it may yet report an outcome.
+    pub(super) recalled: Vec<Recalled>,
     /// Whether it has said that it has no free slot. Other publishers may have taken them.
     pub(super) is_busy: bool,
     /// Whether polls take only private paths.
@@ -48,6 +48,15 @@ pub(super) struct Held {
     pub(super) number: u64,
     /// Whether the worker has said that its application has read it.
     pub(super) is_begun: bool,
+}
+
+/// A job that was taken from a worker.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Recalled {
+    pub(super) id: Id,
+    pub(super) number: u64,
+    /// Whether that has counted as a failed attempt.
+    pub(super) is_blamed: bool,
 }
 
 /// A run of unanswered polls.
