@@ -187,6 +187,13 @@ impl Desk {
         (desk, called, ends)
     }
 
+    /// Returns calls for the batches that were announced after the stop. Their callers have been
+    /// told that they are published, so they have to be sent or counted.
+    pub(crate) fn last_batches(&self) -> Vec<Call> {
+        let count = self.batches.stop() as Tag;
+        (Tag::MAX - count..Tag::MAX).map(Call::Batch).collect()
+    }
+
     /// Notes who waits for the answer to a call, and gives what is to be done.
     pub(crate) fn take(&mut self, call: Call) -> Wanted {
         self.tags += 1;

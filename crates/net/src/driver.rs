@@ -40,7 +40,7 @@ use crate::desk::{Call, Desk, Wanted};
 use crate::failure::Failures;
 use crate::handles::held_by;
 use crate::host::{Host, start_or_restore};
-use crate::log::TARGET;
+use crate::log::{TARGET, is_recorded_command, is_recorded_event};
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
 use crate::steps::Steps;
@@ -198,6 +198,9 @@ impl Driver {
                 self.take(input);
             }
             if is_over {
+                for call in self.parts.desk.last_batches() {
+                    self.take(Input::Call(call));
+                }
                 self.call(Cause::NONE, Endpoint::leave);
             }
             let handled = self.host.now();
@@ -360,7 +363,10 @@ impl Driver {
     fn command(&mut self, command: impl Into<endpoint::Command>) {
         let command = command.into();
         let what = |words: &mut peerglass_record::Words| What::Command(words.describe(&command));
-        let cause = self.log.note(self.host.now(), ME, Cause::NONE, what);
+        let cause = match is_recorded_command(&command) {
+            true => self.log.note(self.host.now(), ME, Cause::NONE, what),
+            false => Cause::NONE,
+        };
         self.call(cause, |mail, cx| mail.on_command(command, cx));
     }
 
@@ -539,7 +545,9 @@ impl Driver {
 
     fn tell(&mut self, event: Event, cause: Cause) {
         let what = |words: &mut peerglass_record::Words| What::Event(words.describe(&event));
-        self.log.note(self.host.now(), ME, cause, what);
+        if is_recorded_event(&event) {
+            self.log.note(self.host.now(), ME, cause, what);
+        }
         self.metrics.count(&event);
         self.parts.desk.tell(event);
     }

@@ -10,10 +10,29 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use peerglass_core::redact;
+use peerglass_mail::endpoint::{self, Command, Event};
+use peerglass_mail::subscriptions::{Reply, Request};
 use peerglass_record::json::put_record;
 use peerglass_record::{Capture, Record, Recorder};
 
 pub(crate) use self::events::{TARGET, trace};
+
+/// Returns whether a command gets a record. Collectors rely on the kinds of line that a program
+/// writes, and `begun` already tells what follows from the permit for a job.
+pub(crate) const fn is_recorded_command(command: &Command) -> bool {
+    !matches!(
+        command,
+        Command::Request(_, endpoint::Request::Subscriptions(Request::Begin(_)))
+    )
+}
+
+/// Does the same for an event. A notice is for the logger; drops have `publication_missed`.
+pub(crate) const fn is_recorded_event(event: &Event) -> bool {
+    !matches!(
+        event,
+        Event::Notice(_) | Event::Reply(_, endpoint::Reply::Subscriptions(Reply::MayBegin))
+    )
+}
 
 /// Appends records to a file, each at once: a program that is killed has told all that it did.
 pub(crate) struct Log {

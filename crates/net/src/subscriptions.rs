@@ -123,7 +123,7 @@ impl Net {
     /// Publishes a transient publication if that needs no waiting, and leaves it empty then.
     #[doc(hidden)]
     pub fn publish_now(&self, publication: &mut Publication) -> Option<usize> {
-        // A peer that stops now loses it, like any other that has not left.
+        // A peer that stops now takes the batch without this call.
         let announce = || drop(self.calls.send(Call::Batch(self.next_tag())));
         (!self.calls.is_closed()).then(|| self.batches.offer(&mut publication.0, announce))?
     }

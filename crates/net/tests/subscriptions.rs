@@ -10,6 +10,7 @@ mod limits;
 mod links;
 mod matrix;
 mod privacy;
+mod records;
 mod rejection;
 mod sockets;
 mod transient;

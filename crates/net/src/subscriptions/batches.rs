@@ -25,6 +25,8 @@ struct State {
     queue: VecDeque<(Publish, usize)>,
     /// Whether the last of them may grow.
     is_open: bool,
+    /// Whether the driver has taken its last calls.
+    is_stopped: bool,
     /// The size of those, and of the ones that wait for room.
     pending: usize,
     streak: usize,
@@ -69,7 +71,7 @@ impl Batches {
         let (size, length) = (cost(&publish.transient), publish.transient.first()?.len());
         let known = state.known.get(&publish.draft.topic);
         let known = known.filter(|it| is_alike(&it.options, publish) && length <= it.length)?;
-        if state.pending + size > MAX_PENDING || state.streak >= MAX_STREAK {
+        if state.is_stopped || state.pending + size > MAX_PENDING || state.streak >= MAX_STREAK {
             return None;
         }
         (state.pending, state.streak) = (state.pending + size, state.streak + 1);
@@ -109,6 +111,13 @@ impl Batches {
         }
         known.subscribers = subscribers;
         all.extend((subscribers > 0).then_some((topic, known)));
+    }
+
+    /// Refuses all further publications, and returns the number of batches that are left.
+    pub(crate) fn stop(&self) -> usize {
+        let mut state = self.lock();
+        state.is_stopped = true;
+        state.queue.len()
     }
 
     /// Returns the oldest batch.
