@@ -10,10 +10,12 @@ mod limits;
 mod links;
 mod matrix;
 mod privacy;
+mod records;
 mod rejection;
 mod sockets;
 mod transient;
 mod waiting;
+mod witnesses;
 
 use std::time::Duration;
 
