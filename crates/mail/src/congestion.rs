@@ -9,7 +9,8 @@
 //!
 //! While the link has capacity to spare, the rate is a window per round trip, so the window grows.
 //! Once the link is full, the rate stops rising, and the second term waits in its queue. Loss may
-//! mean that this queue is too short, so it halves the headroom. It leaves the product, because
+//! mean that this queue is too short, so it halves the headroom, at most once for a window. The
+//! product then follows the latest rate instead of the highest, and shrinks no further, because
 //! random loss on a radio link is no reason to send less than the link delivers. After a pause, a
 //! window is spread over a round trip.
 //!
@@ -68,6 +69,8 @@ pub(crate) struct Congestion {
     period: Time,
     /// How often the headroom is halved.
     losses: u32,
+    /// The total of bytes sent at the last halving. Further losses among those have its cause.
+    halved: u64,
     /// Since when round trips have shown that the link is full.
     full_since: Option<Time>,
 }
@@ -202,13 +205,16 @@ impl Congestion {
         let at = self.marks.iter().rposition(is_answered)?;
         let mark = self.marks[at];
         let is_skipped = |mark: &Mark| !mark.is_delayed && !is_answered(mark);
-        let mut before = mark.unit.saturating_sub(SHORTEST_ROUND.1 as u32)..mark.unit;
+        // The units before these belong to an earlier mark.
+        let units = (mark.bytes as usize).div_ceil(UNIT).min(SHORTEST_ROUND.1);
+        let mut before = (mark.unit + 1).saturating_sub(units as u32)..mark.unit;
         let has_loss = self.marks.range(..at).any(is_skipped) || !before.all(&has_arrived);
         let answered = self.marks.drain(..=at).filter(is_answered);
         self.delivered += answered.map(|mark| mark.bytes).sum::<u64>();
         self.settled = mark.end;
         let rtt = now.since(mark.sent.filter(|sent| *sent >= self.measured)?);
-        if has_loss {
+        if has_loss && mark.end > self.halved {
+            self.halved = self.sent;
             // The highest rate may be that of a burst, which a token bucket lets pass.
             (self.losses, self.rates) = ((self.losses + 1).min(MAX_LOSSES), [0; 2]);
         }
@@ -288,6 +294,27 @@ mod tests {
                     "{rate} B/s, {delay:?}: {wait:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn the_losses_of_one_window_halve_the_headroom_once() {
+        let (mut congestion, limits) = (Congestion::default(), Limits::fast(1));
+        let mut now = Time::ZERO;
+        // Each window has four rounds of four units. A lost unit stays missing in all later answers.
+        let lost = [14, 33, 37, 46, 49];
+        for (window, losses) in [(0, 1), (1, 1), (2, 2), (3, 3), (4, 3)] {
+            let ends = [3, 7, 11, 15].map(|unit| 16 * window + unit);
+            for end in ends {
+                congestion.send(4 * UNIT, limits, now);
+                congestion.mark(0, end, Some(now), false);
+            }
+            now = now + Duration::from_millis(100);
+            for end in ends {
+                congestion.acknowledge(0, |unit| unit <= end && !lost.contains(&unit), now);
+            }
+            assert_eq!(congestion.losses, losses, "window {window}");
+            assert!(congestion.rate(now) >= 160 * UNIT as u64 * 9 / 10);
         }
     }
 
