@@ -61,6 +61,8 @@ pub(super) struct Link {
     list: Vec<Interest>,
     version: Version,
     has_lapsed: bool,
+    /// Whether a version up to 0.1.3 has saved the list, without the fields that it did not know.
+    is_partial: bool,
     /// Whether queries take only private paths.
     is_private: bool,
     /// Whether the contact's last notice has stated that version. A start or an outage resets it.
@@ -373,7 +375,10 @@ impl<P: Host> Layer<'_, P> {
         let notice = Notice {
             version,
             list: lacks_list.then(|| layer.own.interests().cloned().collect()),
-            known: link.version,
+            // The contact sends its list again to a peer that states none.
+            known: Some(link.version)
+                .filter(|_| !link.is_partial)
+                .unwrap_or_default(),
             asks,
         };
         let body = notice.encode().into();
@@ -453,16 +458,16 @@ impl Link {
 
     /// Returns whether the list has another version, or has resumed.
     fn learn<P: Host>(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
-        let before = (self.version, self.has_lapsed);
+        let before = (self.version, self.has_lapsed, self.is_partial);
         if let Some(list) = notice.list {
-            (self.list, self.version) = (list, notice.version);
+            (self.list, self.version, self.is_partial) = (list, notice.version, false);
             self.list.sort_by_key(|it| it.id);
         }
-        self.is_current = self.version == notice.version;
+        self.is_current = self.version == notice.version && !self.is_partial;
         self.has_restarted = false;
         self.has_lapsed &= !self.is_current;
         (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
-        let has_changed = before != (self.version, self.has_lapsed);
+        let has_changed = before != (self.version, self.has_lapsed, self.is_partial);
         if has_changed {
             self.save(who, cx);
         }
@@ -484,11 +489,13 @@ impl Link {
         put_bytes_field(&mut out, 2, &notice.encode());
         put_varint_field(&mut out, 3, self.has_lapsed.into());
         put_varint_field(&mut out, 4, self.is_private.into());
+        put_varint_field(&mut out, 15, self.is_partial.into());
         cx.save((ROW, self.row), out);
     }
 
     fn restore(row: u64, bytes: &[u8]) -> Option<(Public, Self)> {
         let (mut who, mut link, mut fields) = (None, Self::default(), FieldReader::new(bytes));
+        link.is_partial = true;
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => who = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
@@ -498,9 +505,11 @@ impl Link {
                 }
                 3 => link.has_lapsed = value.varint().ok()? != 0,
                 4 => link.is_private = value.varint().ok()? != 0,
+                15 => link.is_partial = value.varint().ok()? != 0,
                 _ => {}
             }
         }
+        link.is_partial &= !link.list.is_empty();
         Some((who?, Self { row, ..link }))
     }
 }
