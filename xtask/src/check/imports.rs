@@ -1,7 +1,8 @@
 //! The layers inside a crate: no import points up in `mail`, and no import cycle grows.
 //!
 //! A file imports another if a path in its code leads there, also through a re-export of the
-//! crate's root. Tests do not count.
+//! crate's root. Tests do not count. Paths in macro arguments, `use crate::*` and renamed
+//! re-exports are not followed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -277,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn an_import_that_does_not_point_down_is_refused_however_it_is_written() {
+    fn an_import_that_does_not_point_down_is_refused_as_a_use_or_as_a_path() {
         for (file, text, is_refused) in [
             ("paging", "use crate::endpoint::Endpoint;", true),
             ("paging", "use crate::{paging, mail::inbox::*};", true),
