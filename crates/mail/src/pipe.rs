@@ -1,8 +1,9 @@
-//! [`Pipe`]: the congestion window of a path, and the transient publications that wait for it.
+//! [`Pipe`]: the congestion window of a path. [`Lane`]: transient publications that wait for one.
 
 use core::time::Duration;
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use peerglass_core::Time;
 
 use crate::congestion::Congestion;
@@ -10,17 +11,15 @@ use crate::flight::Flight;
 use crate::labels::Label;
 use crate::paths::Path;
 
+/// A lane with this many bytes takes no further publications. They wait in their calls, where they
+/// can still be skipped.
+const MAX_QUEUED: usize = 16 << 10;
+
 /// What is sent to one contact by one path.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
     pub(crate) congestion: Congestion,
-    /// The batches that have not left completely, and their bytes.
-    pub(crate) queue: VecDeque<Batch>,
-    pub(crate) queued: usize,
-    /// The path of the batches before these, which they must not overtake while that answers.
-    pub(crate) follows: Option<Path>,
-    /// The total of the window after the last round of a batch, and after the last that asked.
-    pub(crate) turn: u64,
+    /// The total of the window after the last round of a batch that asked, until it is answered.
     pub(crate) awaited: Option<u64>,
     /// When a batch goes on without an answer, and after how long that is.
     pub(crate) deadline: Option<Time>,
@@ -32,15 +31,84 @@ pub(crate) struct Pipe {
     pub(crate) waited: Duration,
 }
 
-/// A sealed batch of transient publications.
+/// The plain or the private batches for one contact. They leave in order, by one path at a time.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Lane {
+    /// The batches that have not left completely, and their bytes.
+    pub(crate) queue: VecDeque<Batch>,
+    bytes: usize,
+    /// The first of them, sealed for the path that was the best when its turn came.
+    pub(crate) head: Option<Head>,
+    /// The path in use, which has a pipe. A head for another path waits until that is clear.
+    pub(crate) path: Option<Path>,
+    /// When the last round left, and the total of the window after the last that was counted.
+    pub(crate) left: Time,
+    pub(crate) turn: u64,
+    /// Whether the last round was counted, so that an answer can show that it has arrived.
+    pub(crate) is_counted: bool,
+    pub(crate) switch: Option<Switch>,
+    /// When an earlier path last showed progress.
+    pub(crate) progressed: Time,
+}
+
+/// The control item of some transient publications.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
-    pub(crate) flight: Flight,
-    pub(crate) label: Option<Label>,
+    pub(crate) body: Bytes,
     pub(crate) publications: usize,
     /// Whether its receiver answers the frame that completes it. Those up to 0.1.3 do not.
     pub(crate) is_answered: bool,
     pub(crate) has_waited: bool,
+}
+
+/// A sealed batch.
+#[derive(Clone, Debug)]
+pub(crate) struct Head {
+    pub(crate) path: Path,
+    pub(crate) flight: Flight,
+    pub(crate) label: Option<Label>,
+    /// The bytes that have left.
+    pub(crate) sent: usize,
+}
+
+/// The wait for the last rounds on a path that a lane leaves, in case no answer covers them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Switch {
+    pub(crate) due: Time,
+    /// Whether they had left the pacer when this wait began.
+    pub(crate) is_last: bool,
+}
+
+impl Lane {
+    /// Returns the bytes that have not left.
+    pub(crate) fn queued(&self) -> usize {
+        let sent = self.head.as_ref().map_or(0, |head| head.sent);
+        self.bytes.saturating_sub(sent)
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.queued() >= MAX_QUEUED
+    }
+
+    /// Returns whether its next round takes `path`, and waits for no other.
+    pub(crate) fn is_ready(&self, path: Path) -> bool {
+        self.path == Some(path) && self.head.as_ref().is_some_and(|head| head.path == path)
+    }
+
+    pub(crate) fn push(&mut self, batch: Batch) {
+        self.bytes += batch.body.len();
+        self.queue.push_back(batch);
+    }
+
+    /// Removes the first batch.
+    pub(crate) fn pop(&mut self) {
+        self.bytes -= self.queue.pop_front().map_or(0, |batch| batch.body.len());
+        self.head = None;
+    }
+
+    pub(crate) fn clear(&mut self) {
+        (self.queue, self.bytes, self.head) = (VecDeque::new(), 0, None);
+    }
 }
 
 /// The state of the path that transient publications take to a contact.
@@ -48,7 +116,8 @@ pub(crate) struct Batch {
 pub(crate) struct Outlet {
     /// Whether another batch would have to queue.
     pub(crate) is_full: bool,
-    /// For how long the link has been full or unanswered. Zero while only the window is too small.
+    /// For how long the link has been full or unanswered, or, at a known rate, will be full. Zero
+    /// while only the window is too small.
     pub(crate) congested_for: Duration,
     /// When it last showed progress, and how much later than its round trip an answer may come.
     pub(crate) progressed: Time,
@@ -56,7 +125,7 @@ pub(crate) struct Outlet {
 }
 
 impl Pipe {
-    /// Returns whether batches wait, or the last of them may not have arrived.
+    /// Returns whether a batch waits for the window, or for an answer. Short ones may ask for none.
     pub(crate) const fn is_busy(&self) -> bool {
         self.deadline.is_some()
     }

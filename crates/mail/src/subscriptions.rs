@@ -254,8 +254,8 @@ impl<P: Host> Layer<'_, P> {
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
         self.state.turns.retain(&members);
-        self.state.outgoing.retain(&members);
         self.settle_streams(true, cx);
+        self.state.outgoing.retain(&members);
         self.review_jobs(cx);
         self.resume_waiting(cx);
     }
@@ -273,7 +273,7 @@ impl<P: Host> Layer<'_, P> {
         self.state.publishing.retain(|it| it.0 != tag);
         self.state.draining.retain(|it| *it != tag);
         self.state.waiting.remove(tag);
-        self.state.outgoing.abandon(tag);
+        self.abandon_transient(tag, cx);
         self.close_subscriptions(|reader| reader == tag, cx);
     }
 

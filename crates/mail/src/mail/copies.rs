@@ -19,11 +19,11 @@ use crate::talk::{Config, Draft, Letter, State};
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The frames that a UDP socket buffers with ease, and the most bytes that the queue of a fast and
-/// of a slow carrier takes.
-const BURST_FRAMES: usize = 24;
-const MAX_BURST: usize = 768 << 10;
-const SLOW_BURST: usize = 8 << 10;
+/// How far the reader of transient publications may be behind: in frames, in bytes at most, and in
+/// bytes on a link with a known rate.
+const READER_FRAMES: usize = 24;
+const MAX_READER_WINDOW: usize = 768 << 10;
+const SLOW_READER_WINDOW: usize = 8 << 10;
 
 /// The copies of one publication that have found room so far.
 #[derive(Debug, Default)]
@@ -189,10 +189,10 @@ impl Mail {
         self.inbox.subscriptions()
     }
 
-    /// Returns how many bytes may be sent to a contact at once without overflowing a queue.
-    pub(crate) fn burst(&self, who: Public, config: &Config) -> usize {
+    /// Returns the unread bytes of transient publications at which a contact's reader is behind.
+    pub(crate) fn reader_window(&self, who: Public, config: &Config) -> usize {
         let Some(person) = self.people.get(who) else {
-            return MAX_BURST;
+            return MAX_READER_WINDOW;
         };
         let path = person
             .paths
@@ -200,9 +200,9 @@ impl Mail {
             .or(person.paths.iter().next().map(|it| it.path));
         match path {
             Some(path) if self.pacer.limits(path, config).slack.is_zero() => {
-                (BURST_FRAMES * self.pacer.frame_size(path, config)).min(MAX_BURST)
+                (READER_FRAMES * self.pacer.frame_size(path, config)).min(MAX_READER_WINDOW)
             }
-            _ => SLOW_BURST,
+            _ => SLOW_READER_WINDOW,
         }
     }
 

@@ -18,11 +18,11 @@ mod queue;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Cx, Peer};
+use peerglass_core::{Cx, Peer, Time};
 
 use self::link::{Link, Wait};
 pub(crate) use self::queue::Sender;
-use self::queue::{Class, Line, Queued};
+use self::queue::{Class, Contents, Line, Queued};
 use super::Mail;
 use super::sending::send;
 use crate::flight::{LARGE, Limits, What};
@@ -88,6 +88,8 @@ pub(crate) struct Pacer {
     frame_sizes: BTreeMap<Peer, usize>,
     /// The shares of the parcels that the running handler has sent only once, by their numbers.
     labels: BTreeMap<u64, Share>,
+    /// The same for the batches of transient publications that it has completed.
+    contents: BTreeMap<u64, Contents>,
     /// Frames that were dropped: no longer needed, or without room.
     dropped: u64,
 }
@@ -153,6 +155,25 @@ impl Pacer {
         if self.has_queue(path) {
             self.labels.insert(parcel, share);
         }
+    }
+
+    /// Notes the transient publications that a round completes.
+    pub(super) fn note_contents(&mut self, path: Path, contents @ (_, parcel, _): Contents) {
+        if self.has_queue(path) {
+            self.contents.insert(parcel, contents);
+        }
+    }
+
+    /// Returns the number of transient publications for a contact whose last frames have not left.
+    pub(super) fn publications(&self, to: Public, now: Time) -> usize {
+        let all = self.links.values().flat_map(|link| link.contents(now));
+        let parcels = all.filter_map(|(who, parcel, count)| (who == to).then_some((parcel, count)));
+        BTreeMap::from_iter(parcels).values().sum()
+    }
+
+    /// Returns the time that `bytes` take on `path`. Zero without a known rate.
+    pub(super) fn time_for(&self, path: Path, bytes: usize) -> Duration {
+        (self.link(path)).map_or(Duration::ZERO, |link| link.time_for(bytes))
     }
 
     /// Returns whether no carrier or route has a queue.
@@ -260,6 +281,7 @@ impl Mail {
                 };
                 if let Some(share) = self.pacer.labels.get(&parcel) {
                     queued.sender = share.sender;
+                    queued.contents = self.pacer.contents.get(&parcel).copied();
                     let line = if share.keeps_order { Line::Large } else { line };
                     (Class::Data(share.priority), line, true)
                 } else if let Some((who, id, flight)) = self.people.flight_numbered(parcel) {
@@ -289,6 +311,7 @@ impl Mail {
     pub(crate) fn release(&mut self, cx: &mut Cx<'_, Self>) -> Vec<(Duration, Timer)> {
         let (now, mut timers, mut released) = (cx.now(), Vec::new(), Vec::new());
         self.pacer.labels.clear();
+        self.pacer.contents.clear();
         let mut links = core::mem::take(&mut self.pacer.links);
         for (scope, link) in &mut links {
             while let Some(queued) = link.pop(now, &mut |queued| self.is_needed(queued, cx)) {

@@ -19,7 +19,7 @@ use crate::keys::Public;
 use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
-use crate::pipe::Pipe;
+use crate::pipe::{Lane, Pipe};
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event, Strangers};
 
@@ -88,8 +88,8 @@ pub(crate) struct Person {
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
     pub(super) pipes: BTreeMap<Path, Pipe>,
-    /// The paths of the last plain and the last private batch of transient publications.
-    pub(super) batch_paths: [Option<Path>; 2],
+    /// The plain and the private transient publications that have not left.
+    pub(super) lanes: [Lane; 2],
     pub(super) pending: PendingAcks,
     pub(super) alarm: Alarm,
 }
@@ -130,7 +130,7 @@ impl Person {
             live: VecDeque::new(),
             flights: BTreeMap::new(),
             pipes: BTreeMap::new(),
-            batch_paths: [None; 2],
+            lanes: Default::default(),
             pending: PendingAcks::default(),
             alarm: Alarm::default(),
         }

@@ -490,6 +490,7 @@ impl Mail {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.people.select_active(|it| {
             it.live.iter().chain(it.flights.keys()).any(is_answer)
+                || it.lanes.iter().any(|lane| !lane.queue.is_empty())
                 || it
                     .pipes
                     .iter()

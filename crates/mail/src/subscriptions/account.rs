@@ -71,7 +71,7 @@ impl Miss {
             Self::Refused => "a subscriber had no room",
             Self::Skipped => "a subscriber had no room, and `skip_full` left it out",
             Self::TooLong => "a subscriber's setting `longest` or `room` is too small",
-            Self::Unconfirmed => "the subscriber restarted before it had confirmed them",
+            Self::Unconfirmed => "the subscriber restarted or left before it had confirmed them",
             Self::Unknown => "a contact has never stated its subscriptions",
             Self::Unsubscribed => "their subscription ended before they were read",
             Self::Visitor => "visitors get only what is published with `public`",

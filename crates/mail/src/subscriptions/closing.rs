@@ -17,7 +17,7 @@ impl<P: Host> Layer<'_, P> {
             && state.waiting.len() == 0
             && state.outgoing.unsent().next().is_none();
         // The result is to include the last losses on the way.
-        if is_drained && !self.settle_streams(false, cx) && self.mail.queued_publications() == 0 {
+        if is_drained && !self.settle_streams(false, cx) && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
             state.log_missed(cx);
             for tag in state.draining.drain(..) {
@@ -30,12 +30,13 @@ impl<P: Host> Layer<'_, P> {
     /// a stored one that still waits gets an error instead.
     pub(crate) fn close(&mut self, cx: &mut Cx<'_, P>) {
         self.close_subscriptions(|_| true, cx);
+        let queued = self.end_streams(cx);
         let state = &mut *self.state;
         let unplanned = (state.publishing.iter())
             .map(|(_, _, publish)| (publish.draft.topic.as_str(), publish.transient.len()));
         let unsent = unplanned.chain(state.outgoing.unsent());
-        // Those that wait for a link are encrypted already, so their topics are unknown.
-        let unsent = unsent.chain([("", self.mail.queued_publications())]);
+        // Those that wait for a link are encoded already, so their topics are unknown.
+        let unsent = unsent.chain([("", queued)]);
         for (topic, count) in Vec::from_iter(unsent.map(|(topic, n)| (topic.to_owned(), n))) {
             state.warn_missed(Miss::Closed, &topic, count, cx, || {
                 let to = match topic.is_empty() {

@@ -15,6 +15,14 @@ use super::batch::{Batch, MAX_LENGTH, MAX_UNREAD, Position, Progress};
 /// The most bytes that are sent and not confirmed, before the last batch.
 const MAX_UNCONFIRMED: u64 = (MAX_UNREAD - MAX_LENGTH) as u64;
 
+/// What a call waits for from a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    Nothing,
+    Room,
+    Drain,
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Outflow {
     /// The edition of this peer's card when the stream began.
@@ -64,6 +72,21 @@ impl Outflow {
         self.is_reported && self.progress.unwrap_or_default().offset < self.sent.offset
     }
 
+    /// Returns the number of publications that no credit has reported as arrived or lost.
+    pub(super) fn unsettled(&self) -> usize {
+        let settled = self.progress.unwrap_or_default().count;
+        usize::from(self.is_reported) * self.sent.count.saturating_sub(settled) as usize
+    }
+
+    /// Returns whether the reader has caught up with what has arrived.
+    pub(super) fn has_caught_up(&self) -> bool {
+        let arrived = match self.is_reported {
+            true => self.progress.unwrap_or_default().offset,
+            false => self.sent.offset,
+        };
+        arrived.saturating_sub(self.read) < self.window / 2
+    }
+
     /// The allowance grows with what is read, so a subscriber that never reads gets little.
     fn allowance(&self) -> u64 {
         match self.is_reported {
@@ -87,21 +110,21 @@ impl Outflow {
     }
 
     /// Returns whether to probe now: once in a timeout, and more often while the stream is full or
-    /// unanswered. `drain` has the last batch probed at once.
+    /// unanswered, or a publication waits for it. `drain` has the last batch probed at once.
     pub(super) fn probe(
         &mut self,
         is_stalled: bool,
-        is_draining: bool,
+        need: Need,
         timeout: Duration,
         now: Time,
     ) -> bool {
-        let is_urgent = !self.has_room() || self.stalls_at.is_some();
+        let is_urgent = !self.has_room() || self.stalls_at.is_some() || need == Need::Room;
         // The batches that ask may be lost, or the window has shrunk and none does.
         let is_blind = match self.is_reported {
             true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
             false => self.asked <= self.read,
         };
-        if is_blind && (is_draining || !self.has_room()) {
+        if is_blind && (need == Need::Drain || !self.has_room()) {
             self.asked = self.sent.offset;
         } else if now < self.probed.0 + if is_urgent { timeout / 8 } else { timeout } {
             return false;
@@ -144,7 +167,6 @@ impl Outflow {
             false => self.unconfirmed() >= self.window,
         };
         self.behind_since = is_behind.then(|| self.behind_since.unwrap_or(now));
-        self.is_slow &= self.unconfirmed() >= self.window / 2;
         let lost = (credit.start.count.min(self.sent.count)).saturating_sub(self.lost);
         self.lost += lost;
         (early + lost, forgotten)

@@ -13,7 +13,7 @@ use peerglass_core::{Cx, Time};
 
 use super::account::Miss;
 use super::batch::Batch;
-use super::outflow::Outflow;
+use super::outflow::{Need, Outflow};
 use super::publishing::Target;
 use super::waiting::Call;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
@@ -115,10 +115,6 @@ impl Outgoing {
         })
     }
 
-    pub(super) fn abandon(&mut self, tag: Tag) {
-        self.waiting.retain(|it| it.tag != tag);
-    }
-
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
         for (_, stream) in self.streams.range_mut((who, 0)..=(who, u64::MAX)) {
@@ -142,7 +138,7 @@ impl Outgoing {
         }
     }
 
-    /// Forgets the streams of subscriptions that have ended.
+    /// Forgets the streams of subscriptions that have ended. The unsettled ones are counted before.
     pub(super) fn retain(&mut self, members: &BTreeSet<Member>) {
         self.streams.retain(|member, _| members.contains(member));
     }
@@ -160,6 +156,36 @@ impl<P: Host> Layer<'_, P> {
         self.try_transient(pending, cx);
     }
 
+    /// Withdraws a publication. If others may have got it, the audiences that are left have missed it.
+    pub(super) fn abandon_transient(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        let waiting = &mut self.state.outgoing.waiting;
+        let at = waiting.iter().position(|it| it.tag == tag);
+        if let Some(Pending { call, owed, .. }) = at.and_then(|at| waiting.remove(at)) {
+            let count = call.publish.transient.len() * owed.map_or(0, |it| it.len());
+            (self.state).note_missed(Miss::Refused, &call.publish.draft.topic, count, cx);
+        }
+    }
+
+    /// Ends all streams. Counts what has left for subscribers that have stopped answering, and
+    /// returns the number of publications that have not left.
+    pub(super) fn end_streams(&mut self, cx: &mut Cx<'_, P>) -> usize {
+        let mut doubtful = BTreeMap::<Public, usize>::new();
+        for ((who, _), stream) in core::mem::take(&mut self.state.outgoing.streams) {
+            let outlet = (self.mail).outlet(who, stream.is_private, cx.now(), cx.config());
+            if self.is_stalled(who, &stream, outlet, cx) {
+                *doubtful.entry(who).or_default() += stream.unsettled();
+            }
+        }
+        for (who, count) in doubtful {
+            let count = count.saturating_sub(self.mail.unsent_publications(who, cx.now()));
+            self.state.note_missed(Miss::Unconfirmed, "", count, cx);
+        }
+        let contacts = self.mail.people.select(|_| true).into_iter();
+        contacts
+            .map(|who| self.mail.unsent_publications(who, cx.now()))
+            .sum()
+    }
+
     /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
     /// be refused goes to all or to none.
     fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, P>) {
@@ -167,6 +193,8 @@ impl<P: Host> Layer<'_, P> {
         let (mut audiences, omits_visitor) = self.audiences(publish, cx);
         if let Some(owed) = &pending.owed {
             audiences.retain(|it| owed.contains(&AudienceId::of(it)));
+            let ended = owed.len().saturating_sub(audiences.len()) * publish.transient.len();
+            (self.state).note_missed(Miss::Ended, &publish.draft.topic, ended, cx);
         }
         if publish.skips_full && !publish.waits && deadline.is_none() {
             let peers = audiences.iter().flatten().map(|it| it.member.0);
@@ -180,7 +208,11 @@ impl<P: Host> Layer<'_, P> {
             .filter(|it| it.takes_transient && !it.is_absent)
         {
             self.open_stream(target, cx);
-            self.probe_stream(target.member, publish.draft.is_private, false, cx);
+            let need = match pending.awaited.contains(&target.member) {
+                true => Need::Room,
+                false => Need::Nothing,
+            };
+            self.probe_stream(target.member, publish.draft.is_private, need, cx);
         }
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
         let choices = Vec::from_iter(audiences.iter().map(choose));
@@ -335,7 +367,8 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Begins or updates a stream. A subscriber ignores epochs below one that it has seen, so one
-    /// from a restored backup begins again when this peer has learned of its later cards.
+    /// from a restored backup begins again when this peer has learned of its later cards. So
+    /// does one whose subscriber was upgraded, because its earlier credits have stated no counts.
     fn open_stream(&mut self, target: &Target, cx: &Cx<'_, P>) {
         let (who, edition) = (target.member.0, self.mail.identity.card(false).number);
         let outgoing = &mut self.state.outgoing;
@@ -350,13 +383,13 @@ impl<P: Host> Layer<'_, P> {
                 .max(1),
         };
         let stream = outgoing.streams.entry(target.member).or_default();
-        if stream.edition != edition {
+        if stream.edition != edition || stream.is_reported != is_reported {
             let first = edition.saturating_mul(1 << 24);
             outgoing.epochs = outgoing.epochs.max(first).saturating_add(1);
             *stream = Outflow::new(edition, outgoing.epochs);
         }
         stream.is_reported = is_reported;
-        stream.window = (self.mail.burst(who, cx.config()) / shares).max(1) as u64;
+        stream.window = (self.mail.reader_window(who, cx.config()) / shares).max(1) as u64;
     }
 
     /// Sends a probe if one is due, and returns whether the stream has stalled.
@@ -364,17 +397,23 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         member: Member,
         is_private: bool,
-        is_draining: bool,
+        need: Need,
         cx: &mut Cx<'_, P>,
     ) -> bool {
         let (now, who) = (cx.now(), member.0);
-        let is_stalled = self.state.outgoing.streams.get(&member).is_some_and(|it| {
-            let outlet = || self.mail.outlet(who, is_private, now, cx.config());
-            it.stalls_at.is_some() && self.is_stalled(who, it, outlet(), cx)
-        });
+        let stream = self.state.outgoing.streams.get(&member);
+        let mut is_stalled = false;
+        if let Some(stream) = stream.filter(|it| it.stalls_at.is_some()) {
+            let outlet = self.mail.outlet(who, is_private, now, cx.config());
+            is_stalled = self.is_stalled(who, stream, outlet, cx);
+            // A second probe would only wait behind the first.
+            if outlet.is_full && !is_stalled {
+                return false;
+            }
+        }
         let timeout = self.mail.exchange_timeout(who, cx.config());
         if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
-            && stream.probe(is_stalled, is_draining, timeout, now)
+            && stream.probe(is_stalled, need, timeout, now)
         {
             // It has no topic, so it crosses every gateway that subscriptions cross.
             let probe = Batch {
@@ -391,20 +430,28 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Probes the streams whose last batches may be lost, so that both ends count those. The ones
-    /// that have stalled are tried only `at_review`. Returns whether an answer is awaited.
+    /// that have stalled are tried only `at_review`. Those whose subscriptions have ended get no
+    /// further credit, and are counted here. Returns whether an answer is awaited.
     pub(super) fn settle_streams(&mut self, at_review: bool, cx: &mut Cx<'_, P>) -> bool {
         let mut is_awaited = false;
+        let need = match self.state.draining.is_empty() {
+            true => Need::Nothing,
+            false => Need::Drain,
+        };
         let streams = self.state.outgoing.streams.iter();
         let unsettled = streams.filter(|(_, it)| it.is_unsettled());
         for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
             let (who, is_private) = (member.0, stream.is_private);
             let outlet = self.mail.outlet(who, is_private, cx.now(), cx.config());
-            let interest = self.interest_of(member);
-            if interest.is_some_and(|it| self.is_present(who, it, is_private, cx))
+            let Some(interest) = self.interest_of(member) else {
+                self.state.outgoing.streams.remove(&member);
+                (self.state).note_missed(Miss::Unconfirmed, "", stream.unsettled(), cx);
+                continue;
+            };
+            if self.is_present(who, interest, is_private, cx)
                 && (at_review || !self.is_stalled(who, &stream, outlet, cx))
             {
-                is_awaited |=
-                    !self.probe_stream(member, is_private, !self.state.draining.is_empty(), cx);
+                is_awaited |= !self.probe_stream(member, is_private, need, cx);
             }
         }
         if is_awaited {
@@ -443,6 +490,10 @@ impl<P: Host> Layer<'_, P> {
         let stream = self.state.outgoing.streams.get_mut(&member);
         if let Some(stream) = stream.filter(|it| it.sent.epoch == credit.start.epoch) {
             let (lost, forgotten) = stream.on_credit(credit, cx.now());
+            if stream.is_slow && stream.has_caught_up() {
+                let outlet = (self.mail).outlet(member.0, stream.is_private, cx.now(), cx.config());
+                stream.is_slow = outlet.congested_for >= GRACE;
+            }
             self.state.outgoing.has_credit |= stream.has_room();
             self.state.note_missed(Miss::Lost, "", lost as usize, cx);
             self.state

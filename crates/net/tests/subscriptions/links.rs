@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::{Either, join, select};
 use peerglass_core::Rng;
 use peerglass_mail::{Carrier as About, Config, Frame, Tier};
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::testing::Packet;
-use peerglass_net::{Id, Net, Trouble, World};
+use peerglass_net::{Id, Message, Net, Trouble, World};
 use peerglass_record::Off;
 use test_support::sized;
 
@@ -21,12 +22,18 @@ type Log = Rc<RefCell<Vec<(Duration, Id)>>>;
 impl Scene {
     /// Starts a contact that reads at once.
     fn reader(&mut self, name: &str) -> Log {
+        self.late_reader(name, Duration::ZERO)
+    }
+
+    /// Starts one that subscribes, and begins to read after a delay.
+    fn late_reader(&mut self, name: &str, delay: Duration) -> Log {
         let log = Log::default();
         let shared = Rc::clone(&log);
         self.world.start(name, move |net: Net| {
             let log = Rc::clone(&shared);
             async move {
                 let all = net.subscribe(">").await.unwrap();
+                net.sleep(delay).await;
                 while let Some(message) = all.next().await {
                     let now = net.now().await.unwrap();
                     log.borrow_mut().push((now, message.id()));
@@ -38,8 +45,15 @@ impl Scene {
         log
     }
 
-    /// Publishes with a pause after each, and returns how long that took.
+    /// Does the same as [`Self::offer`], and lets the publications arrive.
     fn send(&mut self, count: usize, pause: Duration, publication: &Publication) -> Duration {
+        let took = self.offer(count, pause, publication);
+        self.wait(30);
+        took
+    }
+
+    /// Publishes with a pause after each, and returns how long that took.
+    fn offer(&mut self, count: usize, pause: Duration, publication: &Publication) -> Duration {
         let (publisher, start) = (self.publisher.clone(), self.world.now());
         let publishing = async {
             for _ in 0..count {
@@ -50,9 +64,30 @@ impl Scene {
             }
         };
         self.world.run_within(SECOND * 600, publishing).unwrap();
-        let took = self.world.now() - start;
-        self.wait(30);
-        took
+        self.world.now() - start
+    }
+
+    /// Creates a scene with a private relay, and a LAN that comes up after 60.5 seconds.
+    fn with_late_lan(seed: u64) -> Self {
+        let relay = About {
+            typical: SECOND / 5,
+            is_private: true,
+            ..About::new("relay", Tier::Relayed)
+        };
+        let carriers = vec![About::new("lan", Tier::Direct), relay];
+        let config = Config {
+            announce: SECOND / 2,
+            ..Config::default()
+        };
+        let mut scene = Self::of(World::with(seed, carriers, config, Box::new(Off)));
+        scene.world.trouble("lan", Trouble::Cut, SECOND * 121 / 2);
+        scene
+    }
+
+    /// Drains the publisher, and returns what it has counted as missed.
+    fn drain(&mut self) -> Vec<(&'static str, u64)> {
+        let drained = self.world.run_within(SECOND * 60, self.publisher.drain());
+        Vec::from_iter(drained.unwrap().unwrap().missed().clone())
     }
 }
 
@@ -171,17 +206,7 @@ fn skip_full_lets_no_slow_link_set_the_pace_of_the_others() {
 
 #[test]
 fn a_better_path_overtakes_none_that_are_on_their_way() {
-    let relay = About {
-        typical: SECOND / 5,
-        ..About::new("relay", Tier::Relayed)
-    };
-    let carriers = vec![About::new("lan", Tier::Direct), relay];
-    let config = Config {
-        announce: SECOND / 2,
-        ..Config::default()
-    };
-    let mut scene = Scene::of(World::with(8, carriers, config, Box::new(Off)));
-    scene.world.trouble("lan", Trouble::Cut, SECOND * 121 / 2);
+    let mut scene = Scene::with_late_lan(8);
     let (log, packets) = (scene.reader("bob"), scene.world.capture());
     scene.wait(55);
     scene.send(100, Duration::ZERO, &transient(20_000));
@@ -189,6 +214,183 @@ fn a_better_path_overtakes_none_that_are_on_their_way() {
     let direct = packets.take().iter().filter(is_direct).count();
     assert!((100..1_800).contains(&direct), "{direct} of 2,000 frames");
     assert_eq!(log.borrow().len(), 100);
+}
+
+#[test]
+fn a_better_path_costs_none_of_those_that_wait_for_a_slow_one() {
+    for (rate, length, count) in [(10_000, 200_000, 6), (2_000, 1_000, 100)] {
+        let mut scene = Scene::with_late_lan(10);
+        scene.world.set_rate("relay", rate);
+        let log = scene.reader("bob");
+        scene.wait(53);
+        scene.offer(count, SECOND / 10, &transient(length));
+        assert_eq!(scene.drain(), [], "{rate} B/s");
+        assert_eq!(log.borrow().len(), count, "{rate} B/s");
+    }
+}
+
+#[test]
+fn a_path_that_fails_in_a_batch_is_left_for_another() {
+    let mut scene = Scene::with_late_lan(20);
+    let log = scene.reader("bob");
+    scene.wait(60);
+    scene.offer(2, SECOND, &transient(100_000));
+    scene.world.trouble("lan", Trouble::Cut, SECOND * 999);
+    scene.offer(15, SECOND, &transient(100_000));
+    let missed: u64 = scene.drain().iter().map(|it| it.1).sum();
+    assert_eq!(log.take().len() as u64 + missed, 17);
+    scene.send(3, SECOND, &transient(100_000));
+    assert_eq!(log.borrow().len(), 3);
+}
+
+#[test]
+fn a_better_path_overtakes_no_short_ones_either() {
+    let mut scene = Scene::with_late_lan(11);
+    let log = scene.reader("bob");
+    scene.wait(55);
+    scene.send(100, SECOND / 50, &transient(10));
+    assert_eq!(log.borrow().len(), 100);
+}
+
+#[test]
+fn private_ones_that_keep_the_old_path_busy_do_not_keep_plain_ones_from_the_new() {
+    let mut scene = Scene::with_late_lan(12);
+    scene.world.set_rate("relay", 100_000);
+    let (bob, plain) = scene.subscriber("bob", "t");
+    let (private, publisher) = (scene.subscribe(&bob, "p"), scene.publisher.clone());
+    scene.world.run_for(SECOND * 59 - scene.world.now());
+    let load = async {
+        let publication = Publication::new("p", Message::from(vec![0; 20_000]).private());
+        while (publisher
+            .publish_with(publication.clone().transient())
+            .await)
+            .is_ok()
+        {}
+    };
+    let load = join(load, async { while private.next().await.is_some() {} });
+    let publishing = async {
+        for _ in 0..50 {
+            publisher.publish_with(transient(2_000)).await.unwrap();
+            publisher.sleep(SECOND / 10).await;
+        }
+    };
+    let reading = async {
+        for _ in 0..50 {
+            plain.next().await.unwrap();
+        }
+    };
+    let both = select(Box::pin(join(publishing, reading)), Box::pin(load));
+    let first = scene.world.run_within(SECOND * 8, both);
+    assert!(matches!(first, Some(Either::Left(_))));
+}
+
+#[test]
+fn skip_full_waits_only_briefly_for_a_very_slow_link() {
+    for rate in [250, 2_000] {
+        let carriers = ["lan", "radio"].map(|it| About::new(it, Tier::Direct));
+        let mut scene = Scene::of(World::with_carriers(13, carriers.into()));
+        scene.world.set_rate("radio", rate);
+        scene.world.open_on("far", &["radio"]);
+        let [near, far] = ["near", "far"].map(|name| scene.reader(name));
+        scene.wait(30);
+        scene.send(1, Duration::ZERO, &transient(1));
+        scene.offer(300, SECOND / 100, &transient(4_000).skip_full());
+        scene.wait(300);
+        let (near, publisher) = (near.borrow(), scene.publisher.clone());
+        let gaps = near[1..].windows(2).map(|it| it[1].0 - it[0].0);
+        let longest = gaps.max().unwrap();
+        assert!(longest < SECOND / 2, "{rate} B/s: {longest:?}");
+        let far = far.borrow().len() + scene.missed(&publisher, "skipped");
+        assert_eq!((near.len(), far), (301, 301), "{rate} B/s");
+    }
+}
+
+#[test]
+fn skip_full_waits_again_for_a_reader_that_has_caught_up_on_a_long_link() {
+    let mut scene = Scene::on(14, DATAGRAM, SECOND * 3 / 10);
+    let (log, publisher) = (
+        scene.late_reader("bob", SECOND * 8),
+        scene.publisher.clone(),
+    );
+    let publication = transient(2_000).skip_full();
+    scene.offer(800, SECOND / 100, &publication);
+    let skipped = scene.missed(&publisher, "skipped");
+    assert!(skipped > 0);
+    scene.send(300, Duration::ZERO, &publication);
+    assert_eq!(log.borrow().len() + skipped, 1_100);
+}
+
+#[test]
+fn a_subscriber_that_dies_in_a_stream_holds_the_others_up_for_about_two_seconds() {
+    let mut scene = Scene::on(15, DATAGRAM, SECOND / 100);
+    let [log, _] = ["bob", "carol"].map(|name| scene.reader(name));
+    scene.offer(40, SECOND / 100, &transient(20_000));
+    scene.world.cut("publisher", "carol");
+    scene.send(60, SECOND / 100, &transient(20_000));
+    let log = log.borrow();
+    let longest = log.windows(2).map(|it| it[1].0 - it[0].0).max().unwrap();
+    assert!(longest < SECOND * 5 / 2, "{longest:?}");
+    assert_eq!(log.len(), 100);
+}
+
+#[test]
+fn closing_counts_those_that_wait_for_a_slow_link_or_a_silent_subscriber() {
+    thread_local!(static LINES: RefCell<Vec<String>> = RefCell::default());
+    for (is_cut, reason) in [(false, "closed"), (true, "unconfirmed")] {
+        let mut scene = Scene::new(16);
+        let (log, publisher) = (scene.reader("bob"), scene.publisher.clone());
+        scene.send(1, Duration::ZERO, &transient(1));
+        publisher.on_log(|_, line| LINES.with_borrow_mut(|lines| lines.push(line.to_owned())));
+        match is_cut {
+            true => scene.world.cut("publisher", "bob"),
+            false => scene.world.set_rate("lan", 1_000),
+        }
+        scene.offer(8, SECOND / 100, &transient(800));
+        scene.wait(if is_cut { 5 } else { 0 });
+        scene.run(publisher.close());
+        scene.wait(30);
+        let missed = 9 - log.borrow().len();
+        let lines = LINES.take();
+        let expected = format!("reason={reason} count={missed}");
+        let is_logged = lines.iter().any(|it| it.contains(&expected));
+        assert!(missed > 0 && is_logged, "{expected}: {lines:?}");
+    }
+}
+
+#[test]
+fn those_for_a_subscription_that_ends_are_counted_whether_they_wait_or_have_left() {
+    for is_removed in [false, true] {
+        let mut scene = Scene::new(17);
+        let ((bob, unread), publisher) = (scene.subscriber("bob", ">"), scene.publisher.clone());
+        scene.send(100, SECOND / 100, &transient(2_000));
+        let arrived = scene.metric(&bob, "publications_received") as u64;
+        match is_removed {
+            true => publisher.remove(bob.key()),
+            false => drop(unread),
+        }
+        assert_eq!(scene.drain(), [("ended", 100 - arrived)]);
+    }
+    let mut scene = Scene::new(18);
+    let ((bob, _all), publisher) = (scene.subscriber("bob", ">"), scene.publisher.clone());
+    scene.send(1, Duration::ZERO, &transient(1));
+    scene.world.cut("publisher", "bob");
+    scene.offer(3, SECOND / 100, &transient(20_000));
+    publisher.remove(bob.key());
+    let missed = scene.drain();
+    assert_eq!(missed.iter().map(|it| it.1).sum::<u64>(), 3, "{missed:?}");
+    assert!(missed.iter().any(|it| it.0 == "unconfirmed"), "{missed:?}");
+}
+
+#[test]
+fn one_that_is_cancelled_after_it_has_reached_some_is_counted_for_the_others() {
+    let mut scene = Scene::new(19);
+    let (log, _unread) = (scene.reader("bob"), scene.subscriber("carol", ">"));
+    scene.send(1, Duration::ZERO, &transient(200_000));
+    let publisher = scene.publisher.clone();
+    let call = publisher.publish_with(Publication::new("other", "x").transient());
+    assert!(scene.world.run_within(SECOND, call).is_none());
+    assert_eq!(scene.drain(), [("refused", 1)]);
+    assert_eq!(log.borrow().len(), 2);
 }
 
 /// The queue of a connection holds 1,024 frames, however short they are.

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use peerglass_core::{Peer, Time};
 
-use super::queue::{Class, Queue, Queued, Sender};
+use super::queue::{Class, Contents, Queue, Queued, Sender};
 use crate::flight::{FIRST, Limits};
 use crate::frame::UNIT;
 
@@ -55,6 +55,8 @@ pub(super) struct Link {
     free_at: Time,
     /// When that frame began, and its size.
     last: (Time, usize),
+    /// The transient publications that it completes.
+    last_contents: Option<Contents>,
     released: u64,
     rate_timer: Option<Time>,
     has_room_timer: bool,
@@ -132,7 +134,14 @@ impl Link {
         self.free_at = self.last.0 + self.time_for(queued.size);
         self.room = self.room.map(|_| false);
         self.released += 1;
+        self.last_contents = queued.contents;
         Some(queued)
+    }
+
+    /// Returns the transient publications in the frames that wait, or are being transmitted.
+    pub(super) fn contents(&self, now: Time) -> impl Iterator<Item = Contents> {
+        let last = self.last_contents.filter(|_| now < self.free_at);
+        self.queue.iter().filter_map(|it| it.contents).chain(last)
     }
 
     /// Returns the timer that the waiting frames need, unless it is set already.
@@ -170,7 +179,7 @@ impl Link {
         Some(rate.saturating_mul(seconds))
     }
 
-    fn time_for(&self, bytes: usize) -> Duration {
+    pub(super) fn time_for(&self, bytes: usize) -> Duration {
         let nanos = (bytes as u64).saturating_mul(1_000_000_000);
         Duration::from_nanos(self.rate.map_or(0, |rate| nanos.div_ceil(rate)))
     }

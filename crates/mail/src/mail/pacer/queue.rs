@@ -21,6 +21,9 @@ const QUANTUM: i64 = 128;
 /// The peer for which a gateway forwards a frame. `None`: the frame is this peer's own.
 pub(crate) type Sender = Option<Public>;
 
+/// The receiver and the parcel number of a batch, and the number of its publications.
+pub(super) type Contents = (Public, u64, usize);
+
 /// A frame that waits.
 #[derive(Clone, Debug)]
 pub(super) struct Queued {
@@ -31,6 +34,8 @@ pub(super) struct Queued {
     /// The receiver, id and parcel number of its flight. `None`: it is sent only once.
     pub(super) flight: Option<(Public, Id, u64)>,
     pub(super) sender: Sender,
+    /// The transient publications that its round completes.
+    pub(super) contents: Option<Contents>,
 }
 
 impl Queued {
@@ -41,6 +46,7 @@ impl Queued {
             frame,
             flight: None,
             sender: None,
+            contents: None,
         }
     }
 }

@@ -235,7 +235,9 @@ impl Mail {
             .values()
             .flat_map(|pipe| [pipe.deadline, pipe.resumes])
             .flatten();
-        if let Some(next) = pipes.chain(next).min().filter(|next| *next < Time::MAX) {
+        let switches = person.lanes.iter().filter_map(|it| Some(it.switch?.due));
+        let next = pipes.chain(switches).chain(next).min();
+        if let Some(next) = next.filter(|next| *next < Time::MAX) {
             person.alarm.set(next, Timer::Person(who), cx);
         }
     }

@@ -3,18 +3,19 @@
 //! ```text
 //!   outbox ──▶ flights ─────┐ by priority,      ┌────────┐
 //!                ▲          ├─ and in turn ───▶ │ window │ ──▶ pacer ──▶ carrier
-//!   batches ─────│─▶ queue ─┘                   └────────┘
+//!   batches ─────│─▶ lanes ─┘                   └────────┘
 //!                └── lost units ◀───── GOT ─────────┘
 //! ```
 //!
 //! Both are [`Flight`]s. A batch of transient publications differs in that it waits in memory, in
-//! order, and that none of its units is sent twice.
+//! order, and that none of its lost units is sent again. Its path is chosen when it is the first of
+//! its lane. The subscriber drops what is overtaken, so a lane changes its path only when the
+//! earlier batches have arrived or are overdue.
 //!
 //! Whatever has no round outstanding may send one even if the window is full. Nothing starves
 //! therefore, and the answer to that round frees the bytes of all that were lost before it.
 
 use core::time::Duration;
-use std::collections::VecDeque;
 
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
@@ -28,16 +29,20 @@ use crate::mail::Mail;
 use crate::mail::pacer::Share;
 use crate::parcel::{Channel, Id, Item};
 use crate::paths::{Path, Wish};
-use crate::pipe::{Batch, Outlet, Pipe};
+use crate::pipe::{Batch, Head, Lane, Outlet, Pipe, Switch};
 use crate::talk::Config;
 
-/// A queue of this many bytes takes no further publications. They wait in their calls, where they
-/// can still be skipped.
-const MAX_QUEUED: usize = 16 << 10;
 /// The shortest time without an answer after which a batch goes on.
 const MIN_TIMEOUT: Duration = Duration::from_millis(100);
 /// The time without an answer after which the queued batches are lost.
 const ABANDONED: Duration = Duration::from_secs(10);
+
+/// What sends the next round.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Lane(usize),
+    Flight(Id),
+}
 
 impl Mail {
     /// Sends the control item of so many transient publications, after the earlier ones. False if
@@ -50,37 +55,66 @@ impl Mail {
         is_answered: bool,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        let channel = Channel::Transient;
-        let items = vec![Item::Control { channel, body }];
-        let wish = Wish {
-            is_private,
-            barred: self.barred(to, &items[0]),
-            ..Wish::default()
-        };
-        let Some(path) = self.path_to(to, wish, cx) else {
+        let number = usize::from(is_private);
+        let Some(lane) = self.lane_mut(to, number) else {
             return false;
         };
-        let label = self.routed.label(path, &items);
-        let sealed = self.seal(to, items, Some(path), cx);
-        let Some((sealed, person)) = sealed.zip(self.people.get_mut(to)) else {
-            return false;
-        };
-        let previous = person.batch_paths[usize::from(is_private)].replace(path);
-        let pipe = person.pipes.entry(path).or_default();
-        pipe.follows = previous.filter(|it| *it != path).or(pipe.follows);
-        pipe.queued += sealed.len();
-        pipe.queue.push_back(Batch {
-            flight: Flight::new(What::Live, sealed, cx.rng().bits()),
-            label,
+        lane.push(Batch {
+            body,
             publications,
             is_answered,
             has_waited: false,
         });
+        let path = lane.head.as_ref().map(|head| head.path);
+        let Some(path) = path.or_else(|| self.choose_head(to, number, cx)) else {
+            return false;
+        };
         self.feed(to, path, cx);
         true
     }
 
-    /// Returns the state of the path that the last batch to a contact has taken.
+    fn lane_mut(&mut self, who: Public, number: usize) -> Option<&mut Lane> {
+        Some(&mut self.people.get_mut(who)?.lanes[number])
+    }
+
+    /// Makes the first batch of a lane its head, and returns its path. Those without a path are
+    /// dropped, and their streams count them.
+    fn choose_head(&mut self, who: Public, number: usize, cx: &mut Cx<'_, Self>) -> Option<Path> {
+        loop {
+            let lane = self.lane_mut(who, number)?;
+            let (channel, body) = (Channel::Transient, lane.queue.front()?.body.clone());
+            let current = lane.head.as_ref().map(|head| head.path);
+            let items = vec![Item::Control { channel, body }];
+            let wish = Wish {
+                is_private: number == 1,
+                barred: self.barred(who, &items[0]),
+                ..Wish::default()
+            };
+            let path = self.path_to(who, wish, cx);
+            if path.is_some() && path == current {
+                return path;
+            }
+            let head = path.and_then(|path| {
+                let label = self.routed.label(path, &items);
+                let sealed = self.seal(who, items, Some(path), cx)?;
+                Some(Head {
+                    path,
+                    flight: Flight::new(What::Live, sealed, cx.rng().bits()),
+                    label,
+                    sent: 0,
+                })
+            });
+            let lane = self.lane_mut(who, number)?;
+            if head.is_some() {
+                lane.head = head;
+                return path;
+            }
+            lane.pop();
+            self.upcalls.has_freed_outlet = true;
+        }
+    }
+
+    /// Returns the state of a contact's lane, and of the path that it uses.
     pub(crate) fn outlet(
         &self,
         to: Public,
@@ -89,27 +123,43 @@ impl Mail {
         config: &Config,
     ) -> Outlet {
         let found = self.people.get(to).and_then(|person| {
-            let path = person.batch_paths[usize::from(is_private)]?;
-            Some((path, person.pipes.get(&path)?))
+            let lane = &person.lanes[usize::from(is_private)];
+            Some((lane, lane.path?, person.pipes.get(&lane.path?)?))
         });
-        let Some((path, pipe)) = found else {
+        let Some((lane, path, pipe)) = found else {
             return Outlet::default();
         };
-        let slack = self.pacer.limits(path, config).slack;
-        let is_paced = !slack.is_zero() && self.pacer.backlog(path) > 0;
-        Outlet {
-            is_full: pipe.queued >= MAX_QUEUED,
+        let mut outlet = Outlet {
+            is_full: lane.is_full(),
             congested_for: pipe.congestion.full_for(now).max(pipe.waited),
-            progressed: if is_paced { now } else { pipe.answered },
-            slack: slack * 2,
+            progressed: pipe.answered.max(lane.progressed),
+            slack: self.pacer.limits(path, config).slack * 2,
+        };
+        if !outlet.slack.is_zero() {
+            let backlog = self.pacer.backlog(path);
+            let time = self.pacer.time_for(path, lane.queued() + backlog);
+            outlet.congested_for = outlet.congested_for.max(time);
+            if backlog > 0 || lane.switch.is_some() {
+                outlet.progressed = now;
+            }
         }
+        outlet
     }
 
-    /// Returns the number of transient publications that have not left completely.
-    pub(crate) fn queued_publications(&self) -> usize {
-        let pipes = self.people.known.values().flat_map(|it| it.pipes.values());
-        let batches = pipes.flat_map(|pipe| &pipe.queue);
-        batches.map(|batch| batch.publications).sum()
+    /// Returns whether transient publications wait in a lane.
+    pub(crate) fn has_queued_publications(&self) -> bool {
+        let lanes = self.people.known.values().flat_map(|it| &it.lanes);
+        let mut batches = lanes.flat_map(|lane| &lane.queue);
+        batches.any(|batch| batch.publications > 0)
+    }
+
+    /// Returns how many for a contact have not left completely, from a lane or from the pacer.
+    pub(crate) fn unsent_publications(&self, to: Public, now: Time) -> usize {
+        self.people.get(to).map_or(0, |person| {
+            let batches = person.lanes.iter().flat_map(|lane| &lane.queue);
+            let queued = batches.map(|batch| batch.publications);
+            queued.sum::<usize>() + self.pacer.publications(to, now)
+        })
     }
 
     /// Returns whether an [`Outlet`] has got room since the last call.
@@ -117,25 +167,70 @@ impl Mail {
         core::mem::take(&mut self.upcalls.has_freed_outlet)
     }
 
-    /// Sends rounds by a path while its window has room, and sets the contact's alarm.
+    /// Sends rounds by a path, and by those that lanes can then change to. Sets the contact's alarm.
     pub(super) fn feed(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
+        self.fill(who, path, cx);
+        while let Some(path) = (0..2).find_map(|number| self.switch_path(who, number, cx)) {
+            self.fill(who, path, cx);
+        }
+        self.set_alarm(who, cx);
+    }
+
+    /// Moves a lane to the path of its head, and returns that, unless it could overtake a batch.
+    fn switch_path(&mut self, who: Public, number: usize, cx: &Cx<'_, Self>) -> Option<Path> {
+        let (now, person) = (cx.now(), self.people.get_mut(who)?);
+        let lane = &mut person.lanes[number];
+        let switch = lane.switch.take();
+        let next = (lane.head.as_ref().map(|it| it.path)).filter(|it| lane.path != Some(*it))?;
+        let fallback = self.round_trips(who, cx.config()) / 2;
+        let person = self.people.get_mut(who)?;
+        let lane = &mut person.lanes[number];
+        if let Some((path, pipe)) = lane.path.and_then(|it| Some((it, person.pipes.get(&it)?))) {
+            let is_paced = self.pacer.has_queue(path);
+            if !(lane.is_counted && pipe.congestion.has_settled(lane.turn)) {
+                let timeout = pipe.congestion.rtt().map_or(fallback, |rtt| rtt * 3);
+                let timeout = timeout.max(MIN_TIMEOUT) + self.pacer.limits(path, cx.config()).slack;
+                let mut switch = switch.unwrap_or(Switch {
+                    due: if is_paced { now } else { lane.left } + timeout,
+                    is_last: !is_paced,
+                });
+                if switch.due <= now && !switch.is_last {
+                    (switch.due, switch.is_last) = (now + timeout, self.pacer.backlog(path) == 0);
+                }
+                if now < switch.due {
+                    lane.switch = Some(switch);
+                    return None;
+                }
+            }
+            // The probes that have waited for this are not late.
+            let progressed = if is_paced { now } else { pipe.answered };
+            lane.progressed = lane.progressed.max(progressed);
+        }
+        (lane.path, lane.turn, lane.is_counted) = (Some(next), 0, true);
+        person.pipes.entry(next).or_default();
+        Some(next)
+    }
+
+    /// Sends rounds by a path while its window has room.
+    fn fill(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
         let limits = self.pacer.limits(path, cx.config());
         while let Some(next) = self.next_in_turn(who, path, limits, cx.now()) {
             match next {
-                Some(id) => self.send_round(who, id, path, false, cx),
-                None => self.send_batch_round(who, path, limits, cx),
+                Source::Flight(id) => self.send_round(who, id, path, false, cx),
+                Source::Lane(number) => self.send_batch_round(who, number, limits, cx),
             }
         }
         if let Some(person) = self.people.get_mut(who)
             && let Some(pipe) = person.pipes.get_mut(&path)
         {
-            let waits = !pipe.queue.is_empty() || person.flights.values().any(Flight::has_unsent);
+            let has_batch = person.lanes.iter().any(|lane| lane.is_ready(path));
+            let waits = has_batch || person.flights.values().any(Flight::has_unsent);
             let opens = waits.then(|| pipe.congestion.opens_at(limits, cx.now()));
             pipe.resumes = opens.flatten().filter(|at| *at > cx.now());
-            if let Some(last) = pipe.queue.back_mut() {
+            for last in person.lanes.iter_mut().filter_map(|it| it.queue.back_mut()) {
                 last.has_waited = true;
             }
-            if pipe.deadline.is_none() && (pipe.awaited.is_some() || !pipe.queue.is_empty()) {
+            if pipe.deadline.is_none() && (pipe.awaited.is_some() || has_batch) {
                 let patience = person.paths.patience(path, cx.config());
                 let rtt = pipe.congestion.rtt();
                 let timeout = rtt.map_or(patience, |rtt| (rtt * 3).max(MIN_TIMEOUT));
@@ -144,33 +239,27 @@ impl Mail {
                 pipe.timeout = timeout;
             }
         }
-        self.set_alarm(who, cx);
     }
 
-    /// Returns the flight that sends the next round. `Some(None)`: the first batch does.
-    fn next_in_turn(
-        &self,
-        who: Public,
-        path: Path,
-        limits: Limits,
-        now: Time,
-    ) -> Option<Option<Id>> {
+    fn next_in_turn(&self, who: Public, path: Path, limits: Limits, now: Time) -> Option<Source> {
         let person = self.people.get(who)?;
-        let has_work = |pipe: &&Pipe| !pipe.queue.is_empty() || !person.flights.is_empty();
-        let pipe = person.pipes.get(&path).filter(has_work)?;
+        let has_work =
+            !person.flights.is_empty() || person.lanes.iter().any(|it| it.is_ready(path));
+        let pipe = person.pipes.get(&path).filter(|_| has_work)?;
         let is_open = pipe.congestion.is_open(limits, now);
         let flights = person.flights.iter().filter(|(_, flight)| {
             let may_send = flight.is_idle() || is_open && flight.len() >= LARGE;
             flight.has_unsent() && may_send && flight.path == Some(path) && !flight.rests()
         });
-        let flights = flights.map(|(id, flight)| (flight.priority, flight.turn, Some(*id)));
-        let earlier = pipe.follows.and_then(|path| person.pipes.get(&path));
-        let has_batch = !pipe.queue.is_empty()
-            && earlier.is_none_or(|it| !it.is_busy() || !it.waited.is_zero())
-            && (is_open || pipe.awaited.is_none())
-            && self.pacer.takes_batches(path);
-        let batch = has_batch.then_some((Priority::Normal, pipe.turn, None));
-        flights.chain(batch).min().map(|(_, _, id)| id)
+        let flights =
+            flights.map(|(id, flight)| (flight.priority, flight.turn, Source::Flight(*id)));
+        let lanes = person.lanes.iter().enumerate().filter(|(_, lane)| {
+            lane.is_ready(path)
+                && (is_open || pipe.awaited.is_none())
+                && self.pacer.takes_batches(path)
+        });
+        let lanes = lanes.map(|(number, lane)| (Priority::Normal, lane.turn, Source::Lane(number)));
+        flights.chain(lanes).min().map(|(_, _, source)| source)
     }
 
     /// Sends the next round of a flight. `is_probe`: earlier rounds have had no answer.
@@ -225,44 +314,58 @@ impl Mail {
         }
     }
 
-    fn send_batch_round(&mut self, who: Public, path: Path, limits: Limits, cx: &mut Cx<'_, Self>) {
-        let person = self.people.get_mut(who);
-        let Some(pipe) = person.and_then(|person| person.pipes.get_mut(&path)) else {
+    /// Sends the next round of a lane that is ready.
+    fn send_batch_round(
+        &mut self,
+        who: Public,
+        number: usize,
+        limits: Limits,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        let Some(mut batch) = pipe.queue.pop_front() else {
+        let lane = &mut person.lanes[number];
+        let was_full = lane.is_full();
+        let (Some(head), Some(batch)) = (&mut lane.head, lane.queue.front()) else {
             return;
         };
-        let (now, parcel, congestion) = (cx.now(), batch.flight.parcel, &mut pipe.congestion);
+        let (now, path, parcel) = (cx.now(), head.path, head.flight.parcel);
+        let pipe = person.pipes.entry(path).or_default();
+        let congestion = &mut pipe.congestion;
         let (units, was_open) = (
             congestion.round(limits, now),
             congestion.is_open(limits, now),
         );
-        let mut round = batch.flight.round(units, limits, now);
-        let is_over = !batch.flight.has_unsent();
-        pipe.follows = None;
-        if batch.is_answered || !is_over {
-            pipe.turn = congestion.send(round.cost, limits, now);
+        let mut round = head.flight.round(units, limits, now);
+        let is_over = !head.flight.has_unsent();
+        (lane.left, lane.is_counted) = (now, batch.is_answered || !is_over);
+        if lane.is_counted {
+            lane.turn = congestion.send(round.cost, limits, now);
             // Closing waits for the answer to the end of the queue.
-            let is_last = is_over && batch.has_waited && pipe.queue.is_empty();
+            let is_last = is_over && batch.has_waited && lane.queue.len() == 1;
             if congestion.unmarked() >= units * UNIT || !was_open || is_last {
                 round.ask(if was_open { 1 } else { ASKING });
                 congestion.mark(parcel, round.last, Some(now), false);
-                pipe.awaited = Some(pipe.turn);
+                pipe.awaited = Some(lane.turn);
                 self.batches.insert(parcel, (who, path));
             }
         }
-        let was_full = pipe.queued >= MAX_QUEUED;
-        pipe.queued -= round.bytes;
-        self.upcalls.has_freed_outlet |= was_full && pipe.queued < MAX_QUEUED;
-        let marks = (batch.label.clone(), Priority::Normal);
+        head.sent += round.bytes;
+        let marks = (head.label.clone(), Priority::Normal);
         self.routed.posted(path, parcel, marks);
         self.pacer.label(path, parcel, Share::IN_ORDER);
-        if !is_over {
-            pipe.queue.push_front(batch);
+        if is_over {
+            self.pacer
+                .note_contents(path, (who, parcel, batch.publications));
+            lane.pop();
         }
+        self.upcalls.has_freed_outlet |= was_full && !lane.is_full();
         for frame in round.frames {
             send(path, frame, cx);
+        }
+        if is_over {
+            self.choose_head(who, number, cx);
         }
     }
 
@@ -287,26 +390,19 @@ impl Mail {
                 self.batches.remove(&parcel);
             }
             self.feed(who, path, cx);
-            let latest = self.people.get(who).map(|person| person.batch_paths);
-            for next in latest
-                .into_iter()
-                .flatten()
-                .flatten()
-                .filter(|it| *it != path)
-            {
-                self.feed(who, next, cx);
-            }
         }
         true
     }
 
-    /// Sends the rounds whose time has come. Batches without an answer go on too, or are given up:
-    /// their subscriber counts those as lost, and tells the publisher.
+    /// Sends the rounds whose time has come. Batches without an answer go on too, by a better path
+    /// if there is one, or are given up. Their streams count those.
     pub(super) fn resume_pipes(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        let mut late = Vec::new();
+        let is_due = |lane: &&Lane| lane.switch.is_some_and(|it| it.due <= cx.now());
+        let mut late = Vec::from_iter(person.lanes.iter().filter(is_due).filter_map(|it| it.path));
+        let mut unanswered = Vec::new();
         for (path, pipe) in &mut person.pipes {
             if pipe.deadline.take_if(|at| *at <= cx.now()).is_none() {
                 late.extend(pipe.resumes.filter(|at| *at <= cx.now()).map(|_| *path));
@@ -317,10 +413,18 @@ impl Mail {
             if self.pacer.backlog(*path) == 0 {
                 pipe.awaited = None;
                 pipe.waited += pipe.timeout;
+                let limit = ABANDONED.max(person.paths.patience(*path, cx.config()) * 2);
+                let lanes = (0..2).filter(|number| person.lanes[*number].is_ready(*path));
+                unanswered.extend(lanes.map(|number| (number, *path, pipe.waited >= limit)));
             }
-            if pipe.waited >= ABANDONED.max(person.paths.patience(*path, cx.config()) * 2) {
-                self.upcalls.has_freed_outlet |= pipe.queued >= MAX_QUEUED;
-                (pipe.queue, pipe.queued) = (VecDeque::new(), 0);
+        }
+        for (number, path, is_abandoned) in unanswered {
+            if self.choose_head(who, number, cx) == Some(path)
+                && is_abandoned
+                && let Some(lane) = self.lane_mut(who, number)
+            {
+                lane.clear();
+                self.upcalls.has_freed_outlet = true;
             }
         }
         for path in late {
@@ -331,9 +435,17 @@ impl Mail {
     /// Forgets the windows that are not in use, and the batches whose answers were lost.
     pub(in crate::mail) fn sweep_pipes(&mut self, now: Time) {
         for person in self.people.known.values_mut() {
-            let has_flights = !person.flights.is_empty();
             let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDONED;
-            (person.pipes).retain(|_, pipe| has_flights || is_used(pipe));
+            let is_recent = |lane: &Lane| lane.head.is_some() || now < lane.left + ABANDONED;
+            person.pipes.retain(|path, pipe| {
+                is_used(pipe)
+                    || self.pacer.backlog(*path) > 0
+                    || person.flights.values().any(|it| it.path == Some(*path))
+                    || (person.lanes.iter()).any(|it| it.path == Some(*path) && is_recent(it))
+            });
+            for lane in &mut person.lanes {
+                lane.path.take_if(|path| !person.pipes.contains_key(path));
+            }
         }
         self.batches.retain(|parcel, (who, path)| {
             let pipe = self.people.get(*who).and_then(|it| it.pipes.get(path));
