@@ -301,7 +301,7 @@ mod tests {
     fn the_losses_of_one_window_halve_the_headroom_once() {
         let (mut congestion, limits) = (Congestion::default(), Limits::fast(1));
         let mut now = Time::ZERO;
-        // Each window has four rounds of four units. A lost unit stays missing in all later answers.
+        // Each window has four rounds of four units. A lost unit stays missing in later answers.
         let lost = [14, 33, 37, 46, 49];
         for (window, losses) in [(0, 1), (1, 1), (2, 2), (3, 3), (4, 3)] {
             let ends = [3, 7, 11, 15].map(|unit| 16 * window + unit);

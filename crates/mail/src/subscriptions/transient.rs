@@ -156,7 +156,7 @@ impl<P: Host> Layer<'_, P> {
         self.try_transient(pending, cx);
     }
 
-    /// Withdraws a publication. If others may have got it, the audiences that are left have missed it.
+    /// Withdraws a publication. If some may have got it, the other audiences have missed it.
     pub(super) fn abandon_transient(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         let waiting = &mut self.state.outgoing.waiting;
         let at = waiting.iter().position(|it| it.tag == tag);

@@ -25,7 +25,7 @@ impl Scene {
         self.late_reader(name, Duration::ZERO)
     }
 
-    /// Starts one that subscribes, and begins to read after a delay.
+    /// Starts one that subscribes, and after a delay works off its backlog gradually.
     fn late_reader(&mut self, name: &str, delay: Duration) -> Log {
         let log = Log::default();
         let shared = Rc::clone(&log);
@@ -37,6 +37,9 @@ impl Scene {
                 while let Some(message) = all.next().await {
                     let now = net.now().await.unwrap();
                     log.borrow_mut().push((now, message.id()));
+                    if !delay.is_zero() && log.borrow().len() < 200 {
+                        net.sleep(SECOND * 9 / 1_000).await;
+                    }
                 }
             }
         });

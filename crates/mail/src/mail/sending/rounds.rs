@@ -167,7 +167,7 @@ impl Mail {
         core::mem::take(&mut self.upcalls.has_freed_outlet)
     }
 
-    /// Sends rounds by a path, and by those that lanes can then change to. Sets the contact's alarm.
+    /// Sends rounds by a path, and by those that lanes then change to. Sets the contact's alarm.
     pub(super) fn feed(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
         self.fill(who, path, cx);
         while let Some(path) = (0..2).find_map(|number| self.switch_path(who, number, cx)) {
