@@ -1,6 +1,6 @@
 //! Topics and patterns, with the wildcards of NATS subjects.
 
-use super::TopicError;
+use super::error::TopicError;
 use crate::labels::MAX_TOPIC;
 
 /// Returns whether `pattern` selects `topic`.
