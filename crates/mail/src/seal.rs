@@ -439,10 +439,10 @@ mod tests {
     #[test]
     fn an_oracle_reads_what_is_sealed() {
         // The library reads it in one go, as a handshake and a message after it.
-        let (mut sealer, _, ring) = sealer(1);
+        let (mut sealer, bob, ring) = sealer(1);
         let sealed = sealer.seal(b"hello").unwrap();
         let key = ring.newest().secret;
-        let builder = builder(NO_LABEL, &key, [0; 32]).unwrap();
+        let builder = builder(NO_LABEL, &bob, &key, [0; 32]).unwrap();
         let mut noise = builder.build_responder().unwrap();
         let (mut identity, mut text) = ([0; 64], [0; 64]);
         noise.read_message(&sealed[4..132], &mut identity).unwrap();
