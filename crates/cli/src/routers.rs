@@ -79,7 +79,8 @@ pub(crate) fn invite(file: &Path, output: Output) -> Result<(), Failure> {
         &serde_json::json!({ "path": file.display().to_string() }),
         format_args!(
             "{}: give this file to those who are to be in the group, and to nobody else. Then all \
-             of you add --invited {} to share, get and node",
+             of you add --invited {} to share, get and node, or pass it as `group` to a messaging \
+             peer",
             name(file),
             word(file)
         ),

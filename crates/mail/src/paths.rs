@@ -252,6 +252,17 @@ impl Paths {
         self.failed(path, now);
     }
 
+    /// Closes the paths other than routes that were last heard at a time that `is_old`.
+    pub(crate) fn close_direct(&mut self, is_old: impl Fn(Time) -> bool) {
+        for known in self
+            .known
+            .iter_mut()
+            .filter(|it| !is_route(it.path.carrier))
+        {
+            known.is_gone |= known.heard.is_some_and(&is_old);
+        }
+    }
+
     /// Notes that the contact has said goodbye.
     pub(crate) fn close(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_gone = true);

@@ -265,7 +265,10 @@ impl Net {
         let why = if people.iter().any(|person| person.card.key == key) {
             let failures = error.failures().iter().map(|why| format!("; {why}"));
             let failures: String = failures.collect();
-            format!("it did not answer: check that it runs and accepts this peer{failures}")
+            format!(
+                "it did not answer: check that it runs, accepts this peer, and has the same \
+                 `group` or none{failures}"
+            )
         } else {
             "it is not a contact: pass the card or address of another peer".to_owned()
         };

@@ -62,7 +62,7 @@ struct Told {
     version: Version,
     /// The number of the neighbour's card then. It forgets the list when it restarts.
     edition: u64,
-    /// When the list is retransmitted, and how often it was sent. `None`: it is acknowledged.
+    /// When the list is retransmitted, and how often it has been. `None`: it is acknowledged.
     retry: Option<(Time, u32)>,
     /// Whether the link works in both directions.
     is_neighbour: bool,
@@ -94,7 +94,6 @@ impl<P: Host> Layer<'_, P> {
     pub(crate) fn start(&mut self, cx: &mut Cx<'_, P>) {
         if self.mail.identity.group().is_some() {
             self.state.gateway = Some(Gateway::default());
-            self.state.neighbours.version = (self.mail.identity.card(false).number, 0);
             self.neighbours_changed(cx);
         }
     }
@@ -115,6 +114,7 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         let (now, announce) = (cx.now(), cx.config().announce);
+        self.mail.people.close_silent_paths(now, announce);
         let heard = self
             .mail
             .people
@@ -124,9 +124,9 @@ impl<P: Host> Layer<'_, P> {
         let near = state.told.iter().filter(|(_, it)| it.is_neighbour);
         let near = Vec::from_iter(near.map(|(who, _)| *who));
         let list = List::from_iter(near.iter().copied().filter(|_| forwards).map(fingerprint));
-        if list != state.list {
-            state.list = list;
-            state.version.1 += 1;
+        let edition = self.mail.identity.card(false).number;
+        if list != state.list || edition != state.version.0 {
+            (state.list, state.version) = (list, (edition, state.version.1 + 1));
         }
         self.choose_gateways(&near, cx);
         // A neighbour that has fallen silent causes no event.
@@ -184,13 +184,13 @@ impl<P: Host> Layer<'_, P> {
         if told.is_some() && !is_update && !is_late {
             return;
         }
-        let tries = retry.map_or(0, |(_, tries)| tries);
+        let tries = retry.map_or(0, |(_, tries)| tries.saturating_add(is_late.into()));
         let mut delay = cx.config().announce;
         let path = self.with_mail(cx, |mail, cx| mail.direct_path(who, cx));
         if let Some((path, paths)) = path.zip(self.mail.people.paths_mut(who)) {
             let timeout = paths.patience(path, cx.config());
             delay = backoff::delay(timeout, tries, delay.max(timeout));
-            if is_late {
+            if tries > 1 && !cx.config().is_private(path) {
                 // Announcements keep a one-way path alive, and it would be preferred to any route.
                 paths.rest_until(path, now + 2 * delay);
             }
@@ -202,7 +202,7 @@ impl<P: Host> Layer<'_, P> {
         let told = Told {
             version,
             edition,
-            retry: Some((now + delay, tries.saturating_add(1))),
+            retry: Some((now + delay, tries)),
             is_neighbour: before.is_some_and(|it| it.is_neighbour) && tries < ATTEMPTS,
         };
         if before.is_some_and(|it| it.is_neighbour != told.is_neighbour) {

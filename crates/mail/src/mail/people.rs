@@ -204,10 +204,14 @@ impl Person {
     }
 
     fn open_paths(&self, now: Time, announce: Duration) -> impl Iterator<Item = Path> {
-        let is_recent = move |heard: Time| now <= heard + announce * 3;
+        let is_recent = move |heard| is_recent(heard, now, announce);
         let open = self.paths.iter().filter(|known| !known.is_gone);
         open.filter_map(move |it| it.heard.is_some_and(is_recent).then_some(it.path))
     }
+}
+
+fn is_recent(heard: Time, now: Time, announce: Duration) -> bool {
+    now <= heard + announce * 3
 }
 
 /// What is remembered of a stranger.
@@ -308,6 +312,15 @@ impl People {
             let (id, _) = person.flights.iter().find(|(_, it)| it.parcel == parcel)?;
             Some((who, *id))
         })
+    }
+
+    /// Counts the direct paths that are no longer heard as closed, so that routes are preferred.
+    pub(crate) fn close_silent_paths(&mut self, now: Time, announce: Duration) {
+        for person in self.known.values_mut() {
+            person
+                .paths
+                .close_direct(|heard| !is_recent(heard, now, announce));
+        }
     }
 
     /// Takes the idle contacts off the active ones, until they are next changed.

@@ -20,8 +20,14 @@ impl<P: Host> Layer<'_, P> {
         if is_drained && !self.settle_streams(false, cx) && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
             state.log_missed(cx);
+            let mut totals = state.account.totals();
+            // These are not booked: their silent subscribers may yet confirm them.
+            let unsettled = state.outgoing.unsettled() as u64;
+            if unsettled > 0 {
+                *totals.entry(Miss::Unconfirmed.name()).or_default() += unsettled;
+            }
             for tag in state.draining.drain(..) {
-                reply(tag, Reply::Drained(state.account.totals()), cx);
+                reply(tag, Reply::Drained(totals.clone()), cx);
             }
         }
     }

@@ -425,7 +425,7 @@ impl Link {
     }
 
     pub(super) fn has_worker(&self) -> bool {
-        self.list.iter().any(|it| it.prefetch > 0)
+        self.list.iter().any(|it| it.prefetch > 0 && it.is_open)
     }
 
     /// Returns the version of the contact's list.

@@ -115,6 +115,11 @@ impl Outgoing {
         })
     }
 
+    /// Returns the number of publications that no subscriber has reported as arrived or lost.
+    pub(super) fn unsettled(&self) -> usize {
+        self.streams.values().map(Outflow::unsettled).sum()
+    }
+
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
         for (_, stream) in self.streams.range_mut((who, 0)..=(who, u64::MAX)) {
@@ -212,7 +217,9 @@ impl<P: Host> Layer<'_, P> {
                 true => Need::Room,
                 false => Need::Nothing,
             };
-            self.probe_stream(target.member, publish.draft.is_private, need, cx);
+            if !self.would_overtake(target.member, publish) {
+                self.probe_stream(target.member, publish.draft.is_private, need, cx);
+            }
         }
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
         let choices = Vec::from_iter(audiences.iter().map(choose));
@@ -285,8 +292,10 @@ impl<P: Host> Layer<'_, P> {
                 return Choice::Send(target.clone());
             };
             let outlet = self.mail.outlet(who, is_private, now, cx.config());
-            let is_free =
-                stream.has_room() && !outlet.is_full && !outgoing.held.contains(&target.member);
+            let is_free = stream.has_room()
+                && !outlet.is_full
+                && !outgoing.held.contains(&target.member)
+                && !self.would_overtake(target.member, publish);
             if self.is_stalled(who, stream, outlet, cx) {
                 stalled = stalled.or(is_free.then_some(target));
                 continue;
@@ -310,6 +319,15 @@ impl<P: Host> Layer<'_, P> {
             _ if publish.skips_full && !may_wait => Choice::Skip,
             _ => Choice::Wait,
         }
+    }
+
+    /// Returns whether earlier batches of a stream wait in the other lane, plain or private. The
+    /// subscriber would discard those that were overtaken.
+    fn would_overtake(&self, member: Member, publish: &Publish) -> bool {
+        self.state.outgoing.streams.get(&member).is_some_and(|it| {
+            it.is_private != publish.draft.is_private
+                && self.mail.has_queued_batches(member.0, it.is_private)
+        })
     }
 
     /// Returns whether a probe has timed out. It is not late while the batches before it arrive.

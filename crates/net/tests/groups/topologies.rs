@@ -186,3 +186,24 @@ fn a_remote_newcomer_and_its_new_name_reach_a_lan_that_has_just_changed() {
     let people = world.run(home[0].people()).unwrap().unwrap();
     assert!(people.iter().any(|it| it.card.name == "renamed"));
 }
+
+#[test]
+fn gateways_take_over_within_four_minutes_from_a_link_that_fails_silently() {
+    let mut world = world(1);
+    let [alice, bob, _] = ["alice", "bob", "carol"].map(|name| member(&mut world, name, LAN));
+    let news = world.run(bob.subscribe("news")).unwrap().unwrap();
+    world.run_for(SECOND * 10);
+    world.cut("alice", "bob");
+    let mut texts = Vec::new();
+    for second in (0..400).step_by(10) {
+        let mut publication = Publication::new("news", second.to_string());
+        if second % 20 == 0 {
+            publication = publication.transient();
+        }
+        world.run(alice.publish_with(publication)).unwrap().unwrap();
+        world.run_for(SECOND * 10);
+        texts.extend(read(&mut world, &news));
+    }
+    let expected = Vec::from_iter((250..400).step_by(10).map(|it| it.to_string()));
+    assert!(texts.ends_with(&expected), "{texts:?}");
+}

@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::future::Either;
 use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicErrorKind};
-use peerglass_net::{Message, Trouble};
+use peerglass_net::{About, Message, Tier, Trouble, World};
 use test_support::sized;
 
 use super::{SECOND, Scene, durable, member};
@@ -322,4 +322,38 @@ fn a_lost_probe_costs_no_later_publication() {
     scene.world.partition(&["bob"], SECOND);
     assert!(scene.stream(1, |it| numbered("t", it), [&all])[0].is_empty());
     assert_eq!(scene.stream(1, |it| numbered("t", it), [&all]), [[0]]);
+}
+
+#[test]
+fn drain_reports_those_that_a_silent_subscriber_has_not_confirmed() {
+    let mut scene = Scene::new(1);
+    let _bob = scene.subscriber("bob", "t");
+    scene.world.run_for(SECOND);
+    scene.world.crash("bob");
+    let publisher = scene.publisher.clone();
+    for _ in 0..5 {
+        let publication = Publication::new("t", "text").transient();
+        scene.run(publisher.publish_with(publication)).unwrap();
+    }
+    let drained = scene.run(publisher.drain()).unwrap();
+    assert_eq!(drained.missed().values().sum::<u64>(), 5, "{drained:?}");
+}
+
+#[test]
+fn a_plain_one_does_not_overtake_a_private_one_on_the_same_path() {
+    let tor = About {
+        is_private: true,
+        typical: SECOND / 5,
+        ..About::new("tor", Tier::Relayed)
+    };
+    let mut world = World::with_carriers(1, vec![tor]);
+    let publisher = world.open("publisher");
+    let mut scene = Scene { world, publisher };
+    let (_bob, all) = scene.subscriber("bob", ">");
+    let (long, publisher) = ("x".repeat(200_000), scene.publisher.clone());
+    for message in [Message::from(long.clone()).private(), "y".into()] {
+        let publication = Publication::new("t", message).transient();
+        scene.run(publisher.publish_with(publication)).unwrap();
+    }
+    assert!(scene.read(&all) == long + "y");
 }

@@ -106,6 +106,7 @@ impl Offers {
         let signal = Signal::of(want);
         if let Signal::UploadTime(time) = signal {
             member.upload_time = Some(time);
+            self.uplink.has_slow_member |= self.uplink.finds_slow(time);
         }
         if want.cancel && signal != Signal::Received {
             self.uplink.on_cancel();
@@ -117,11 +118,8 @@ impl Offers {
         }
     }
 
-    /// Returns whether `member` uploads at less than half our rate. It is not compared with other
-    /// members, so that one that lies cannot make the others look slow.
     pub(super) fn is_slow(&self, member: &Member) -> bool {
-        (member.upload_time.zip(self.uplink.upload_time()))
-            .is_some_and(|(its, ours)| its > 2 * ours)
+        (member.upload_time).is_some_and(|time| self.uplink.finds_slow(time))
     }
 
     pub(super) fn has_any(&self, peer: Peer) -> bool {

@@ -52,6 +52,8 @@ pub(super) struct Uplink {
     lead: u8,
     /// Whether this peer fetches nothing itself.
     pub(super) is_seeder: bool,
+    /// Whether a member has reported a slow uplink.
+    pub(super) has_slow_member: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,6 +79,7 @@ impl Default for Uplink {
             measured: None,
             lead: 0,
             is_seeder: false,
+            has_slow_member: false,
         }
     }
 }
@@ -149,27 +152,33 @@ impl Uplink {
 
     /// Returns how long after an offer of `bytes` the next may follow.
     pub(super) fn spacing(&self, bytes: u64) -> Duration {
-        let paced = |it: Measured| span(bytes, (self.boost() * it.gain * it.rate as f64) as u64);
+        let boost = if self.is_boosted() { 2.0 } else { 1.0 };
+        let paced = |it: Measured| span(bytes, (boost * it.gain * it.rate as f64) as u64);
         self.measured.map_or(self.timeout, paced)
     }
 
-    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast. The boost
-    /// counts twice, because acknowledgements wait behind the uploads of slow members.
+    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast. The
+    /// acknowledgements of slow members wait behind their uploads, which keeps offers open longer.
     pub(super) fn limit(&self) -> u64 {
-        let boost = self.boost() * self.boost();
-        let uploads = self.measured.map_or(0.0, |it| 2.0 * boost * it.uploads);
+        let factor = match (self.is_boosted(), self.has_slow_member) {
+            (false, _) => 2.0,
+            (true, false) => 4.0,
+            (true, true) => 8.0,
+        };
+        let uploads = self.measured.map_or(0.0, |it| factor * it.uploads);
         ((1.0 + uploads) * SLOT as f64) as u64
     }
 
-    /// Returns a factor on the pace, for a seeder's startup and for a swarm whose members hardly
-    /// pass blocks on. There, finishing a block early gains nothing, and only a full uplink counts.
-    fn boost(&self) -> f64 {
-        let is_starting = self.is_seeder && self.measured.is_some_and(|it| it.is_growing);
-        if is_starting || self.lead >= LEAD {
-            2.0
-        } else {
-            1.0
-        }
+    /// Returns whether the pace is doubled: in a seeder's startup, and if members hardly pass
+    /// blocks on. Finishing a block early then gains nothing, and only a full uplink counts.
+    fn is_boosted(&self) -> bool {
+        self.lead >= LEAD || self.is_seeder && self.measured.is_some_and(|it| it.is_growing)
+    }
+
+    /// Returns whether a member with this upload time has less than half our rate. It is not
+    /// compared with other members, so that one that lies cannot make the others look slow.
+    pub(super) fn finds_slow(&self, upload_time: Duration) -> bool {
+        (self.upload_time()).is_some_and(|ours| upload_time > 2 * ours)
     }
 
     /// Returns how long a [`SLOT`] takes on the uplink. On a slow one, the first offers time out

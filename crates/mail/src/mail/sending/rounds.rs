@@ -146,6 +146,11 @@ impl Mail {
         outlet
     }
 
+    pub(crate) fn has_queued_batches(&self, to: Public, is_private: bool) -> bool {
+        let person = self.people.get(to);
+        person.is_some_and(|it| !it.lanes[usize::from(is_private)].queue.is_empty())
+    }
+
     /// Returns whether transient publications wait in a lane.
     pub(crate) fn has_queued_publications(&self) -> bool {
         let lanes = self.people.known.values().flat_map(|it| &it.lanes);
