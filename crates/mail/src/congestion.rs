@@ -309,7 +309,7 @@ mod tests {
                 congestion.send(4 * UNIT, limits, now);
                 congestion.mark(0, end, Some(now), false);
             }
-            now = now + Duration::from_millis(100);
+            now += Duration::from_millis(100);
             for end in ends {
                 congestion.acknowledge(0, |unit| unit <= end && !lost.contains(&unit), now);
             }

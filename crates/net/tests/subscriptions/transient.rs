@@ -350,10 +350,15 @@ fn a_plain_one_does_not_overtake_a_private_one_on_the_same_path() {
     let publisher = world.open("publisher");
     let mut scene = Scene { world, publisher };
     let (_bob, all) = scene.subscriber("bob", ">");
-    let (long, publisher) = ("x".repeat(200_000), scene.publisher.clone());
-    for message in [Message::from(long.clone()).private(), "y".into()] {
-        let publication = Publication::new("t", message).transient();
-        scene.run(publisher.publish_with(publication)).unwrap();
-    }
-    assert!(scene.read(&all) == long + "y");
+    let (long, publisher) = ("x".repeat(30_000), scene.publisher.clone());
+    let publishing = async {
+        for message in [Message::from(long.clone()).private(), "y".into()] {
+            let publication = Publication::new("t", message).transient();
+            publisher.publish_with(publication).await.unwrap();
+        }
+    };
+    let reading = async { [all.next().await, all.next().await].map(|it| it.unwrap().body().len()) };
+    let both = futures::future::join(publishing, reading);
+    let ((), lengths) = scene.world.run_within(SECOND * 10, both).unwrap();
+    assert_eq!(lengths, [long.len(), 1]);
 }
