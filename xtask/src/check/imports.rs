@@ -44,7 +44,7 @@ const CYCLES: &[(&str, usize)] = &[
     ("crates/lab/src/files/mod.rs", 78),
     ("crates/maelstrom/src/workloads/mod.rs", 31),
     ("crates/mail/src/mail.rs", 18),
-    ("crates/mail/src/subscriptions.rs", 11),
+    ("crates/mail/src/subscriptions.rs", 10),
     ("crates/mesh/src/sessions.rs", 13),
     ("crates/mesh/src/wire.rs", 10),
     ("crates/net/src/carriers.rs", 38),
