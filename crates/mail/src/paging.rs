@@ -4,7 +4,7 @@
 //! out* the bodies, and each is then read again whenever it is used. That changes no behaviour, so
 //! the simulator, which never does it, runs the same protocol.
 //!
-//! A start does not load a backlog either: [`Backlog`] visits its rows one at a time.
+//! A start does not load a backlog either: `Backlog` visits its rows one at a time.
 
 use core::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
