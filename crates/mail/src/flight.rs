@@ -20,8 +20,8 @@ pub(crate) const LARGE: usize = 16 << 10;
 pub(crate) const FIRST: usize = 32;
 /// This many frames ask if no later round can make up for a lost answer.
 pub(crate) const ASKING: usize = 3;
-/// What a frame counts in a window at least, as bytes and as a share of a full frame. The buffers of
-/// sockets and carriers also limit the number of frames.
+/// What a frame counts in a window at least, as bytes and as a share of a full frame. The buffers
+/// of sockets and carriers also limit the number of frames.
 const MIN_COST: (usize, usize) = (UNIT / 2, 24);
 
 /// How long the end of a round may come after what stood before it.
@@ -66,7 +66,7 @@ pub(crate) struct Flight {
     sealed: Bytes,
     /// Its number on the wire.
     pub(crate) parcel: u64,
-    /// The units that are not confirmed, in the order of sending. The first `outstanding` have left.
+    /// The units that are unconfirmed, in the order of sending. The first `outstanding` have left.
     missing: VecDeque<u32>,
     outstanding: usize,
     /// The first unit that has never left.

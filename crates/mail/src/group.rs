@@ -1,9 +1,8 @@
 //! Groups: closed networks whose members share one secret.
 //!
-//! | frame | in a group |
-//! |---|---|
-//! | `PART` | the secret is a pre-shared key of the [handshake](crate::seal), so only members can write or read a parcel |
-//! | `HERE` | encrypted under the secret, so only members see cards; a plain one is ignored |
+//! * The secret is a pre-shared key of the [handshake](crate::seal), so only members can write or
+//!   read a parcel.
+//! * Announcements are encrypted under it, so only members see cards. A plain one is ignored.
 //!
 //! Every card that arrives is therefore a member's, and its owner becomes a contact.
 //!

@@ -22,8 +22,8 @@ pub trait Rows: Send + Sync {
     /// any further save or output.
     fn read(&self, name: &Name, extract: &dyn Fn(&[u8]) -> Option<Bytes>) -> Option<Bytes>;
 
-    /// Visits the rows with this label in the order of their numbers. `visit` must not read another.
-    /// A failure stops the peer, as in [`Self::read`].
+    /// Visits the rows with this label in the order of their numbers. `visit` must not read
+    /// another. A failure stops the peer, as in [`Self::read`].
     fn scan(&self, label: &str, visit: &mut dyn FnMut(u64, &[u8]));
 }
 

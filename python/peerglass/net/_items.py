@@ -207,7 +207,10 @@ class Drained:
     """The result of `Net.drain`."""
 
     missed: dict[str, int]
-    """How many publications the peer has dropped since its start, by reason. Empty if none."""
+    """How many publications the peer has dropped since its start, by reason. Empty if none.
+
+    `unconfirmed` also has those that a silent subscriber may yet confirm, so it can fall.
+    """
 
 
 class Unanswered(PeerglassError):

@@ -1,6 +1,6 @@
 //! [`Account`]: the publications that were dropped, by cause.
 //!
-//! A publication is delivered, waits, or is counted here. Every count also reaches the application's
+//! A publication is delivered, waits, or is counted here. Each count also reaches the application's
 //! log: the first of a cause and topic at once, and the others as a sum at the next announcement or
 //! when the peer closes. A stream that loses thousands a second therefore logs two lines a minute.
 

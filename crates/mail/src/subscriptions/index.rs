@@ -27,7 +27,7 @@ pub(super) struct Pool {
     pub(super) is_worker: bool,
     pub(super) is_visitor: bool,
     pub(super) members: Vec<Member>,
-    /// The members of a group by their last turns, as far as [`Index::next_in_turn`] has seen those.
+    /// The members of a group by their last turns, as far as [`Index::next_in_turn`] has seen.
     order: BTreeSet<(Option<u64>, u64, Member)>,
 }
 

@@ -30,8 +30,8 @@ pub(super) struct Outflow {
     /// The end of what is sent, and whether the last of it was private.
     pub(super) sent: Position,
     pub(super) is_private: bool,
-    /// Whether the subscriber reports a reader that is behind. One up to 0.1.3 does not, so all that
-    /// it has not confirmed counts as unread.
+    /// Whether the subscriber reports a reader that is behind. One up to 0.1.3 does not, so all
+    /// that it has not confirmed counts as unread.
     pub(super) is_reported: bool,
     /// The bytes that a reader may be behind.
     pub(super) window: u64,

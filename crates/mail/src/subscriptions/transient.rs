@@ -321,11 +321,12 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Returns whether earlier batches of a stream wait in the other lane, plain or private. The
-    /// subscriber would discard those that were overtaken.
+    /// Returns whether earlier batches of a stream may wait in the other lane, plain or private.
+    /// The subscriber would discard those that were overtaken.
     fn would_overtake(&self, member: Member, publish: &Publish) -> bool {
         self.state.outgoing.streams.get(&member).is_some_and(|it| {
             it.is_private != publish.draft.is_private
+                && it.is_unsettled()
                 && self.mail.has_queued_batches(member.0, it.is_private)
         })
     }

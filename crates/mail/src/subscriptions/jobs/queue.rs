@@ -148,8 +148,8 @@ impl Queue {
         numbers
     }
 
-    /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the first
-    /// of the others expires.
+    /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the
+    /// first of the others expires.
     pub(super) fn take_expired(
         &mut self,
         date: Time,
