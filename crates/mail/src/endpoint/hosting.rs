@@ -106,18 +106,6 @@ impl dialling::Host for Endpoint {
     }
 }
 
-impl Host<Dialling> for Endpoint {
-    type Others<'a> = Layers<'a>;
-
-    fn carry_out(
-        layer: &mut Layer<'_, Dialling, Self>,
-        effects: Vec<Effect<Mail>>,
-        cx: &mut Cx<'_, Self>,
-    ) {
-        Stack::join(layer.mail, &mut layer.others).carry_out(effects, cx);
-    }
-}
-
 impl flow::Host for Endpoint {
     fn timer(timer: flow::Timer) -> Timer {
         Timer::Flow(timer)
@@ -140,11 +128,17 @@ impl flow::Host for Endpoint {
     }
 }
 
-impl Host<Flow> for Endpoint {
+/// The state of a layer that is not one of [`Layers`], and so borrows all of them.
+trait AboveLayers: Sized {}
+
+impl AboveLayers for Dialling {}
+impl AboveLayers for Flow {}
+
+impl<S: AboveLayers> Host<S> for Endpoint {
     type Others<'a> = Layers<'a>;
 
     fn carry_out(
-        layer: &mut Layer<'_, Flow, Self>,
+        layer: &mut Layer<'_, S, Self>,
         effects: Vec<Effect<Mail>>,
         cx: &mut Cx<'_, Self>,
     ) {
