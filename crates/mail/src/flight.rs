@@ -387,7 +387,7 @@ mod tests {
         assert!(!flight.has_unsent());
         assert_eq!(got(&mut flight, &[0xff; 6]), Some(26));
         let again = next(&mut flight, 99, 99);
-        assert_eq!(again, [(0, 40 * UNIT + 1)], "nobody has acknowledged it");
+        assert_eq!(again, [(0, 40 * UNIT + 1)], "it is unacknowledged");
     }
 
     #[test]

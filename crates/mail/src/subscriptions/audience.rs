@@ -222,7 +222,7 @@ impl<P: Host> Layer<'_, P> {
         members
     }
 
-    /// The members of a group share the id, so a repetition is recognised whoever is a member then.
+    /// The members of a group share the id, so a repetition is recognised after members change.
     fn id_of_copy(&self, who: Public, interest: &Interest, draft: &Draft) -> Option<Id> {
         let (key, topic) = (draft.key.as_ref()?.as_bytes(), draft.topic.as_bytes());
         let secret = self.mail.identity.secret().seed();

@@ -45,8 +45,8 @@ enum Source {
 }
 
 impl Mail {
-    /// Sends the control item of so many transient publications, after the earlier ones. False if
-    /// there is no path. `is_answered`: the receiver is later than 0.1.3.
+    /// Sends the control item of a batch of transient publications, after the earlier ones. False
+    /// if there is no path. `is_answered`: the receiver is later than 0.1.3.
     pub(crate) fn send_batch(
         &mut self,
         to: Public,
