@@ -16,6 +16,7 @@ use super::batch::Batch;
 use super::outflow::{Need, Outflow};
 use super::publishing::Target;
 use super::waiting::Call;
+use super::wire::of_peer;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::keys::Public;
 use crate::pipe::Outlet;
@@ -122,7 +123,7 @@ impl Outgoing {
 
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
-        for (_, stream) in self.streams.range_mut((who, 0)..=(who, u64::MAX)) {
+        for (_, stream) in self.streams.range_mut(of_peer(who)) {
             stream.revive();
         }
     }
@@ -395,11 +396,7 @@ impl<P: Host> Layer<'_, P> {
         // Without reports, the streams to one peer share what its path can take at once.
         let shares = match is_reported {
             true => 1,
-            false => outgoing
-                .streams
-                .range((who, 0)..=(who, u64::MAX))
-                .count()
-                .max(1),
+            false => outgoing.streams.range(of_peer(who)).count().max(1),
         };
         let stream = outgoing.streams.entry(target.member).or_default();
         if stream.edition != edition || stream.is_reported != is_reported {

@@ -13,6 +13,11 @@ pub(super) const OVERHEAD: usize = 16;
 /// A subscription and its peer. At a subscriber, the peer is a publisher.
 pub(super) type Member = (Public, u64);
 
+/// Returns the range of the subscriptions of one peer.
+pub(super) const fn of_peer(who: Public) -> core::ops::RangeInclusive<Member> {
+    (who, 0)..=(who, u64::MAX)
+}
+
 /// Orders the lists of one peer: the edition of its card, which grows with each start and after a
 /// restored backup, and the number of changes since its start.
 pub(super) type Version = (u64, u64);

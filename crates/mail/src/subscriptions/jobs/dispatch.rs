@@ -10,11 +10,11 @@ use peerglass_core::Cx;
 
 use super::job::{Lease, MAX_FAILURES};
 use super::queue::Class;
-use super::workers::{Held, of_peer};
+use super::workers::Held;
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::subscriptions::index::{Index, Pool};
-use crate::subscriptions::wire::{Interest, Member};
+use crate::subscriptions::wire::{Interest, Member, of_peer};
 use crate::subscriptions::{Host, Layer};
 use crate::talk::Draft;
 

@@ -7,7 +7,7 @@ use peerglass_core::Time;
 
 use crate::keys::Public;
 use crate::parcel::Id;
-use crate::subscriptions::wire::Member;
+use crate::subscriptions::wire::{Member, of_peer};
 
 /// The number of jobs that a free worker holds, and its last turn. The lowest gets the next job.
 pub(super) type Rank = (usize, Option<u64>, Member);
@@ -75,11 +75,6 @@ impl Worker {
     pub(super) fn is_silent(&self, now: Time) -> bool {
         self.silence.is_some_and(|it| it.silent_at <= now)
     }
-}
-
-/// Returns the range of the subscriptions of one peer.
-pub(super) const fn of_peer(who: Public) -> core::ops::RangeInclusive<Member> {
-    (who, 0)..=(who, u64::MAX)
 }
 
 impl Workers {
