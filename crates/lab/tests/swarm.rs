@@ -347,26 +347,37 @@ fn pauses_and_slow_drivers_make_no_honest_peer_an_offender() {
 
 #[test]
 fn a_swarm_of_slow_receivers_is_about_as_fast_as_the_sender_alone() {
-    let slow_uplinks = Swarm::of(4).with("1..5", -1.0, &throttle(0.5));
-    let slow_downlinks = Swarm {
-        down: 20.0,
-        ..Swarm::of(4).with("0..1", -1.0, &throttle(100.0))
-    };
-    for (swarm, most) in [(slow_uplinks, 1.02), (slow_downlinks, 1.15)] {
+    // The receivers, MiB, the sender's uplink, their downlinks and uplinks, and the highest ratio.
+    let cases = [
+        (4, 32.0, 20.0, 1000.0, 0.5, 1.02),
+        (4, 32.0, 100.0, 20.0, 20.0, 1.08),
+        (8, 16.0, 100.0, 10.0, 10.0, 1.08),
+        (12, 16.0, 100.0, 5.0, 1.0, 1.15),
+        (6, 16.0, 50.0, 10.0, 2.0, 1.02),
+        (8, 8.0, 20.0, 16.0, 1.0, 1.0),
+        // The first uploads delay the acknowledgements of downloads that the sender could fill.
+        (8, 16.0, 100.0, 10.0, 1.0, 1.25),
+        (4, 48.0, 1000.0, 50.0, 10.0, 1.3),
+    ];
+    for (receivers, mib, sender, down, up, most) in cases {
         for round_trip_ms in [1.0, 50.0] {
+            let swarm = Swarm {
+                mib,
+                up: sender,
+                down,
+                round_trip_ms,
+                // Up to two of 16 blocks are asked of members that are too slow to deliver them.
+                most_duplicates: if (down, up) == (10.0, 1.0) { 0.13 } else { 0.1 },
+                ..Swarm::of(receivers)
+            };
+            let swarm = swarm.with(&format!("1..{}", receivers + 1), -1.0, &throttle(up));
             let [together, alone] = [true, false].map(|meet| {
-                let swarm = Swarm {
-                    meet,
-                    round_trip_ms,
-                    ..swarm.clone()
-                };
-                swarm.run(1)
+                let swarm = swarm.clone();
+                Swarm { meet, ..swarm }.run(1)
             });
-            assert_eq!((together.whole, alone.whole), (4, 4));
-            assert!(
-                together.longest < most * alone.longest,
-                "{together:?} {alone:?}"
-            );
+            assert_eq!((together.whole, alone.whole), (receivers, receivers));
+            let ratio = together.longest / alone.longest;
+            assert!(ratio < most, "{ratio}: {swarm:?}");
         }
     }
 }

@@ -128,6 +128,12 @@ impl Link {
         self.asks.iter()
     }
 
+    /// Returns since when the outstanding block `cid` has not waited behind an earlier one.
+    pub(crate) fn turn_of(&self, cid: &Cid) -> Option<Time> {
+        let ask = self.asks.iter().find(|ask| ask.cid == *cid)?;
+        Some(ask.at.max(self.gave))
+    }
+
     /// Bytes per second, once it is measured.
     pub(crate) fn rate(&self) -> Option<u64> {
         self.partial.map(|it| it.rate).or(self.pace.rate())

@@ -33,7 +33,7 @@ pub(crate) struct Session {
     pub(crate) skips: bool,
     /// Whether it has returned to blocks that it skipped.
     pub(crate) has_resumed: bool,
-    /// The time from asking for a leaf to its arrival, as the faster sources take it.
+    /// The time of a leaf without its wait behind others, as the faster sources take it.
     leaf_time: Option<Duration>,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
@@ -160,7 +160,7 @@ impl Session {
         self.progress = now;
     }
 
-    /// A leaf came that was asked for `took` ago.
+    /// A leaf came whose turn began `took` ago.
     pub(crate) fn time_leaf(&mut self, took: Duration) {
         let mean = |old: Duration| (3 * old + took.min(old * 3 / 2)) / 4;
         self.leaf_time = Some(self.leaf_time.map_or(took, mean));

@@ -8,7 +8,7 @@ use peerglass_core::Peer;
 use peerglass_store::Cid;
 
 use super::{Client, Env};
-use crate::link::{Link, Usual};
+use crate::link::Usual;
 use crate::schedule::NextOffer;
 use crate::session::Session;
 use crate::source::{Blocks, Role, Source, State};
@@ -108,11 +108,10 @@ impl Client {
         if self.members(want).any(|it| it.peer == from) {
             env.out.cancel_with(from, cid, Signal::Received);
         }
-        let mut asks = self.links.get(&from).into_iter().flat_map(Link::asks);
-        if let Some(ask) = asks.find(|ask| ask.cid == cid)
+        if let Some(began) = self.links.get(&from).and_then(|link| link.turn_of(&cid))
             && let Some(session) = self.sessions.get_mut(&want.fetches[0])
         {
-            session.time_leaf(env.cx.now().since(ask.at));
+            session.time_leaf(env.cx.now().since(began));
         }
     }
 

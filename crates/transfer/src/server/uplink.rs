@@ -11,6 +11,10 @@
 //!
 //! A seeder doubles its pace while that raises the rate, as in BBR's startup. Members do not: each
 //! would begin with overlapping uploads, just when the first blocks have to spread.
+//!
+//! Members' uploads to each other also slow a seeder's, which looks like a full uplink. A seeder
+//! whose uploads together are much faster than any single one therefore raises its gain: one more
+//! at once delays the others little, but too few leave the receivers waiting.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -38,6 +42,9 @@ const LIFETIME: u32 = 16;
 const LEAD: u8 = 2;
 /// A seeder's startup lasts while its rate grows by this factor.
 const GROWTH: f64 = 1.25;
+/// The factor on a seeder's gain once its rate exceeds that of any single upload by `OVERLAP`.
+const OVERLAP_GAIN: f64 = 3.0;
+const OVERLAP: f64 = 1.5;
 
 #[derive(Clone, Debug)]
 pub(super) struct Uplink {
@@ -128,6 +135,9 @@ impl Uplink {
         // A far receiver takes round trips to reach its full rate, which is then measured too low.
         let far = round_trips.div_duration_f64(round_trips + on_link);
         it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + far;
+        if self.is_seeder && it.rate as f64 > OVERLAP * it.single_rate as f64 {
+            it.gain *= OVERLAP_GAIN;
+        }
         it.uploads = (round_trips + alone).div_duration_f64(on_link);
         self.measured = Some(it);
         // The time that a few small blocks suggest for a slot is far too long.
