@@ -100,13 +100,14 @@ def test_an_undecided_hidden_test_tells_the_cause(
     assert advice in outcome.for_student() and "p0" not in outcome.for_student()
 
 
-def test_the_state_limit_and_a_timeout_replace_the_lesson(tmp_path: Path) -> None:
+@pytest.mark.parametrize("message", ["found", "f'one peer: {found}'"])
+def test_the_state_limit_and_a_timeout_replace_the_lesson(tmp_path: Path, message: str) -> None:
     folder = layout.new(tmp_path / "blank")
     (folder / "test_open.py").write_text(
         "import peerglass as pg, solution\n"
         "def test_it():\n"
         "    found = pg.Scenario(solution.Echo, peers=2, asks=pg.ask(0, 1)).check(states=1)\n"
-        "    assert not found, found\n"
+        f"    assert not found, {message}\n"
     )
     (folder / "hidden/reference.py").unlink()
     limit = graded(warm(folder), tmp_path, ECHO.format("pass")).says

@@ -11,13 +11,17 @@ from types import FrameType
 from typing import Any
 
 from peerglass._native import PeerglassError
-from peerglass.assignment._limits import too_large
+from peerglass.assignment._limits import OVERWORKED, TIMED_OUT, too_large
+from peerglass.found import Found
 
 EXPLANATION = "__peerglass_explanation__"
 """The attribute of an exception that holds what the solution's process said about it."""
 
 _BARE = "assertion failed: "
 """How the explanation of an `assert` without a message begins."""
+
+_INCOMPLETE, _STATE_LIMIT = "the search is undecided", "the search reached its state limit"
+"""The line that is put before the report of such a search, whose own wording may change."""
 
 Namespace = dict[str, Any]
 """The globals of a solution. They identify its frames, in a file and in a notebook alike."""
@@ -59,7 +63,7 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, s
     elif _where(traceback.walk_tb(why.__traceback__), solution):
         says = of_solution(why, solution)
     elif isinstance(why, AssertionError):
-        says = str(why) or f"{_BARE}{line.removeprefix('assert ')}"
+        says = _about_search(why) + (str(why) or f"{_BARE}{line.removeprefix('assert ')}")
     elif isinstance(why, PeerglassError | ImportError):
         says = str(why).removesuffix(" (unknown location)")
     else:
@@ -69,10 +73,21 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, s
     return says + notes, f"{type(why).__name__} in {place}"
 
 
+def _about_search(why: AssertionError) -> str:
+    """Returns a first line if the message is the report of a search that decided nothing."""
+    frames = [frame for frame, _ in traceback.walk_tb(why.__traceback__)]
+    # A test may have formatted the report into its message.
+    for found in (*why.args, *(it for frame in frames[-1:] for it in frame.f_locals.values())):
+        if type(found) is not Found or found.broken is not None or found.reached:
+            continue
+        if found and str(found) in str(why):
+            return f"{_STATE_LIMIT if '`states`' in ''.join(found.gaps) else _INCOMPLETE}\n"
+    return ""
+
+
 def is_bare(says: str) -> bool:
     """Returns whether a test or a law failed at an `assert` without a message."""
-    first = says.partition("\n")[0]
-    return first.startswith(_BARE) or first.endswith("an assertion failed")
+    return says.startswith(_BARE) or "an assertion failed\n" in f"{says}\n"
 
 
 def with_values(bare: str, rewritten: str) -> str:
@@ -93,16 +108,16 @@ def undecided(says: str) -> str | None:
     The texts are fixed, because `says` may hold the inputs of a hidden test.
     """
     first = says.partition("\n")[0]
-    if first.startswith("timed out after"):
+    if first.startswith(TIMED_OUT):
         return "The test ran out of time. Look for an endless loop, or a handler that waits."
-    if first.startswith("too much work"):
+    if first.startswith(OVERWORKED):
         return (
             "The test needed too many handler calls. Look for messages or timers that never stop. "
             + _FEWER_STATES
         )
-    if first.startswith("no violation found"):
-        if "raise `states`" in says:
-            return f"The model checker reached its state limit. {_FEWER_STATES}"
+    if first == _STATE_LIMIT:
+        return f"The model checker reached its state limit. {_FEWER_STATES}"
+    if first == _INCOMPLETE:
         return (
             "The model checker could not cover every run. Keep all state in `self`, iterate over "
             "sets with `sorted`, use no clock and no random values (`cx.now`, `cx.random`, `time`, "

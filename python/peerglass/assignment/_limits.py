@@ -44,6 +44,9 @@ MEMORY = 4 << 30
 FILE_SIZE = 256 << 20
 """Maximum bytes in a file that a solution writes, its printed output included."""
 
+TIMED_OUT, OVERWORKED = "timed out", "too much work"
+"""How the explanations of these limits begin. Only the text leaves a solution's process."""
+
 Expire = Callable[[str, FrameType | None], None]
 """Gets the explanation of an exceeded limit, and the frame that was running."""
 
@@ -54,7 +57,7 @@ Check = Callable[[], str]
 
 def too_long(seconds: int) -> str:
     """Explains that time is up."""
-    return f"timed out after {seconds} s"
+    return f"{TIMED_OUT} after {seconds} s"
 
 
 def too_large() -> str:
@@ -65,7 +68,7 @@ def too_large() -> str:
 def counted(calls: int) -> Check:
     """Returns a check that at most `calls` more handler calls are made."""
     most = _native.work()[0] + calls
-    says = f"too much work: the test needed more than {calls:,} handler calls"
+    says = f"{OVERWORKED}: the test needed more than {calls:,} handler calls"
     return lambda: says if _native.work()[0] > most else ""
 
 
