@@ -18,8 +18,8 @@ def test_lost_messages_are_sent_again() -> None:
 ```
 
 `python -m peerglass assignment` creates, verifies and grades assignments, and packages them for
-students, Gradescope and nbgrader. See docs/assignments.md. The module
-`peerglass.assignment.attempt` isolates a solution from the tests.
+students, Gradescope and nbgrader. It also grades the downloads of Canvas and Moodle. See
+docs/assignments.md. The module `peerglass.assignment.attempt` isolates a solution from the tests.
 """
 
 from peerglass.assignment._safety import safety

@@ -1,71 +1,126 @@
-"""Grades a folder of submissions into a CSV file, with a row for each student."""
+"""Grades a class: a row for each student, and the grades that Canvas or Moodle imports."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 from peerglass import _native
 from peerglass._native import PeerglassError
-from peerglass.assignment import reports
+from peerglass.assignment import _choice, reports
+from peerglass.assignment._download import MOODLE, Author, Submission
 from peerglass.assignment._failure import printable
-from peerglass.assignment._files import STARTER
-from peerglass.assignment.task import BROKEN, Task
+from peerglass.assignment._roster import Match, Roster
+from peerglass.assignment._spreadsheet import number
+from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task
 
 Row = dict[str, str | float]
 
 _FIRST = ("student", "score", "max_score", "note")
 
 
-def submissions(folder: Path) -> list[Path]:
-    """Returns the entries of `folder`, without those that a file manager or Python has added."""
-    try:
-        entries = sorted(folder.iterdir())
-    except OSError as why:
-        raise PeerglassError(f"cannot list the submissions in {folder}: {why.strerror}") from why
-    is_added = ("__MACOSX", "__pycache__", "Thumbs.db", "desktop.ini").__contains__
-    entries = [it for it in entries if not (it.name.startswith(".") or is_added(it.name))]
-    if not entries:
-        raise PeerglassError(f"{folder} is empty: add NAME.py or NAME/{STARTER} for each student")
-    return entries
+class Gradebook:
+    """The submissions of a class, and their results so far."""
 
+    def __init__(self, task: Task, submissions: list[Submission], roster: Roster | None) -> None:
+        self.rows: list[Row] = []
+        self.grades: dict[str, float] = {}
+        """The grades to import, by the students' numbers in the roster."""
+        self._task, self._submissions, self._roster = task, submissions, roster
+        self._matches = [roster.match(it) if roster else Match([]) for it in submissions]
+        self._authors = Counter(submission[0].author for submission in submissions)
+        self._matched = Counter(it.number for match in self._matches for it in match.students)
+        self._first_with_id: dict[str, Author] = {}
+        if roster and not self._matched:
+            raise PeerglassError(
+                f"no submission, such as {printable(submissions[0][0].name)}, is from a student in "
+                f"the roster of {roster.system}: pass the roster of this course and assignment"
+            )
 
-def grade(task: Task, entries: Sequence[Path]) -> Iterator[Row]:
-    """Grades each entry in turn. One that cannot be graded gets no points, and a note."""
-    most = sum(test.points for test in task.tests())
-    students = [entry.name if entry.is_dir() else entry.stem for entry in entries]
-    for student, entry in zip(students, entries, strict=True):
-        row: Row = {"student": printable(student), "score": 0, "max_score": most, "note": ""}
+    def grade(self) -> Iterator[Row]:
+        """Adds and yields the row of each submission, and then those of students without one."""
+        for submission, match in zip(self._submissions, self._matches, strict=True):
+            yield self._graded(submission, match)
+        for student in self._roster.students.values() if self._roster else ():
+            if student.number not in self._matched:
+                yield self._add(f"{student.name} ({student.number})", ["No submission."])
+
+    def _graded(self, submission: Submission, match: Match) -> Row:
+        """A submission that cannot be graded gets no points, and a note."""
+        author = submission[0].author
+        task = self._task_for(author, match)
         try:
-            own = task._for_student(student)
-            outcomes = own.grade(_solution(entry))
+            with _choice.solution(submission, task.folder) as choice:
+                outcomes = task.grade(choice.file)
         except (PeerglassError, OSError) as why:
-            yield row | {"note": printable(str(why))}
-            continue
-        task.is_exposed |= own.is_exposed
-        broken = [it.test.name for it in outcomes if it.status == BROKEN]
-        notes = [f"The reference solution fails {name} too." for name in broken]
-        if students.count(student) > 1:
-            notes.append(f"{printable(entry.name)} is one of several entries of this student.")
-        if len({it.says for it in outcomes}) == 1:
-            # All tests fail alike if the file cannot be imported.
-            notes += outcomes[0].says.splitlines()[-1:]
-        note = " ".join(filter(None, [*notes, reports._cap_note(outcomes)]))
-        scores = {outcome.test.name: outcome.score for outcome in outcomes}
-        yield row | {"score": reports.score(outcomes), "note": note} | scores
+            return self._add(submission[0].label, [str(why)])
+        self._task.is_exposed |= task.is_exposed
+        notes = [*choice.notes, *_about_tests(outcomes), *self._about_ids(author, match, outcomes)]
+        if self._authors[author] > 1:
+            notes.append(f"{choice.entry.name} is one of several entries of this student.")
+        notes += self._enter(match, outcomes)
+        return self._add(choice.entry.label, notes, outcomes)
+
+    def _task_for(self, author: Author, match: Match) -> Task:
+        """Returns the task with what is known about the student's ID for `own_seed`."""
+        if not author.system and "@" in author.name:
+            return self._task._for_student(author.name, None)
+        emails = [student.email for student in match.students if not match.is_group]
+        name = None if author.system else author.name
+        return self._task._for_student(None, next(filter(None, emails), name))
+
+    def _about_ids(self, author: Author, match: Match, outcomes: list[Outcome]) -> Iterator[str]:
+        failed = {pair for it in outcomes if it.status != PASSED for pair in it.ids}
+        for given, used in sorted(failed):
+            if given != used:
+                yield f"The solution gives the ID {given}, but was graded with {used}."
+        if match.is_group and author.system == MOODLE:
+            # Moodle may have a copy of the submission for each member.
+            return
+        for used in sorted({used for outcome in outcomes for _, used in outcome.ids}):
+            if (first := self._first_with_id.setdefault(used, author)) != author:
+                yield f"The solution of {first.name} has the ID {used} too."
+
+    def _enter(self, match: Match, outcomes: list[Outcome]) -> list[str]:
+        """Enters the score for the submission's students, and returns the notes about that."""
+        if not (roster := self._roster):
+            return []
+        if not match.students:
+            return ["Not imported: this matches no single student or group.", match.note]
+        notes, grade = [match.note], roster.scaled(reports.score(outcomes), reports.worth(outcomes))
+        for student in match.students:
+            is_repeated = self._matched[student.number] > 1
+            if why := "has several submissions" if is_repeated else roster.obstacle(student):
+                notes.append(f"Not imported: {student.name} {why}.")
+                continue
+            self.grades[student.number] = grade
+            if (before := roster.grade(student)) and number(before) != grade:
+                notes.append(f"The import replaces the grade {before} of {student.name}.")
+        return notes
+
+    def _add(self, student: str, notes: list[str], outcomes: Sequence[Outcome] = ()) -> Row:
+        tests = [outcome.test for outcome in outcomes] or self._task.tests()
+        row: Row = {
+            "student": printable(student),
+            "score": reports.score(outcomes),
+            "max_score": sum(test.points for test in tests),
+            "note": printable(" ".join(filter(None, notes))),
+        }
+        for outcome in outcomes:
+            # Open tests come first, so a hidden test of the same name gets its full id.
+            test = outcome.test
+            row[test.nodeid if test.name in row else test.name] = outcome.score
+        self.rows.append(row)
+        return row
 
 
-def _solution(entry: Path) -> Path:
-    if entry.is_symlink():
-        raise PeerglassError(f"{entry.name} is a link: submit the file itself")
-    if not entry.is_dir():
-        if entry.suffix != ".py":
-            raise PeerglassError(f"{entry.name} is no Python file: unpack it, or remove it")
-        return entry
-    found = sorted(entry.rglob(STARTER))
-    if len(found) != 1:
-        raise PeerglassError(f"{entry.name} needs one file named {STARTER}, and has {len(found)}")
-    return found[0]
+def _about_tests(outcomes: list[Outcome]) -> list[str]:
+    broken = [it.test.name for it in outcomes if it.status == BROKEN]
+    notes = [f"The reference solution fails {name} too." for name in broken]
+    if len({it.says for it in outcomes}) == 1:
+        # All tests fail alike if the file cannot be imported.
+        notes += outcomes[0].says.splitlines()[-1:]
+    return [*notes, reports._cap_note(outcomes)]
 
 
 def to_csv(rows: Sequence[Row]) -> str:

@@ -41,6 +41,8 @@ class Job:
     times: int
     explains: bool = False
     """Whether pytest rewrites assertions, so that they show their values."""
+    account: str | None = None
+    """A name that may be the student's ID."""
 
     @property
     def timeout(self) -> int:
@@ -61,6 +63,8 @@ class Result:
     tests: list[tuple[str, float, str]] = field(default_factory=list)
     cap: float | None = None
     """If the failure violates safety, the fraction of all points that the solution can earn."""
+    ids: list[tuple[str, str]] = field(default_factory=list)
+    """Each ID that the test gave to `own_seed`, with the one that was used."""
 
 
 class Verdict(NamedTuple):

@@ -27,7 +27,7 @@ from peerglass._native import PeerglassError
 from peerglass.assignment import _limits
 from peerglass.assignment._jobs import Job, Result
 from peerglass.assignment.attempt import attempt
-from peerglass.assignment.marks import STUDENT, TIMES
+from peerglass.assignment.marks import ACCOUNT, STUDENT, TIMES
 
 
 def run(job: Job, notebook: ModuleType | None = None) -> Result:
@@ -97,9 +97,10 @@ def environment(job: Job) -> Iterator[Path]:
         mock.patch("peerglass.show._shows_attributes", False),
     ):
         os.environ[TIMES] = str(job.times)
-        os.environ.pop(STUDENT, None)
-        if job.student:
-            os.environ[STUDENT] = job.student
+        for name, value in ((STUDENT, job.student), (ACCOUNT, job.account)):
+            os.environ.pop(name, None)
+            if value:
+                os.environ[name] = value
         yield scratch
 
 

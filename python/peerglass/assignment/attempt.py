@@ -25,7 +25,7 @@ from peerglass.assignment._client import Client
 from peerglass.assignment._failure import FatalError
 from peerglass.assignment._jobs import Job, Result
 from peerglass.assignment._session import Session
-from peerglass.assignment.marks import STUDENT, TIMES, times
+from peerglass.assignment.marks import ACCOUNT, STUDENT, TIMES, ids, times
 from peerglass.protocol import Protocol
 
 SHOWN = 2000
@@ -50,6 +50,7 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
     session, result = Session(folder, job.nodeid, job.explains), Result()
     namespace = vars(notebook) if notebook else {}
     _safety.caps.clear()
+    ids.clear()
 
     def expire(says: str, frame: FrameType | None) -> None:
         # Recorded first, because a test or a notebook's code may catch the exception.
@@ -74,6 +75,7 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
         session.failures, session.printed = [(says, says)], ""
         _safety.caps.clear()
     result.tests, result.has_passed = session.tests, not session.failures
+    result.ids = sorted(ids)
     if session.failures:
         result.says, result.key = session.failures[0]
         result.cap = min(_safety.caps, default=None)
@@ -156,7 +158,7 @@ def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen
     variables = {
         name: value
         for name, value in os.environ.items()
-        if name.startswith(_INHERITED) or name in (STUDENT, TIMES)
+        if name.startswith(_INHERITED) or name in (ACCOUNT, STUDENT, TIMES)
     }
     variables |= dict.fromkeys(("TMPDIR", "TMP"), str(home))
     variables["PYTHONIOENCODING"] = "utf-8:backslashreplace"

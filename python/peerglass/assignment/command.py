@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import json
 import sys
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,7 +14,19 @@ from typing import Any
 from peerglass import _platform, _saving
 from peerglass._native import PeerglassError
 from peerglass._platform import path_argument
-from peerglass.assignment import _files, _gradebook, _mutation, _notebook, layout, reports
+from peerglass.assignment import (
+    _archives,
+    _choice,
+    _download,
+    _files,
+    _gradebook,
+    _mutation,
+    _notebook,
+    _roster,
+    layout,
+    reports,
+)
+from peerglass.assignment._failure import printable
 from peerglass.assignment._files import STARTER
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task, submission
@@ -57,7 +71,10 @@ def add(commands: argparse._SubParsersAction[Any]) -> None:
 
     grade = verbs.add_parser("grade", help="run the assignment's tests against a solution")
     grade.add_argument(
-        "solution", type=path_argument, nargs="?", help="default: solution.py of the task"
+        "solution",
+        type=path_argument,
+        nargs="?",
+        help="default: solution.py of the task; may be a folder or zip",
     )
     grade.add_argument("--task", type=path_argument, default=Path(), help="default: this folder")
     grade.add_argument("--only", metavar="TEST", help="run only this test")
@@ -70,11 +87,23 @@ def add(commands: argparse._SubParsersAction[Any]) -> None:
     )
     grade.set_defaults(run=_grade)
 
-    book = verbs.add_parser("gradebook", help="grade a folder of submissions into a CSV file")
-    book.add_argument("folder", type=path_argument, help=f"has NAME.py or NAME/{STARTER} for each")
+    book = verbs.add_parser("gradebook", help="grade a class's submissions into a CSV file")
+    book.add_argument(
+        "folder",
+        type=path_argument,
+        help=f"a folder or zip: the download of Canvas or Moodle, or NAME.py or NAME/{STARTER} "
+        "for each student",
+    )
     book.add_argument("--task", type=path_argument, default=Path(), help="default: this folder")
     book.add_argument("-o", "--out", type=path_argument, help="default: FOLDER.csv")
-    book.set_defaults(run=_grade_folder)
+    book.add_argument(
+        "--roster",
+        type=path_argument,
+        help="Canvas's gradebook export or Moodle's grading worksheet; also writes "
+        "OUT-canvas.csv or OUT-moodle.csv, which the system imports",
+    )
+    book.add_argument("--column", help="the assignment's column, if the roster has several")
+    book.set_defaults(run=_grade_class)
 
 
 def _with_task(parser: argparse.ArgumentParser) -> None:
@@ -132,9 +161,9 @@ def _grade(args: argparse.Namespace) -> int:
     # Other errors may quote hidden files, so students are told only about their submission.
     for_student = None
     try:
-        solution = submission(args.solution or Task(args.task).folder / STARTER)
-        for_student = "The autograder has an error. Tell your teacher."
-        outcomes = _outcomes(args, solution)
+        with _solution(args) as solution:
+            for_student = "The autograder has an error. Tell your teacher."
+            outcomes = _outcomes(args, solution)
     except PeerglassError as why:
         if args.format == "gradescope":
             _write(reports.gradescope_error(for_student or str(why)), args)
@@ -143,23 +172,76 @@ def _grade(args: argparse.Namespace) -> int:
     return 0 if all(outcome.status == PASSED for outcome in outcomes) else 1
 
 
-def _grade_folder(args: argparse.Namespace) -> int:
-    task, rows = Task(args.task), []
-    out = args.out or Path(f"{args.folder.resolve()}.csv")
-    for path in (args.folder, out):
+@contextlib.contextmanager
+def _solution(args: argparse.Namespace) -> Iterator[Path]:
+    """Yields the file to grade. It is found in a folder or zip as `gradebook` finds it."""
+    path = args.solution or Task(args.task).folder / STARTER
+    if not (path.is_dir() or path.suffix.lower() == ".zip"):
+        yield submission(path)
+        return
+    own = _download.single(path if path.is_dir() else submission(path))
+    with _choice.solution(own, Task(args.task).folder) as choice:
+        for note in choice.notes:
+            _warn(note)
+        yield choice.file
+
+
+def _grade_class(args: argparse.Namespace) -> int:
+    task, roster = Task(args.task), None
+    if args.roster:
+        titles = [task.folder.name, *([task.title] if (task.folder / "README.md").exists() else [])]
+        roster = _roster.read(args.roster, args.column, titles)
+        if roster.warning:
+            _warn(roster.warning)
+    elif args.column:
+        raise PeerglassError("--column names a column of the roster: add --roster")
+    out, *upload = _outputs(args, task, roster)
+    with _archives.Reader() as reader:
+        others = [out, *upload, *([args.roster] if roster else [])]
+        submissions, stray = _download.read(args.folder, reader, others)
+        for name in stray:
+            _warn(f"skipped {printable(name)}: it names no student, and has no {STARTER}")
+        book = _gradebook.Gradebook(task, submissions, roster)
+        for row in book.grade():
+            # After each row, so that an interruption keeps the others.
+            # Excel needs the byte order mark.
+            _save(out, "\ufeff" + _gradebook.to_csv(book.rows))
+            if roster:
+                _save(upload[0], roster.to_csv(book.grades))
+            points = f"{row['score']:g} of {row['max_score']:g}"
+            _print(f"{row['student']}: {points} {row['note']}".rstrip())
+    _warn_if_exposed(task)
+    _print(f"wrote {out}")
+    if roster:
+        scale = f"scaled to {roster.maximum:g} points" if roster.maximum else "not scaled"
+        _print(
+            f"wrote {upload[0]}, to import into {roster.system}: {printable(roster.title)} for "
+            f"{len(book.grades)} of {len(roster.students)} students, {scale}"
+        )
+    return 0
+
+
+def _outputs(args: argparse.Namespace, task: Task, roster: _roster.Roster | None) -> list[Path]:
+    """Returns the path of the gradebook and, with a roster, that of the file to import."""
+    source = args.folder.resolve()
+    out = args.out or (source.with_suffix(".csv") if source.is_file() else Path(f"{source}.csv"))
+    outputs = [out]
+    if roster:
+        outputs.append(out.parent / f"{out.stem}-{roster.system.lower()}.csv")
+    for path in (args.folder, *outputs):
         if path.resolve().is_relative_to(task.folder):
             raise PeerglassError(
                 f"{path} is inside the task's folder, which students get: choose another place"
             )
-    entries = [it for it in _gradebook.submissions(args.folder) if it.resolve() != out.resolve()]
-    for row in _gradebook.grade(task, entries):
-        rows.append(row)
-        # After each row, so that an interruption keeps the others. Excel needs the byte order mark.
-        _saving.write(out, "\ufeff" + _gradebook.to_csv(rows))
-        _print(f"{row['student']}: {row['score']:g} of {row['max_score']:g} {row['note']}".rstrip())
-    _warn_if_exposed(task)
-    _print(f"wrote {out}")
-    return 0
+    for path in filter(Path.exists, outputs):
+        if any(it and it.exists() and path.samefile(it) for it in (args.folder, args.roster)):
+            raise PeerglassError(f"the results would overwrite {path}: choose another name with -o")
+    return outputs
+
+
+def _save(file: Path, text: str) -> None:
+    with _files.creating(file):
+        _saving.write(file, text)
 
 
 def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:

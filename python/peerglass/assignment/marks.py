@@ -52,6 +52,12 @@ def seeds(count: int) -> Iterator[int]:
 STUDENT = "PEERGLASS_STUDENT"
 """The variable in which the grader passes the student's ID."""
 
+ACCOUNT = "PEERGLASS_ACCOUNT"
+"""The variable for a name that may be the student's ID, such as that of the submitted file."""
+
+ids: set[tuple[str, str]] = set()
+"""Each ID that `own_seed` was given in this process, with the one that it used."""
+
 
 def own_seed(task: str, student: str) -> int:
     """Returns a per-student seed, for questions whose answer differs between students.
@@ -63,6 +69,10 @@ def own_seed(task: str, student: str) -> int:
     >>> own_seed("ping", "mia@example.org") == own_seed("ping", "tom@example.org")
     False
     """
-    who = os.environ.get(STUDENT, student).strip().lower()
+    account = os.environ.get(ACCOUNT, str(student))
+    # `ada.py` says nothing about the address of its author, nor an address about her number.
+    is_comparable = ("@" in account) == ("@" in str(student))
+    who = os.environ.get(STUDENT, account if is_comparable else student).strip().lower()
+    ids.add((str(student).strip().lower(), who))
     digest = hashlib.blake2b(f"{task}\0{who}".encode(), digest_size=4).digest()
     return int.from_bytes(digest)

@@ -68,6 +68,8 @@ class Outcome:
     """If the failure violates safety, the fraction of all points that the solution can earn."""
     command: str | None = GRADE
     """The command that grades the same solution again, if there is one."""
+    ids: tuple[tuple[str, str], ...] = ()
+    """Each ID that the test gave to `own_seed`, with the one that was used."""
 
     @property
     def name(self) -> str:
@@ -110,19 +112,20 @@ class Task:
         self.is_exposed = False
         """Whether a solution that was graded could have read the hidden files."""
         self._student = student or os.environ.get(marks.STUDENT)
+        self._account: str | None = None
         self._pool = Pool()
         self._tests: list[Test] = []
 
-    def _for_student(self, student: str) -> Task:
+    def _for_student(self, student: str | None, account: str | None) -> Task:
         """Returns the task with this student's questions. It shares the runner processes."""
         task = copy.copy(self)
-        task._student, task._tests = student, []
+        task._student, task._account, task._tests = student, account, []
         return task
 
     @property
     def title(self) -> str:
         """The first heading of its README.md."""
-        return _files.text(self.folder / "README.md").splitlines()[0].lstrip("# ").strip()
+        return _files.text(self.folder / "README.md").partition("\n")[0].lstrip("# ").strip()
 
     def tests(self) -> list[Test]:
         """Returns all tests that pytest collects in the folder, the open ones first."""
@@ -151,7 +154,8 @@ class Task:
     def job(self, solution: Path | None, test: Test | None, times: int | None = None) -> Job:
         """Returns the job that runs a test, on `times` as many seeds."""
         file, nodeid = str(solution) if solution else None, test.nodeid if test else None
-        return Job(str(self.folder), file, nodeid, self._student, times or marks.times())
+        times = times or marks.times()
+        return Job(str(self.folder), file, nodeid, self._student, times, account=self._account)
 
     def run(self, solution: Path, test: Test, times: int | None = None) -> Result:
         """Runs one test against a solution's file."""
@@ -200,13 +204,14 @@ class Task:
         return list(parallel(lambda test: self._outcome(test, *results[test]), tests, threads))
 
     def _outcome(self, test: Test, result: Result, seconds: float) -> Outcome:
+        ids = tuple((given, used) for given, used in result.ids)
         if result.has_passed:
-            return Outcome(test, PASSED, "", seconds)
+            return Outcome(test, PASSED, "", seconds, ids=ids)
         if (reference := self.folder / REFERENCE).is_file():
             expected = self.run(reference, test)
             if not expected.has_passed and expected.key == result.key:
                 return Outcome(test, BROKEN, expected.says, seconds)
-        return Outcome(test, FAILED, printable(result.says.strip()), seconds, result.cap)
+        return Outcome(test, FAILED, printable(result.says.strip()), seconds, result.cap, ids=ids)
 
 
 def _where(folder: Path) -> str:

@@ -1,0 +1,400 @@
+"""`gradebook` gives the marks of `grade`, and Canvas and Moodle accept the file that it writes."""
+
+from __future__ import annotations
+
+import csv
+import json
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from assignments import shipped, warm
+from classes import (
+    ENGLISH,
+    GERMAN,
+    ODD,
+    RIGHT,
+    TASK,
+    Files,
+    as_csv,
+    canvas_export,
+    canvas_import,
+    moodle_import,
+    moodle_worksheet,
+    written,
+    zipped,
+)
+from peerglass import PeerglassError, _command
+from peerglass.assignment import (
+    _archives,
+    _download,
+    _files,
+    _roster,
+    _spreadsheet,
+    layout,
+    own_seed,
+)
+from sizes import sampled, sized
+
+Command = Callable[..., str]
+Rows = list[list[object]]
+
+
+@pytest.fixture
+def assignment(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Command:
+    """Runs the command in this process, in a folder that has the assignment `task`."""
+    pool = warm(written(tmp_path / "task", TASK))._pool
+    monkeypatch.setattr("peerglass.assignment.task.Pool", lambda: pool)
+    monkeypatch.chdir(tmp_path)
+
+    def run(*words: str | Path, codes: tuple[int, ...] = (0,)) -> str:
+        task = [] if "--task" in words else ["--task", "task"]
+        monkeypatch.setattr("sys.argv", ["peerglass", "assignment", *map(str, words), *task])
+        code, printed = _command.main(), "".join(capsys.readouterr())
+        assert code in codes, printed
+        return printed
+
+    return run
+
+
+def gradebook(file: str = "class.csv") -> dict[str, dict[str, str]]:
+    with open(file, encoding="utf-8-sig", newline="") as opened:
+        return {row["student"]: row for row in csv.DictReader(opened)}
+
+
+SOLUTIONS = [(name, "reference") for name in layout.finished()] + [
+    (name, f"wrong/{wrong}")
+    for name in layout.finished()
+    for wrong in re.findall(
+        r"^\[(\w+)\]$", (_files.TASKS / name / "hidden/wrong.toml").read_text(), re.MULTILINE
+    )
+]
+
+
+@pytest.mark.untraced
+@pytest.mark.parametrize(
+    ("name", "solution"),
+    sized(
+        [("ping", "reference"), *sampled([it for it in SOLUTIONS if "blank" in it], 1)], SOLUTIONS
+    ),
+)
+def test_a_solution_gets_the_same_marks_from_grade_and_gradebook(
+    assignment: Command, name: str, solution: str
+) -> None:
+    task = shipped(name).folder
+    file = task / f"hidden/{solution}.py"
+    assignment("grade", file, "--task", task, "--format=json-report", "-o", "a.json", codes=(0, 1))
+    report = json.loads(Path("a.json").read_text())
+    source = file.read_bytes()
+    forms: list[Files] = [
+        {"ada.py": source},
+        {"lovelaceada_LATE_4711_90210_solution-1.py": source},
+        {"Ada Lovelace_17_assignsubmission_file/hw.zip": zipped({"hw/mine.py": source})},
+    ]
+    Path("class.zip").write_bytes(zipped(forms[SOLUTIONS.index((name, solution)) % 3]))
+    assignment("gradebook", "class.zip", "--task", task)
+    ((_, score, most, _, *tests),) = [row.values() for row in gradebook().values()]
+    assert float(score) == report["score"] and (score == most) == (solution == "reference")
+    assert [float(it) for it in tests] == [
+        it["user_properties"][1]["score"] for it in report["tests"]
+    ]
+
+
+def test_grade_finds_the_solution_in_a_folder_or_zip(assignment: Command) -> None:
+    written(Path(), {"ada/mine.py": RIGHT, "ben.zip": zipped({"a.py": ODD, "b.py": RIGHT})})
+    told = assignment("grade", "ada")
+    assert "3 of 3 points" in told and "Graded ada/mine.py" in told
+    assert "several files" in assignment("grade", "ben.zip", codes=(2,))
+
+
+QUESTION = """
+import solution
+from peerglass.assignment import own_seed
+
+def test_answer():
+    assert solution.ANSWER == own_seed("task", solution.STUDENT)
+"""
+
+
+def answer(student: str) -> str:
+    return f"STUDENT, ANSWER = {student!r}, {own_seed('task', student)}"
+
+
+def test_a_name_replaces_only_an_id_of_its_kind(assignment: Command) -> None:
+    written(Path("own"), {"test_open.py": QUESTION})
+    files = {
+        "ada.py": answer("ada@example.org"),
+        "ben.py": answer("ada@example.org"),
+        "cem@example.org.py": answer("dee@example.org"),
+        "s1.py": answer("S1"),
+        "s2.py": answer("s1"),
+    }
+    assignment("gradebook", written(Path("class"), files), "--task", "own")
+    assert [(row["score"], row["note"].rpartition("The ")[2]) for row in gradebook().values()] == [
+        ("1", ""),
+        ("1", "solution of ada has the ID ada@example.org too."),
+        ("0", "solution gives the ID dee@example.org, but was graded with cem@example.org."),
+        ("1", ""),
+        ("0", "solution gives the ID s1, but was graded with s2."),
+    ]
+
+    students = [("Ada", 1, "ada@example.org"), ("Ben", 2, "ben@example.org"), ("Cem", 3, "")]
+    Path("roster.csv").write_text(as_csv(moodle_worksheet(students, ENGLISH)), "utf-8", newline="")
+    files = {
+        f"{name}_{number}_assignsubmission_file/solution.py": answer(student)
+        for (name, number, _), student in zip(
+            students, ["s1", "ada@example.org", "s3"], strict=True
+        )
+    }
+    assignment("gradebook", written(Path("lms"), files), "--task", "own", "--roster", "roster.csv")
+    assert moodle_import(Path("lms-moodle.csv").read_bytes(), ENGLISH) == {1: 100, 2: 0, 3: 100}
+
+
+CANVAS = [
+    ("Lovelace, Ada", 11, "ada", ""),
+    ("Lovelace, Ada", 12, "ada2", "3.00"),
+    ("Müller, Zoë", 13, "zoe@example.org", ""),
+    ("Excused, Eve", 14, "eve", "EX"),
+    ("Absent, Al", 15, "al", "7.50"),
+    ("Twice, Tom", 16, "tom", ""),
+    ("Unclear, Uma", 17, "uma", ""),
+    ("Member, Mia", 18, "mia", ""),
+]
+
+
+def test_canvas_imports_the_grades_and_changes_nothing_else(assignment: Command) -> None:
+    files = {
+        "lovelaceada_11_901_solution.py": RIGHT,
+        "lovelaceada_11_902_report.pdf": "",
+        "lovelaceada_LATE_12_903_solution-1.py": ODD,
+        "zoe@example.org.py": RIGHT,
+        "excusedeve_14_904_solution.py": RIGHT,
+        "twicetom_16_905_solution.py": RIGHT,
+        "tom.py": RIGHT,
+        "unclearuma_17_906_a.py": RIGHT,
+        "unclearuma_17_907_b.py": ODD,
+        "team_1_18_908_solution.py": RIGHT,
+        "gonegus_99_909_solution.py": RIGHT,
+        "notes/todo.txt": "",
+    }
+    written(Path(), {"class.zip": zipped(files), "roster.csv": as_csv(canvas_export(CANVAS))})
+    told = assignment("gradebook", "class.zip", "--roster", "roster.csv")
+    assert "skipped notes" in told and "Majorities (8) for 4 of 8 students, scaled to 20" in told
+
+    # The teacher has changed grades since the export.
+    before = {(number, it): "newer" for _, number, _, _ in CANVAS for it in (7, 8)}
+    changes = {(11, 8): "20", (12, 8): "6.67", (13, 8): "20", (18, 8): "20"}
+    assert canvas_import(Path("class-canvas.csv").read_bytes(), before) == before | changes
+
+    rows = gradebook()
+    right = rows["lovelaceada_11_901_solution"]
+    assert list(right.items())[1:] == [
+        *{"score": "3", "max_score": "3", "note": "", "test_quorum": "1"}.items(),
+        ("hidden/test_hidden.py::test_quorum", "2"),
+    ]
+    notes = {
+        "lovelaceada_LATE_12_903_solution-1": "replaces the grade 3.00",
+        "excusedeve_14_904_solution": "is excused",
+        "Absent, Al (15)": "No submission",
+        "twicetom_16_905_solution": "has several submissions",
+        "tom": "has several submissions",
+        "unclearuma_17_906_a": "several files",
+        "team_1_18_908_solution": "Member, Mia: if this is a group",
+        "gonegus_99_909_solution": "Not imported",
+    }
+    assert len(rows) == len(notes) + 2
+    assert all(says in rows[name]["note"] for name, says in notes.items()), rows
+
+
+def test_moodle_imports_the_grade_of_each_member_of_a_group(assignment: Command) -> None:
+    students = [(name, number, "") for number, name in enumerate(["Ada", "Ben", "Cem", "Dee"], 1)]
+    rows = moodle_worksheet(students, ENGLISH, ["Team_A: 1", "Team_A: 1", "Team B", "Team B"])
+    rows[4][7] = "No"
+    # Each group's ID is the number of a student in the other group.
+    files = {
+        "Team A 1_3_assignsubmission_file/solution.py": RIGHT,
+        "Team B_1_assignsubmission_file/solution.py": ODD,
+        "roster.csv": as_csv(rows),
+    }
+    written(Path("class"), files)
+    for _ in range(2):
+        told = assignment("gradebook", "class", "--roster=class/roster.csv", "-o", "class/out.csv")
+        assert "Dee has a locked grade" in told and "skipped" not in told
+    grades = moodle_import(Path("class/out-moodle.csv").read_bytes(), ENGLISH)
+    assert grades == {1: 100, 2: 100, 3: 33.33}
+
+
+def test_mistakes_of_the_teacher_are_told_before_anything_is_written(assignment: Command) -> None:
+    roster = as_csv(canvas_export(CANVAS))
+    written(Path(), {"class/Ada_11_assignsubmission_file/solution.py": RIGHT, "class.csv": roster})
+    for words, says in {
+        "--roster class.csv": "would overwrite",
+        "--roster class.csv -o out.csv": "no submission, such as Ada_11",
+        "--roster absent.csv": "cannot read the roster",
+        "--column Essay": "add --roster",
+    }.items():
+        assert says in assignment("gradebook", "class", *words.split(), codes=(2,))
+    assert Path("class.csv").read_bytes() == roster.encode() and not Path("out.csv").exists()
+
+
+def read(tmp_path: Path, data: str | bytes, column: str | None = None) -> _roster.Roster:
+    file = written(tmp_path, {"roster.csv": data}) / "roster.csv"
+    return _roster.read(file, column, ["task", "Majorities"])
+
+
+def with_commas(rows: Rows) -> Rows:
+    return [[re.sub(r"^(\d+)\.(\d+)$", r"\1,\2", str(cell)) for cell in row] for row in rows]
+
+
+SAVED: dict[str, Callable[[Rows], bytes]] = {
+    "as exported": lambda rows: as_csv(rows).replace("\r\n", "\n").encode(),
+    "CSV UTF-8": lambda rows: as_csv(rows).encode("utf-8-sig"),
+    "semicolons": lambda rows: as_csv(with_commas(rows), ";").encode("utf-8-sig"),
+    "code page": lambda rows: as_csv(with_commas(rows), ";").encode("cp1252"),
+    "Unicode text": lambda rows: as_csv(rows, "\t").encode("utf-16"),
+    "no decimals": lambda rows: re.sub(r"[.,]00\b", "", as_csv(rows, ";")).encode(),
+    "title and empty cells": lambda rows: as_csv(
+        [["sep=,"], ["Autumn 2026", "", ""], [], *([*row, "", ""] for row in rows), [""] * 12]
+    ).encode(),
+}
+
+
+@pytest.mark.parametrize("form", SAVED)
+def test_a_roster_may_be_saved_by_a_spreadsheet(tmp_path: Path, form: str) -> None:
+    roster = read(tmp_path, SAVED[form](canvas_export(CANVAS)))
+    assert roster.students["13"].name == "Müller, Zoë"
+    assert bool(roster.warning) == (form == "code page")
+    data = roster.to_csv({"13": roster.scaled(2, 3)}).encode()
+    assert canvas_import(data, {(13, 8): ""}) == {(13, 8): "13.33"}
+
+    for language in (ENGLISH, GERMAN):
+        for students in ([("Zoë", 13, "zoe@example.org")], [("Al", 7, ""), ("Zoë", 13, "")]):
+            roster = read(tmp_path, SAVED[form](moodle_worksheet(students, language)))
+            data = roster.to_csv({"13": roster.scaled(2, 3)}).encode()
+            assert moodle_import(data, language) == {13: 66.67}
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "Student,ID,Section",
+        "Student,ID,SIS Login ID,Section",
+        "Student,ID,SIS User ID,SIS Login ID,Integration ID,Root Account,Section",
+        "LastName,FirstName,ID,SIS User ID,SIS Login ID,Section",
+        "ID,student,SIS User ID",
+    ],
+)
+def test_canvas_gets_the_columns_that_it_expects(tmp_path: Path, header: str) -> None:
+    row = ["13" if name == "ID" else "x" for name in header.split(",")]
+    roster = read(tmp_path, f"{header},Essay (7)\n{','.join(row)},")
+    assert canvas_import(roster.to_csv({"13": roster.scaled(2, 3)}).encode(), {(13, 7): ""}) == {
+        (13, 7): "2"
+    }
+
+
+@pytest.mark.parametrize("column", ["essay", "Essay (7)", "7"])
+def test_an_assignment_is_chosen_by_its_title_or_id(tmp_path: Path, column: str) -> None:
+    roster = read(tmp_path, as_csv(canvas_export(CANVAS)), column)
+    assert (roster.title, roster.maximum) == ("Essay (7)", 5)
+
+
+WORKSHEET = as_csv(moodle_worksheet([("Ada", 1, ""), ("Ben", 2, "")], ENGLISH))
+EXPORT = as_csv(canvas_export(CANVAS))
+
+
+@pytest.mark.parametrize(
+    ("data", "column", "says"),
+    [
+        (zipped({"xl/workbook.xml": ""}), None, "save it as CSV"),
+        ("First name,Last name,Email address\nAda,Lovelace,a@b.c", None, "is no roster"),
+        ("", None, "is no roster"),
+        (
+            EXPORT.replace("Majorities", "Lab"),
+            None,
+            r"--column: it has 'Essay \(7\)', 'Lab \(8\)'$",
+        ),
+        (EXPORT, "Current Score", "--column"),
+        ("Student,ID,Section\nAda,1,A", None, "has no assignment"),
+        (EXPORT.replace(",12,", ",11,"), None, "line 5: another row has the ID 11"),
+        (EXPORT.replace(",12,", ",1.2E+17,"), None, "line 5: 'Lovelace, Ada' has '1.2E.17'"),
+        (EXPORT.replace('"Absent, Al"', "Absent, Al"), None, "line 8: the row has more cells"),
+        (EXPORT.replace("20.00", '"1,000"'), None, "'1,000' as the maximum"),
+        (WORKSHEET.replace("Maximum grade", "Scale"), None, "has a scale"),
+        (WORKSHEET.replace("(grade)", ""), None, "lacks the column"),
+        (WORKSHEET.replace("Participant 2", "Total"), None, "'Total' is no identifier"),
+        (WORKSHEET, "Points", "--column"),
+    ],
+)
+def test_an_unusable_roster_names_the_cause(
+    tmp_path: Path, data: str | bytes, column: str | None, says: str
+) -> None:
+    with pytest.raises(PeerglassError, match=says):
+        read(tmp_path, data, column)
+
+
+def test_numbers_have_a_decimal_point_or_comma() -> None:
+    cells = [
+        "7",
+        " 7,5",
+        "7.50",
+        "1,000.25",
+        "1.000,25",
+        "1\xa0000,25",
+        "0,125",
+        "1.000",
+        "-",
+        "2E+01",
+    ]
+    expected = [7, 7.5, 7.5, 1000.25, 1000.25, 1000.25, 0.125, None, None, 20]
+    assert [_spreadsheet.number(cell) for cell in cells] == expected
+
+
+@pytest.mark.parametrize("language", [ENGLISH, GERMAN])
+@pytest.mark.parametrize(
+    ("name", "numbers"),
+    [
+        ("Zoë O'Neil_1", ["1"]),
+        ("ONeil Zoe\u0308_1", ["1"]),
+        ("Zo├½ ONeil_1", ["1"]),
+        ("Team A-Zoë ONeil_1", ["1"]),
+        ("{participant}_2", ["2"]),
+        ("李明_2", ["2"]),
+        ("Team A_3", ["1", "2"]),
+        ("Default group", ["5"]),
+        ("Team B_7", []),
+        ("Renamed team_1", []),
+        ("第一组_2", []),
+        ("Zoë O'Neil_9", []),
+    ],
+)
+def test_moodles_number_counts_only_with_the_name(
+    tmp_path: Path, language: dict, name: str, numbers: list[str]
+) -> None:
+    students = [(it, n, "") for n, it in enumerate(["Zoë O'Neil", "李明", "C", "D", "E"], 1)]
+    groups = ["Team A", "Team A", "Team B", "Team-B", "Default group"]
+    roster = read(tmp_path, as_csv(moodle_worksheet(students, language, groups)))
+    name = name.format(participant=language["participant"].strip().replace("/", ""))
+    folder = written(tmp_path / "class", {f"{name}_assignsubmission_file/solution.py": RIGHT})
+    ((submission,), _) = _download.read(folder, _archives.Reader(), [])
+    assert [student.number for student in roster.match(submission).students] == numbers
+
+
+@pytest.mark.parametrize(
+    ("name", "numbers"),
+    [
+        ("lovelaceada_11_12_2026_a.py", ["11"]),
+        ("team_11_12_900_a.py", []),
+        ("team_1_12_900_a.py", ["12"]),
+        ("anon_Ab3xY_900_a.py", []),
+        ("0013.py", ["13"]),
+    ],
+)
+def test_canvas_id_is_found_among_other_numbers(
+    tmp_path: Path, name: str, numbers: list[str]
+) -> None:
+    folder = written(tmp_path / "class", {name: RIGHT})
+    ((submission,), _) = _download.read(folder, _archives.Reader(), [])
+    assert [it.number for it in read(tmp_path, EXPORT).match(submission).students] == numbers
