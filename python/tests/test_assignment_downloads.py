@@ -85,6 +85,7 @@ HANDED_IN: list[tuple[Files, str | None, str]] = [
     ({"a/solution.py": RIGHT, "b/solution.py": RIGHT.replace("\n", "\r\n")}, RIGHT, ""),
     ({"old/solution.py": ODD, "new/ping/solution.py": RIGHT}, None, "several files"),
     ({"Lösung.PY": RIGHT, "test_mine.py": ODD, "helper.py": ODD}, RIGHT, "Lösung.PY, because"),
+    ({"ping/solution.py": RIGHT, "run_1_5_a.csv": "", "run_2_5_a.csv": ""}, RIGHT, ""),
     ({"solution.py.txt": RIGHT}, RIGHT, "because"),
     ({"solution.py": STARTER, "mine.py": RIGHT, "plot.py": "x = 1"}, RIGHT, "mine.py, because"),
     ({"solution.py": STARTER, "plot.py": "x = 1"}, STARTER, "Did not grade"),

@@ -110,6 +110,14 @@ def test_grade_finds_the_solution_in_a_folder_or_zip(assignment: Command) -> Non
     assert "several files" in assignment("grade", "ben.zip", codes=(2,))
 
 
+def test_a_solution_that_the_system_has_not_named_gets_a_note(assignment: Command) -> None:
+    files = {"a_1_text.html": "", "b_2_text.html": "", "old/solution.py": ODD, "old.py": RIGHT}
+    assignment("gradebook", written(Path("class"), files))
+    last = gradebook()["old"]
+    assert last["score"] == "3" and "whose it is" in last["note"]
+    assert "old.py is one of several entries" in last["note"]
+
+
 QUESTION = """
 import solution
 from peerglass.assignment import own_seed

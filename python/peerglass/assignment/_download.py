@@ -126,11 +126,18 @@ def _unwrapped(files: list[File], reader: Reader, is_zip: bool) -> list[File]:
             # Its row reports why it cannot be read.
             with contextlib.suppress(PeerglassError):
                 inner = reader.members(entry.files[0])
-        own = _entries(inner)
-        named = {it.author for it in own if it.author.system}
-        is_class = len(named) > 1 or (is_alone and (named or (is_zip and len(own) > 1)))
-        found += inner if is_class and all(it.name != STARTER for it in own) else entry.files
+        found += inner if _is_class(_entries(inner), is_alone, is_zip) else entry.files
     return sorted(found, key=lambda file: file.parts)
+
+
+def _is_class(entries: list[Entry], is_alone: bool, is_zip: bool) -> bool:
+    if any(entry.name == STARTER for entry in entries):
+        return False
+    if is_alone and is_zip and len(entries) > 1:
+        return True
+    authors = {entry.author for entry in entries if entry.has_code}
+    named = sum(bool(author.system) for author in authors)
+    return named >= (1 if is_alone else 2) and 2 * named >= len(authors)
 
 
 def _entries(files: list[File]) -> list[Entry]:

@@ -29,6 +29,7 @@ class Gradebook:
         self._task, self._submissions, self._roster = task, submissions, roster
         self._matches = [roster.match(it) if roster else Match([]) for it in submissions]
         self._authors = Counter(submission[0].author for submission in submissions)
+        self._is_download = 2 * sum(bool(it.system) for it in self._authors) > len(self._authors)
         self._matched = Counter(it.number for match in self._matches for it in match.students)
         self._first_with_id: dict[str, Author] = {}
         if roster and not self._matched:
@@ -58,6 +59,8 @@ class Gradebook:
         notes = [*choice.notes, *_about_tests(outcomes), *self._about_ids(author, match, outcomes)]
         if self._authors[author] > 1:
             notes.append(f"{choice.entry.name} is one of several entries of this student.")
+        if self._is_download and not (author.system or self._roster):
+            notes.append("This is not named like the rest of the download: check whose it is.")
         notes += self._enter(match, outcomes)
         return self._add(choice.entry.label, notes, outcomes)
 
