@@ -155,6 +155,10 @@ def test_each_student_has_one_row_and_the_right_file(
         ),
         ({"hw_1_2_ada.py": RIGHT, "hw_1_2_ben.py": ODD}, {"hw_1_2_ada": RIGHT, "hw_1_2_ben": ODD}),
         ({"hw_1_2_ada.py": RIGHT, "hw_1_3_ben.py": ODD}, {"hw_1_2_ada": RIGHT, "hw_1_3_ben": ODD}),
+        (
+            {". Sukarno_1_assignsubmission_file/solution.py": RIGHT, "._. Sukarno": ""},
+            {". Sukarno_1_assignsubmission_file": RIGHT},
+        ),
         ({"ada.py": RIGHT, "ada.pdf": "", "ben/": ""}, {"ada": RIGHT, "ben": None}),
         ({"ada.py": RIGHT, "ada/solution.py": ODD}, {"ada": ODD, "ada+": RIGHT}),
         ({"ada.zip": zipped({"solution.py": RIGHT}), "ada/solution.py": RIGHT}, {"ada": RIGHT}),
@@ -168,6 +172,33 @@ def test_names_decide_whose_a_file_is(
 ) -> None:
     found = chosen(tmp_path, download(tmp_path, files, form))
     assert {name: source for name, (source, _) in found.items()} == expected
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        ["cs_2026_1001_solution", "cs_2026_1002_solution"],
+        ["cs_1_1001_solution", "cs_1_1002_solution", "cs_2_1003_solution", "cs_2_1004_solution"],
+        ["cs_1_1001_ada", "cs_1_1002_ben", "cs_2_1003_cem"],
+        ["ada_2026_10_05", "ada_2026_11_02", "ben_2026_12_01"],
+        ["ada_2026_10_05", "ben_2026_11_02"],
+    ],
+)
+@pytest.mark.parametrize("ending", [".py", "/solution.py"])
+def test_a_teachers_own_numbers_merge_no_students(
+    tmp_path: Path, names: list[str], ending: str
+) -> None:
+    files = {name + ending: f"{RIGHT}# {name}" for name in names}
+    found = chosen(tmp_path, download(tmp_path, files))
+    assert found == {name: (f"{RIGHT}# {name}", "") for name in names}
+
+
+def test_zips_that_were_unpacked_in_place_are_still_from_canvas(tmp_path: Path) -> None:
+    files: dict[str, str | bytes] = {}
+    for name in ("ada_1_5_hw", "ben_2_6_hw"):
+        files |= {f"{name}.zip": zipped({"solution.py": RIGHT}), f"{name}/solution.py": RIGHT}
+    submissions, _ = _download.read(download(tmp_path, files), _archives.Reader(), [])
+    assert [[entry.author.number for entry in it] for it in submissions] == [["1", "1"], ["2", "2"]]
 
 
 def test_stray_entries_are_named_and_an_added_solution_is_graded(tmp_path: Path) -> None:

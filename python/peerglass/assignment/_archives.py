@@ -64,7 +64,8 @@ class File(NamedTuple):
 
 def walk(folder: Path) -> list[File]:
     """Returns what is below `folder`, except what tools have added."""
-    found, folder = [], folder.resolve()
+    found: list[File] = []
+    folder = folder.resolve()
     for parent, folders, names in os.walk(folder):
         here = Path(parent)
         above = here.relative_to(folder).parts
@@ -191,7 +192,8 @@ def _member(file: File, archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> Fil
 
 
 def _is_added(name: str) -> bool:
-    return name.startswith(".") or name in _ADDED
+    # A student with one name may have a dot as the other, and Moodle's folder begins with it.
+    return (name.startswith(".") and not name.startswith(". ")) or name in _ADDED
 
 
 def _without_added(files: list[File]) -> list[File]:

@@ -35,11 +35,11 @@ _MOODLE = re.compile(
     r"(?P<name>.*?)(?:_(?P<number>[0-9]+))?_+assignsubmission_[a-z]+(?:_(?P<file>.*))?"
 )
 _REPEATED = re.compile(r"-[0-9]+(?=\.\w+$)")
-"""What Canvas adds to the name of a file that the student has uploaded before."""
+"""Canvas's suffix for a file name that the student has uploaded before."""
 
 
 class Author(NamedTuple):
-    """What a name says about the student or group."""
+    """A student or group, according to the name of a file or folder."""
 
     system: str | None
     name: str
@@ -118,7 +118,8 @@ def _unwrapped(files: list[File], reader: Reader, is_zip: bool) -> list[File]:
     entries = _entries(files)
     if any(entry.author.system for entry in entries):
         return files
-    with_code, found = sum(entry.has_code for entry in entries), []
+    with_code = sum(entry.has_code for entry in entries)
+    found: list[File] = []
     for entry in entries:
         is_alone = entry.has_code and with_code == 1
         inner = [it._replace(parts=it.parts[1:]) for it in entry.files if any(it.parts[1:])]
@@ -142,15 +143,32 @@ def _is_class(entries: list[Entry], is_alone: bool, is_zip: bool) -> bool:
 
 def _entries(files: list[File]) -> list[Entry]:
     entries = [_entry(list(own)) for _, own in groupby(files, key=lambda file: file.parts[0])]
-    code = [entry for entry in entries if entry.upload and entry.name.endswith(".py")]
-    # Names such as `hw_1_2_ada.py` and `hw_1_2_ben.py` only resemble those of Canvas, which numbers
-    # each file anew. With `hw_1_15_ada.py` and `hw_1_12_ben.py`, the class would be one student.
-    uploads = {(entry.author, entry.upload) for entry in code}
-    is_repeated = 0 < 2 * len(uploads) <= len(code)
-    is_one = len({entry.author for entry in entries if entry.author.system}) == 1
-    if is_repeated or (is_one and len(code) > 1 and all(it.original != STARTER for it in code)):
-        return [_plain(entry.files) for entry in entries]
+    if _only_resemble_canvas([entry for entry in entries if entry.author.system == CANVAS]):
+        return [_plain(it.files) if it.author.system == CANVAS else it for it in entries]
     return entries
+
+
+def _only_resemble_canvas(entries: list[Entry]) -> bool:
+    """Recognises a teacher's own numbering, which would merge several students into one."""
+    # By label, because a teacher may have unpacked each zip beside itself.
+    if not (code := {entry.label: entry for entry in entries if entry.has_code}.values()):
+        return False
+    authors = {entry.author for entry in code}
+    # Canvas numbers each file anew, unlike `hw_1_2_ada.py` and `hw_1_2_ben.py`.
+    if 2 * len({(entry.author, entry.upload) for entry in code}) <= len(code):
+        return True
+    # A user has one name, unlike the year in `ada_2026_10_05.py` and `ben_2026_11_02.py`.
+    if 2 * len({author.number for author in authors}) <= len(authors):
+        return True
+    names = {entry.author.name for entry in entries}
+    # Anonymous submissions have no name.
+    if len(authors) == len(code) or len(names) > 1 or "" in names:
+        return False
+    # With one name, `cs_1_1001_ping.py` and `cs_1_1002_ping.py` are more likely two students.
+    # Canvas would have added a suffix to the second.
+    files = {(entry.author, entry.name.rpartition(f"{entry.upload}_")[2]) for entry in code}
+    is_handed_in = any(it.original == STARTER or it.files[0].is_zip for it in code)
+    return 2 * len(files) <= len(code) or not is_handed_in
 
 
 def _entry(files: list[File]) -> Entry:
