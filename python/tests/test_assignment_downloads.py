@@ -210,6 +210,14 @@ def test_stray_entries_are_named_and_an_added_solution_is_graded(tmp_path: Path)
     assert len(submissions) == 6 and submissions[0][0].label == "mailed"
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_the_encoding_does_not_decide_which_file_is_graded(tmp_path: Path, encoding: str) -> None:
+    files = {"solution.py": STARTER.encode(encoding), "mine.py": RIGHT.encode(encoding), "a.py": ""}
+    own = _download.single(written(tmp_path / "ada", files))
+    with _choice.solution(own, written(tmp_path / "task", TASK)) as choice:
+        assert choice.file.read_text(encoding) == RIGHT
+
+
 def test_a_name_in_utf_8_needs_no_flag(tmp_path: Path) -> None:
     data = zipped({"zoXX.py": RIGHT}).replace(b"XX", "ë".encode())
     (tmp_path / "class.zip").write_bytes(data)

@@ -110,6 +110,12 @@ def test_grade_finds_the_solution_in_a_folder_or_zip(assignment: Command) -> Non
     assert "several files" in assignment("grade", "ben.zip", codes=(2,))
 
 
+def test_grade_takes_the_solution_in_the_tasks_own_folder(assignment: Command) -> None:
+    written(Path("task"), {"solution.py": RIGHT, "backup/solution.py": ODD})
+    told = assignment("grade", "task")
+    assert "3 of 3 points" in told and "starter" not in told
+
+
 def test_a_solution_that_the_system_has_not_named_gets_a_note(assignment: Command) -> None:
     files = {"a_1_text.html": "", "b_2_text.html": "", "old/solution.py": ODD, "old.py": RIGHT}
     assignment("gradebook", written(Path("class"), files))

@@ -27,7 +27,7 @@ from peerglass.assignment._download import Entry, Submission
 from peerglass.assignment._failure import printable
 from peerglass.assignment._files import STARTER
 
-_DEFINITION = re.compile(rb"^(?:class|def) +(\w+)", re.MULTILINE)
+_DEFINITION = re.compile(r"^(?:class|def) +(\w+)", re.MULTILINE)
 
 
 class Choice(NamedTuple):
@@ -58,6 +58,7 @@ def solution(submission: Submission, task: Path) -> Iterator[Choice]:
             problems = [f"Skipped a zip: {problem}." for problem in dict.fromkeys(problems)]
             try:
                 chosen, notes = _choose(found, task, reader)
+                # A new reader, so that the file does not count twice towards the limits.
                 source = Reader().source(chosen.file)
             except PeerglassError as why:
                 raise PeerglassError(printable(" ".join([*problems[:3], str(why)]))) from why
@@ -86,7 +87,7 @@ def _unpacked(entry: Entry, reader: Reader, problems: list[str]) -> Iterator[_Ca
 
 
 def _choose(found: list[_Candidate], task: Path, reader: Reader) -> tuple[_Candidate, list[str]]:
-    starter = _files.source(task / STARTER) if (task / STARTER).is_file() else b""
+    starter = _files.text(task / STARTER) if (task / STARTER).is_file() else ""
     handed_out = {Path(name).name for name in _files.of(task, with_hidden=False)} - {STARTER}
     if not (code := [it for it in found if _may_be_solution(it, handed_out)]):
         raise _without_code(found)
@@ -115,9 +116,9 @@ def _may_be_solution(candidate: _Candidate, handed_out: set[str]) -> bool:
     return name == STARTER or (candidate.file.is_python and not is_the_tasks)
 
 
-def _examined(candidate: _Candidate, starter: bytes, reader: Reader) -> _Candidate:
+def _examined(candidate: _Candidate, starter: str, reader: Reader) -> _Candidate:
     try:
-        source = reader.source(candidate.file)
+        source = _files.decode(reader.source(candidate.file))
     except PeerglassError:
         # It may be the solution. If it is chosen, reading it again reports the cause.
         return candidate._replace(digest=object(), has_definitions=True)
@@ -125,8 +126,8 @@ def _examined(candidate: _Candidate, starter: bytes, reader: Reader) -> _Candida
     return candidate._replace(digest=_digest(source), has_definitions=bool(shared))
 
 
-def _digest(source: bytes) -> bytes:
-    return hashlib.sha256(source.replace(b"\r\n", b"\n").strip()).digest()
+def _digest(source: str) -> bytes:
+    return hashlib.sha256(source.replace("\r\n", "\n").strip().encode()).digest()
 
 
 def _not_replaced(candidates: list[_Candidate]) -> list[_Candidate]:

@@ -59,7 +59,11 @@ def text(file: Path) -> str:
 
     Invalid bytes become U+FFFD, because any file of an assignment is compared with the hidden ones.
     """
-    data = file.read_bytes()
+    return decode(file.read_bytes())
+
+
+def decode(data: bytes) -> str:
+    """Returns the text of a file's content, with U+FFFD for invalid bytes."""
     decoded = _native.decode(data)
     return data.decode(errors="replace") if decoded is None else decoded
 

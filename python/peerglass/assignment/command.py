@@ -179,8 +179,13 @@ def _solution(args: argparse.Namespace) -> Iterator[Path]:
     if not (path.is_dir() or path.suffix.lower() == ".zip"):
         yield submission(path)
         return
+    task = Task(args.task).folder
+    if path.resolve() == task:
+        # A search would take the edited file for the starter, and prefer a backup.
+        yield submission(path / STARTER)
+        return
     own = _download.single(path if path.is_dir() else submission(path))
-    with _choice.solution(own, Task(args.task).folder) as choice:
+    with _choice.solution(own, task) as choice:
         for note in choice.notes:
             _warn(note)
         yield choice.file
