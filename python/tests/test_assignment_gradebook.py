@@ -145,14 +145,19 @@ def test_a_name_replaces_only_an_id_of_its_kind(assignment: Command) -> None:
         "cem@example.org.py": answer("dee@example.org"),
         "s1.py": answer("S1"),
         "s2.py": answer("s1"),
+        "t1.py": "STUDENT, ANSWER = 'you@example.org', 0",
+        "t2.py": "STUDENT, ANSWER = 'you@example.org', 0",
     }
     assignment("gradebook", written(Path("class"), files), "--task", "own")
-    assert [(row["score"], row["note"].rpartition("The ")[2]) for row in gradebook().values()] == [
+    rows = gradebook().values()
+    assert [(row["score"], "".join(re.findall("The ([^:]*)", row["note"]))) for row in rows] == [
         ("1", ""),
         ("1", "solution of ada has the ID ada@example.org too."),
-        ("0", "solution gives the ID dee@example.org, but was graded with cem@example.org."),
+        ("0", "solution gives the ID dee@example.org, but failed a test with cem@example.org"),
         ("1", ""),
-        ("0", "solution gives the ID s1, but was graded with s2."),
+        ("0", "solution gives the ID s1, but failed a test with s2"),
+        ("0", ""),
+        ("0", ""),
     ]
 
     students = [("Ada", 1, "ada@example.org"), ("Ben", 2, "ben@example.org"), ("Cem", 3, "")]
@@ -165,6 +170,19 @@ def test_a_name_replaces_only_an_id_of_its_kind(assignment: Command) -> None:
     }
     assignment("gradebook", written(Path("lms"), files), "--task", "own", "--roster", "roster.csv")
     assert moodle_import(Path("lms-moodle.csv").read_bytes(), ENGLISH) == {1: 100, 2: 0, 3: 100}
+
+
+def test_a_roster_does_not_stop_a_name_from_replacing_an_id(assignment: Command) -> None:
+    written(Path("own"), {"test_open.py": QUESTION})
+    students = [("Ada", 1, "ada@example.org", ""), ("Ben", 2, "ben@example.org", "")]
+    files = {
+        "class/001.py": answer("003"),
+        "class/Ben_2_9_solution.py": f"STUDENT, ANSWER = 42, {own_seed('task', '42')}",
+        "roster.csv": as_csv(canvas_export(students)),
+    }
+    written(Path(), files)
+    assignment("gradebook", "class", "--task", "own", "--roster=roster.csv", "--column=8")
+    assert [row["score"] for row in gradebook().values()] == ["0", "1"]
 
 
 CANVAS = [

@@ -68,21 +68,25 @@ class Gradebook:
         """Returns the task with what is known about the student's ID for `own_seed`."""
         if not author.system and "@" in author.name:
             return self._task._for_student(author.name, None)
-        emails = [student.email for student in match.students if not match.is_group]
-        name = None if author.system else author.name
-        return self._task._for_student(None, next(filter(None, emails), name))
+        names = [student.email for student in match.students if not match.is_group]
+        names.append(None if author.system else author.name)
+        return self._task._for_student(None, "\n".join(filter(None, names)))
 
     def _about_ids(self, author: Author, match: Match, outcomes: list[Outcome]) -> Iterator[str]:
         failed = {pair for it in outcomes if it.status != PASSED for pair in it.ids}
         for given, used in sorted(failed):
             if given != used:
-                yield f"The solution gives the ID {given}, but was graded with {used}."
+                yield (
+                    f"The solution gives the ID {given}, but failed a test with {used}: if both "
+                    "are this student's, take the score from `grade`."
+                )
         if match.is_group and author.system == MOODLE:
             # Moodle may have a copy of the submission for each member.
             return
-        for used in sorted({used for outcome in outcomes for _, used in outcome.ids}):
+        # Without points, it only means that both have kept the starter's ID.
+        for used in sorted({used for it in outcomes if it.status == PASSED for _, used in it.ids}):
             if (first := self._first_with_id.setdefault(used, author)) != author:
-                yield f"The solution of {first.name} has the ID {used} too."
+                yield f"The solution of {first.name or first.number} has the ID {used} too."
 
     def _enter(self, match: Match, outcomes: list[Outcome]) -> list[str]:
         """Enters the score for the submission's students, and returns the notes about that."""

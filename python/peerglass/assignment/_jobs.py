@@ -42,7 +42,7 @@ class Job:
     explains: bool = False
     """Whether pytest rewrites assertions, so that they show their values."""
     account: str | None = None
-    """A name that may be the student's ID."""
+    """Names that may be the student's ID, one on each line."""
 
     @property
     def timeout(self) -> int:

@@ -53,7 +53,7 @@ STUDENT = "PEERGLASS_STUDENT"
 """The variable in which the grader passes the student's ID."""
 
 ACCOUNT = "PEERGLASS_ACCOUNT"
-"""The variable for a name that may be the student's ID, such as that of the submitted file."""
+"""The variable for names that may be the student's ID, one on each line."""
 
 ids: set[tuple[str, str]] = set()
 """Each ID that `own_seed` was given in this process, with the one that it used."""
@@ -69,10 +69,11 @@ def own_seed(task: str, student: str) -> int:
     >>> own_seed("ping", "mia@example.org") == own_seed("ping", "tom@example.org")
     False
     """
-    account = os.environ.get(ACCOUNT, str(student))
-    # `ada.py` says nothing about the address of its author, nor an address about her number.
-    is_comparable = ("@" in account) == ("@" in str(student))
-    who = os.environ.get(STUDENT, account if is_comparable else student).strip().lower()
-    ids.add((str(student).strip().lower(), who))
+    given = str(student).strip().lower()
+    # `ada.py` says nothing about its author's email address, nor an address about a student number.
+    names = os.environ.get(ACCOUNT, "").splitlines()
+    known = next((name for name in names if ("@" in name) == ("@" in given)), given)
+    who = os.environ.get(STUDENT, known).strip().lower()
+    ids.add((given, who))
     digest = hashlib.blake2b(f"{task}\0{who}".encode(), digest_size=4).digest()
     return int.from_bytes(digest)
