@@ -407,11 +407,10 @@ def test_moodles_number_counts_only_with_the_name(
 ) -> None:
     students = [(it, n, "") for n, it in enumerate(["Zoë O'Neil", "李明", "C", "D", "E"], 1)]
     groups = ["Team A", "Team A", "Team B", "Team-B", "Default group"]
-    roster = read(tmp_path, as_csv(moodle_worksheet(students, language, groups)))
+    roster = as_csv(moodle_worksheet(students, language, groups))
     name = name.format(participant=language["participant"].strip().replace("/", ""))
-    folder = written(tmp_path / "class", {f"{name}_assignsubmission_file/solution.py": RIGHT})
-    ((submission,), _) = _download.read(folder, _archives.Reader(), [])
-    assert [student.number for student in roster.match(submission).students] == numbers
+    match = matched(tmp_path, roster, f"{name}_assignsubmission_file/solution.py")
+    assert [student.number for student in match.students] == numbers
 
 
 @pytest.mark.parametrize(
@@ -427,6 +426,21 @@ def test_moodles_number_counts_only_with_the_name(
 def test_canvas_id_is_found_among_other_numbers(
     tmp_path: Path, name: str, numbers: list[str]
 ) -> None:
+    assert [it.number for it in matched(tmp_path, EXPORT, name).students] == numbers
+
+
+def matched(tmp_path: Path, roster: str, name: str) -> _roster.Match:
     folder = written(tmp_path / "class", {name: RIGHT})
     ((submission,), _) = _download.read(folder, _archives.Reader(), [])
-    assert [it.number for it in read(tmp_path, EXPORT).match(submission).students] == numbers
+    return read(tmp_path, roster).match(submission)
+
+
+def test_a_marker_is_no_group(tmp_path: Path) -> None:
+    students = [("Ada", 1, ""), ("Ben", 2, ""), ("Cem", 3, "")]
+    rows = moodle_worksheet(students, ENGLISH | {"group": "Marker"}, ["Eve", "Ada", "Ada"])
+    match = matched(tmp_path, as_csv(rows), "Ada_1_assignsubmission_file/solution.py")
+    assert [student.name for student in match.students] == ["Ada"]
+
+
+def test_a_bare_number_names_the_student_who_gets_the_grade(tmp_path: Path) -> None:
+    assert matched(tmp_path, WORKSHEET, "2.py").note == "In Moodle, 2 is Ben."

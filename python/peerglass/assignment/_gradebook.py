@@ -94,7 +94,8 @@ class Gradebook:
             return []
         if not match.students:
             return ["Not imported: this matches no single student or group.", match.note]
-        notes, grade = [match.note], roster.scaled(reports.score(outcomes), reports.worth(outcomes))
+        notes = [match.note]
+        grade = roster.scaled(reports.score(outcomes), reports.worth(outcomes))
         for student in match.students:
             is_repeated = self._matched[student.number] > 1
             if why := "has several submissions" if is_repeated else roster.obstacle(student):

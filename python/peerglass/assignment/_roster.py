@@ -43,7 +43,7 @@ class Student(NamedTuple):
 
 
 class Match(NamedTuple):
-    """The students who get a submission's grade, and what the teacher should know."""
+    """The students who get a submission's grade, and a note for the teacher."""
 
     students: list[Student]
     note: str = ""
@@ -74,7 +74,11 @@ class Roster(ABC):
             for student in self.students.values()
             if name in (student.number, *(login.casefold() for login in student.logins))
         ]
-        return Match(found if len(found) == 1 else [])
+        if len(found) != 1:
+            return Match([])
+        # A teacher's own numbers may coincide with those of the system.
+        is_number = name == found[0].number
+        return Match(found, f"In {self.system}, {name} is {found[0].name}." if is_number else "")
 
     def grade(self, student: Student) -> str:
         """Returns the grade that the student has already."""
@@ -169,7 +173,8 @@ class _Canvas(Roster):
         return causes.get(self.grade(student).upper(), "")
 
     def _match(self, submission: Submission) -> Match:
-        author, entry = submission[0].author, submission[0]
+        entry = submission[0]
+        author = entry.author
         student = self.students.get(author.number)
         if student and _has_name(author.name, student.name):
             return Match([student])
@@ -237,8 +242,8 @@ class _Moodle(Roster):
         super().__init__(sheet, chosen, _maximum(sheet, next(filter(str.strip, cells), "")))
         identity = [*_columns(sheet, "Email address"), *range(chosen)]
         (name,) = _columns(sheet, "Full name") or [self._id + 1]
-        # Without groups, this is the status, which is no one's name.
-        group = sheet.column("Group") or chosen - 1
+        # In other languages the place has to do. Without groups, it usually has the status.
+        group = (sheet.column("Group") or 0) if sheet.column("Grade") else chosen - 1
         self._groups: dict[str, str] = {}
         for line, row in sheet.rows.items():
             if not (found := _PARTICIPANT.fullmatch(row[self._id].strip())):
