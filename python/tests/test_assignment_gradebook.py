@@ -215,6 +215,7 @@ def test_canvas_imports_the_grades_and_changes_nothing_else(assignment: Command)
     written(Path(), {"class.zip": zipped(files), "roster.csv": as_csv(canvas_export(CANVAS))})
     told = assignment("gradebook", "class.zip", "--roster", "roster.csv")
     assert "skipped notes" in told and "Majorities (8) for 4 of 8 students, scaled to 20" in told
+    assert "the others get no grade" in told
 
     # The teacher has changed grades since the export.
     before = {(number, it): "newer" for _, number, _, _ in CANVAS for it in (7, 8)}
@@ -269,7 +270,25 @@ def test_mistakes_of_the_teacher_are_told_before_anything_is_written(assignment:
         "--column Essay": "add --roster",
     }.items():
         assert says in assignment("gradebook", "class", *words.split(), codes=(2,))
+    assert "no folder and no zip" in assignment("gradebook", "class.csv", codes=(2,))
+    assert "with --task" in assignment("gradebook", "class", "--task", ".", codes=(2,))
     assert Path("class.csv").read_bytes() == roster.encode() and not Path("out.csv").exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "remedy"),
+    [
+        ("lovelace.py", "after the student's login"),
+        ("Ada_11_assignsubmission_file/solution.py", "pass the roster of Moodle"),
+        ("anon_Ab3xY_5_solution.py", "turn off anonymous grading"),
+        ("gonegus_99_909_solution.py", "the roster of this course"),
+    ],
+)
+def test_a_roster_that_matches_no_submission_gets_its_remedy(
+    assignment: Command, name: str, remedy: str
+) -> None:
+    written(Path(), {f"class/{name}": RIGHT, "roster.csv": as_csv(canvas_export(CANVAS))})
+    assert remedy in assignment("gradebook", "class", "--roster", "roster.csv", codes=(2,))
 
 
 def read(tmp_path: Path, data: str | bytes, column: str | None = None) -> _roster.Roster:
@@ -348,7 +367,7 @@ EXPORT = as_csv(canvas_export(CANVAS))
             None,
             r"--column: it has 'Essay \(7\)', 'Lab \(8\)'$",
         ),
-        (EXPORT, "Current Score", "--column"),
+        (EXPORT, "Current Score", "no assignments named 'Current Score'.* --column"),
         ("Student,ID,Section\nAda,1,A", None, "has no assignment"),
         (EXPORT.replace(",12,", ",11,"), None, "line 5: another row has the ID 11"),
         (EXPORT.replace(",12,", ",1.2E+17,"), None, "line 5: 'Lovelace, Ada' has '1.2E.17'"),

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.assignment import _choice, reports
-from peerglass.assignment._download import MOODLE, Author, Submission
+from peerglass.assignment._download import MOODLE, Author, Entry, Submission
 from peerglass.assignment._failure import printable
 from peerglass.assignment._roster import Match, Roster
 from peerglass.assignment._spreadsheet import number
@@ -26,17 +26,16 @@ class Gradebook:
         self.rows: list[Row] = []
         self.grades: dict[str, float] = {}
         """The grades to import, by the students' numbers in the roster."""
-        self._task, self._submissions, self._roster = task, submissions, roster
+        self._task = task
+        self._submissions = submissions
+        self._roster = roster
         self._matches = [roster.match(it) if roster else Match([]) for it in submissions]
         self._authors = Counter(submission[0].author for submission in submissions)
         self._is_download = 2 * sum(bool(it.system) for it in self._authors) > len(self._authors)
         self._matched = Counter(it.number for match in self._matches for it in match.students)
         self._first_with_id: dict[str, Author] = {}
         if roster and not self._matched:
-            raise PeerglassError(
-                f"no submission, such as {printable(submissions[0][0].name)}, is from a student in "
-                f"the roster of {roster.system}: pass the roster of this course and assignment"
-            )
+            raise _unmatched(submissions[0][0], roster)
 
     def grade(self) -> Iterator[Row]:
         """Adds and yields the row of each submission, and then those of students without one."""
@@ -120,6 +119,23 @@ class Gradebook:
             row[test.nodeid if test.name in row else test.name] = outcome.score
         self.rows.append(row)
         return row
+
+
+def _unmatched(entry: Entry, roster: Roster) -> PeerglassError:
+    """Explains why nothing matches the roster, by the example of one entry."""
+    system = entry.author.system
+    if not system:
+        remedy = "name each file or folder after the student's login, ID or email address"
+    elif system != roster.system:
+        remedy = f"the download is from {system}, so pass the roster of {system}"
+    elif entry.author.number.startswith("anon_"):
+        remedy = "turn off anonymous grading, and download the submissions again"
+    else:
+        remedy = "pass the roster of this course and assignment"
+    return PeerglassError(
+        f"no submission, such as {printable(entry.name)}, matches a student in this roster of "
+        f"{roster.system}: {remedy}"
+    )
 
 
 def _about_tests(outcomes: list[Outcome]) -> list[str]:

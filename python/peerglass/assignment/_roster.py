@@ -56,7 +56,8 @@ class Roster(ABC):
     system: str
 
     def __init__(self, sheet: Sheet, column: int, maximum: float | None) -> None:
-        self._sheet, self._column = sheet, column
+        self._sheet = sheet
+        self._column = column
         self.title = sheet.header[column]
         self.maximum = maximum
         """The points that the system gives for full marks, if it says so."""
@@ -221,7 +222,9 @@ def _assignment(
             f"{sheet.file} has no assignment: publish it in Canvas, and export the gradebook again"
         )
     listed = ", ".join(repr(sheet.header[it]) for it in names)
-    raise PeerglassError(f"choose one assignment of {sheet.file} with --column: it has {listed}")
+    cause = f"{'several' if chosen else 'no'} assignments"
+    cause += f" named {column!r}" if column else ""
+    raise PeerglassError(f"{sheet.file} has {cause}; choose one with --column: it has {listed}")
 
 
 class _Moodle(Roster):

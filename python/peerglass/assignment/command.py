@@ -27,7 +27,7 @@ from peerglass.assignment import (
     reports,
 )
 from peerglass.assignment._failure import printable
-from peerglass.assignment._files import STARTER
+from peerglass.assignment._files import OPEN, STARTER
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task, submission
 
@@ -192,44 +192,63 @@ def _solution(args: argparse.Namespace) -> Iterator[Path]:
 
 
 def _grade_class(args: argparse.Namespace) -> int:
-    task, roster = Task(args.task), None
-    if args.roster:
-        titles = [task.folder.name, *([task.title] if (task.folder / "README.md").exists() else [])]
-        roster = _roster.read(args.roster, args.column, titles)
-        if roster.warning:
-            _warn(roster.warning)
-    elif args.column:
-        raise PeerglassError("--column names a column of the roster: add --roster")
-    out, *upload = _outputs(args, task, roster)
+    # The usual advice, to change to the task's folder, would not suit the other paths.
+    if args.task == Path() and not Path(OPEN).is_file():
+        raise PeerglassError("this folder holds no assignment: name its folder with --task")
+    task = Task(args.task)
+    roster = _read_roster(args, task)
+    outputs = _outputs(args, task, roster)
     with _archives.Reader() as reader:
-        others = [out, *upload, *([args.roster] if roster else [])]
+        others = [*outputs, args.roster] if roster else outputs
         submissions, stray = _download.read(args.folder, reader, others)
         for name in stray:
-            _warn(f"skipped {printable(name)}: it names no student, and has no {STARTER}")
+            _warn(
+                f"skipped {printable(name)}, which is not named like the rest of the download: "
+                f"if it is a submission, add it as NAME.py or NAME/{STARTER}"
+            )
         book = _gradebook.Gradebook(task, submissions, roster)
         for row in book.grade():
             # After each row, so that an interruption keeps the others.
             # Excel needs the byte order mark.
-            _save(out, "\ufeff" + _gradebook.to_csv(book.rows))
+            _save(outputs[0], "\ufeff" + _gradebook.to_csv(book.rows))
             if roster:
-                _save(upload[0], roster.to_csv(book.grades))
+                _save(outputs[1], roster.to_csv(book.grades))
             points = f"{row['score']:g} of {row['max_score']:g}"
             _print(f"{row['student']}: {points} {row['note']}".rstrip())
     _warn_if_exposed(task)
-    _print(f"wrote {out}")
+    _print(f"wrote {outputs[0]}")
     if roster:
-        scale = f"scaled to {roster.maximum:g} points" if roster.maximum else "not scaled"
-        _print(
-            f"wrote {upload[0]}, to import into {roster.system}: {printable(roster.title)} for "
-            f"{len(book.grades)} of {len(roster.students)} students, {scale}"
-        )
+        _print(f"wrote {outputs[1]}, {_about_import(roster, len(book.grades))}")
     return 0
+
+
+def _read_roster(args: argparse.Namespace, task: Task) -> _roster.Roster | None:
+    if not args.roster:
+        if args.column:
+            raise PeerglassError("--column names a column of the roster: add --roster")
+        return None
+    titles = [task.folder.name, *([task.title] if (task.folder / "README.md").exists() else [])]
+    roster = _roster.read(args.roster, args.column, titles)
+    if roster.warning:
+        _warn(roster.warning)
+    return roster
+
+
+def _about_import(roster: _roster.Roster, graded: int) -> str:
+    scale = f"scaled to {roster.maximum:g} points" if roster.maximum else "not scaled"
+    # The gradebook shows 0 for most of them, which a teacher would expect to be imported.
+    rest = "; the others get no grade from it, not even 0" * (graded < len(roster.students))
+    return (
+        f"to import into {roster.system}: {printable(roster.title)} for {graded} of "
+        f"{len(roster.students)} students, {scale}{rest}"
+    )
 
 
 def _outputs(args: argparse.Namespace, task: Task, roster: _roster.Roster | None) -> list[Path]:
     """Returns the path of the gradebook and, with a roster, that of the file to import."""
     source = args.folder.resolve()
-    out = args.out or (source.with_suffix(".csv") if source.is_file() else Path(f"{source}.csv"))
+    is_zip = source.is_file() and source.suffix.lower() == ".zip"
+    out = args.out or (source.with_suffix(".csv") if is_zip else Path(f"{source}.csv"))
     outputs = [out]
     if roster:
         outputs.append(out.parent / f"{out.stem}-{roster.system.lower()}.csv")
