@@ -12,8 +12,10 @@ import re
 import zipfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 Files = Mapping[str, str | bytes]
+Language = Mapping[str, Any]
 
 STARTER = "def quorum(n): ...\n"
 RIGHT = "def quorum(n): return n // 2 + 1\n"
@@ -64,7 +66,7 @@ def as_csv(rows: Sequence[Sequence[object]], separator: str = ",") -> str:
 
 def canvas_export(students: Sequence[tuple[str, int, str, str]]) -> list[list[object]]:
     """Each student has a name, an ID, a login and a grade for `Majorities`, which has 20 points."""
-    header = ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Notes"]
+    header: list[object] = ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Notes"]
     header += ["Essay (7)", "Majorities (8)", "Current Score (2026)"]
     return [
         header,
@@ -129,7 +131,7 @@ FEEDBACK = '- "good",\n=1+1; schön'
 
 
 def moodle_worksheet(
-    students: Sequence[tuple[str, int, str]], language: dict, groups: Sequence[str] = ()
+    students: Sequence[tuple[str, int, str]], language: Language, groups: Sequence[str] = ()
 ) -> list[list[object]]:
     """Each student has a name, a number and an email address. The maximum is 100 points."""
     own = [[group] for group in groups] or [[]] * len(students)
@@ -144,7 +146,7 @@ def moodle_worksheet(
     ]
 
 
-def moodle_import(data: bytes, language: dict) -> dict[int, float]:
+def moodle_import(data: bytes, language: Language) -> dict[int, float]:
     """Returns the grades that an upload with the form's defaults sets: UTF-8, and commas."""
     header, *rows = csv.reader(io.StringIO(data.decode("utf-8-sig").strip(), newline=""))
     assert all(len(row) == len(header) for row in rows)

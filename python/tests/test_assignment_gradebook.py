@@ -17,6 +17,7 @@ from classes import (
     RIGHT,
     TASK,
     Files,
+    Language,
     as_csv,
     canvas_export,
     canvas_import,
@@ -422,7 +423,7 @@ def test_numbers_have_a_decimal_point_or_comma() -> None:
     ],
 )
 def test_moodles_number_counts_only_with_the_name(
-    tmp_path: Path, language: dict, name: str, numbers: list[str]
+    tmp_path: Path, language: Language, name: str, numbers: list[str]
 ) -> None:
     students = [(it, n, "") for n, it in enumerate(["Zoë O'Neil", "李明", "C", "D", "E"], 1)]
     groups = ["Team A", "Team A", "Team B", "Team-B", "Default group"]
