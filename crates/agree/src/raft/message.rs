@@ -13,7 +13,8 @@ const PRE_VOTE: u64 = 1 << 63;
 /// becomes a follower.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Message {
-    /// The sender's term, unless the message has a [`Message::pre_vote_term`].
+    /// The sender's term. A [pre-vote](super::Raft::with_pre_vote) and its request carry 0, unless
+    /// the requester has turned on [their terms](super::Raft::with_pre_vote_terms).
     pub term: u64,
     /// The request or response.
     pub body: Body,
@@ -27,8 +28,8 @@ impl Message {
     }
 
     /// Returns the term of a [pre-vote](super::Raft::with_pre_vote) or its request, and `None` for
-    /// any other message. A request and a grant have the term that the requester would begin, and a
-    /// refusal has its sender's term.
+    /// any other message. With [terms](super::Raft::with_pre_vote_terms), a request and a grant
+    /// have the one that the requester would begin, and a refusal has its sender's. Else it is 0.
     #[must_use]
     pub fn pre_vote_term(&self) -> Option<u64> {
         let is_vote = matches!(self.body, Body::RequestVote { .. } | Body::Vote { .. });

@@ -8,24 +8,37 @@ use peerglass_core::{Cx, Peer, Saved, Time};
 
 use super::{Body, Message, Position, Raft, Role, of_term};
 
-/// The term of every pre-vote and request from a server of version 0.1.3.
+/// The term of a request from a server without [`Raft::with_pre_vote_terms`], and of its answer.
 const UNKNOWN_TERM: u64 = 0;
 const NAME: &str = "options";
 
 /// A server saves them, because [`Config`](super::Config) is all else that a restart gives it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Options {
     pub(super) has_pre_vote: bool,
     pub(super) has_check_quorum: bool,
+    has_pre_vote_terms: bool,
+}
+
+/// Like an absent [`Lease`], absent terms add nothing to the hash.
+impl Hash for Options {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.has_pre_vote, self.has_check_quorum).hash(hasher);
+        if self.has_pre_vote_terms {
+            true.hash(hasher);
+        }
+    }
 }
 
 impl Options {
     pub(super) fn save(self, cx: &mut Cx<'_, Raft>) {
         if self != Self::default() {
-            cx.save(
-                NAME,
-                [self.has_pre_vote, self.has_check_quorum].map(u8::from),
-            );
+            let flags = [
+                self.has_pre_vote,
+                self.has_check_quorum,
+                self.has_pre_vote_terms,
+            ];
+            cx.save(NAME, flags.map(u8::from));
         }
     }
 
@@ -34,6 +47,7 @@ impl Options {
         Self {
             has_pre_vote: is_set(0),
             has_check_quorum: is_set(1),
+            has_pre_vote_terms: is_set(2),
         }
     }
 }
@@ -69,6 +83,15 @@ impl Raft {
     #[must_use]
     pub fn with_pre_vote(mut self, is_on: bool) -> Self {
         self.options.has_pre_vote = is_on;
+        self
+    }
+
+    /// Makes the requests of [PreVote](Self::with_pre_vote) name the next term, as in etcd, instead
+    /// of 0. A refusal then tells the current term, and a late grant counts for no later request.
+    /// Read that term with [`Message::pre_vote_term`]. The server keeps the option across restarts.
+    #[must_use]
+    pub fn with_pre_vote_terms(mut self, is_on: bool) -> Self {
+        self.options.has_pre_vote_terms = is_on;
         self
     }
 
@@ -118,7 +141,11 @@ impl Raft {
 
     /// Requests pre-votes for the next term.
     pub(super) fn poll(&mut self, cx: &mut Cx<'_, Self>) {
-        let (me, last, next) = (cx.me(), self.log.last(), self.term.saturating_add(1));
+        let (me, last) = (cx.me(), self.log.last());
+        let next = match self.options.has_pre_vote_terms {
+            true => self.term.saturating_add(1),
+            false => UNKNOWN_TERM,
+        };
         (self.role, self.leader) = (Role::Follower, None);
         self.support = BTreeSet::from([me]);
         for server in cx.config().servers.iter().filter(|server| **server != me) {
@@ -132,7 +159,11 @@ impl Raft {
     pub(super) fn on_poll(&self, from: Peer, term: u64, last: Position, cx: &mut Cx<'_, Self>) {
         let is_ahead = term > self.term || term == UNKNOWN_TERM;
         let granted = is_ahead && !self.has_live_leader(cx) && last >= self.log.last();
-        let term = if granted { term } else { self.term };
+        let term = if granted || term == UNKNOWN_TERM {
+            term
+        } else {
+            self.term
+        };
         cx.send(from, Message::pre_vote(term, Body::Vote { granted }));
     }
 

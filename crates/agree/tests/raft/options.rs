@@ -85,7 +85,9 @@ impl Server {
 }
 
 fn polling() -> Raft {
-    Raft::default().with_pre_vote(true)
+    Raft::default()
+        .with_pre_vote(true)
+        .with_pre_vote_terms(true)
 }
 
 fn request(term: u64) -> Message {
@@ -127,6 +129,19 @@ fn a_refusal_tells_the_current_term_and_a_grant_counts_only_for_its_own() {
     assert_eq!(server.receive(LEADER, answer(4, &poll)), None);
     let campaign = server.receive(OTHER, answer(7, &next)).unwrap();
     assert_eq!((campaign.term, campaign.pre_vote_term()), (8, None));
+}
+
+#[test]
+fn without_the_option_a_request_its_grant_and_its_refusal_carry_no_term() {
+    let poll = Server::following(Raft::default().with_pre_vote(true), 4, 1).time_out();
+    assert_eq!(poll.term, 0);
+    for (silence, granted) in [(ELECTION - TICK, false), (ELECTION, true)] {
+        let mut voter = Server::following(polling(), 4, 2);
+        voter.now += silence;
+        let body = Body::Vote { granted };
+        let answer = voter.receive(OTHER, poll.clone());
+        assert_eq!(answer, Some(Message { term: 0, body }));
+    }
 }
 
 #[test]

@@ -99,6 +99,7 @@ impl Subject for Servers {
 
     fn peer(&self, _: &server::Config, _: Peer) -> Server {
         let raft = Raft::default().with_pre_vote(self.pre_vote);
+        let raft = raft.with_pre_vote_terms(self.pre_vote);
         Server {
             raft: raft.with_check_quorum(self.check_quorum),
             ..Server::default()
