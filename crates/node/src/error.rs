@@ -147,12 +147,20 @@ pub enum GetError {
 /// Why a question to the DHT has no answer.
 #[derive(Debug, Error)]
 pub enum AskError {
-    /// The question was refused.
+    /// The question was refused, or no peer has answered it.
     #[error(transparent)]
     Rejected(#[from] Rejection),
     /// The node is gone.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+}
+
+impl AskError {
+    /// Returns whether a get has failed because no peer answered it.
+    #[must_use]
+    pub fn is_unanswered(&self) -> bool {
+        matches!(self, Self::Rejected(why) if why.is_unanswered())
+    }
 }
 
 /// Why a protocol could not be run on a node.

@@ -298,7 +298,12 @@ impl Node {
         }
     }
 
-    /// Finds the best valid value under `key`. Returns `None` also if no peer has answered.
+    /// Finds the best valid value under `key`, or `None` if the peers that answered have none.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the key is invalid, the node is busy or has stopped, or there is no value here and
+    /// [no peer has answered](AskError::is_unanswered).
     pub async fn get_value(&self, key: Vec<u8>) -> Result<Option<Arc<[u8]>>, AskError> {
         match self.ask(Ask::GetValue { key }).await?.next().await? {
             Answer::Value { value } => Ok(value),

@@ -117,7 +117,7 @@ impl Node {
         let key = ipns::key(&self.id());
         let now = Time::from_nanos(unix_time().as_nanos() as u64);
         // A clock that was set back must not make a record that nobody believes.
-        let before = self.get_value(key.clone()).await?;
+        let before = none_if_unanswered(self.get_value(key.clone()).await)?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());
         let number = before.map_or(0, |record| record.sequence.saturating_add(1));
         let record = Record::new(
@@ -142,7 +142,7 @@ impl Node {
         let addresses: Vec<_> = who.addresses.iter().filter_map(there).collect();
         self.join(addresses).await?;
         let folder = loop {
-            match self.published_by(who.id).await? {
+            match none_if_unanswered(self.published_by(who.id).await)? {
                 Some(folder) => break folder,
                 None => tokio::time::sleep(PAUSE).await,
             }
@@ -155,11 +155,19 @@ impl Node {
         Ok((folder, Some(listing)))
     }
 
-    /// The folder of what `peer` publishes, if anybody knows of one.
+    /// The folder that `peer` publishes, if any peer knows of one. Fails like [`Node::get_value`].
     pub async fn published_by(&self, peer: PeerId) -> Result<Option<Cid>, AskError> {
         let key = ipns::key(&peer);
         let record = self.get_value(key.clone()).await?;
         let record = record.and_then(|record| Record::read(&key, &record).ok());
         Ok(record.and_then(|record| parse_cid(record.value.strip_prefix(FOLDER)?).ok()))
+    }
+}
+
+/// A node can publish and follow before it has any contact.
+fn none_if_unanswered<T>(result: Result<Option<T>, AskError>) -> Result<Option<T>, AskError> {
+    match result {
+        Err(why) if why.is_unanswered() => Ok(None),
+        other => other,
     }
 }

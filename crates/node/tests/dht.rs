@@ -64,6 +64,27 @@ async fn a_value_put_by_one_is_found_by_another_and_an_invalid_one_is_refused() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_get_fails_if_the_node_has_no_contact_or_all_have_gone() {
+    let alone = start(TCP, &[]).await;
+    let pair = network(2, TCP).await;
+    let get = async |node: &Node| soon(node.get_value(b"/pk/none".to_vec())).await;
+    assert_eq!(get(&pair[1].node).await.unwrap(), None);
+    soon(pair[0].node.shutdown()).await.unwrap();
+    for node in [&alone.node, &pair[1].node] {
+        let why = get(node).await.unwrap_err();
+        assert!(why.is_unanswered(), "{why}");
+        assert!(why.to_string().starts_with("no peer has answered"), "{why}");
+    }
+    let refused = soon(alone.node.put_value(b"/pk/x".to_vec(), vec![1])).await;
+    let why = refused.unwrap_err();
+    assert!(!why.is_unanswered());
+    assert!(
+        why.to_string().starts_with("the value is not valid"),
+        "{why}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_bootstrap_peer_that_cannot_be_reached_is_named_with_the_reason() {
     // A port that was free a moment ago: nobody listens there.
     let gone = start(TCP, &[]).await;

@@ -44,8 +44,8 @@ impl Stack {
         }
     }
 
-    /// Makes a get that finds no value, because no peer answered, end with an [`Event::Nodes`]
-    /// that names no peer. By default it ends like a get of a key that has no value.
+    /// Makes a get that finds no value, because no peer answered, end with a rejection that
+    /// [says so](Rejection::is_unanswered). By default it ends like a get of a key without a value.
     #[must_use]
     pub fn with_unanswered_gets_reported(mut self) -> Self {
         self.reports_unanswered_gets = true;
@@ -335,12 +335,8 @@ impl Stack {
 
     fn end_of_get(&self, tag: Tag, value: Option<Arc<[u8]>>, report: &kad::Report) -> Event {
         if self.reports_unanswered_gets && value.is_none() && report.hops == 0 {
-            return Event::Nodes {
-                tag,
-                closest: Vec::new(),
-                hops: 0,
-                requests: report.requests,
-            };
+            let why = Rejection::unanswered();
+            return Event::Rejected { tag, why };
         }
         Event::Value { tag, value }
     }

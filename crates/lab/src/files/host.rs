@@ -37,9 +37,6 @@ struct Added {
     next: OnceLock<Box<Added>>,
 }
 
-/// Why a get has failed. `pg.Kademlia` uses the same words.
-const UNANSWERED: &str = "no peer has answered, so the value may exist: try again later";
-
 /// So many contents are asked one after the other whether a block is theirs.
 const FEW: usize = 4;
 
@@ -436,9 +433,6 @@ impl Host<Stack> for LabHost {
                 (tag, Answer::Fetched(summary))
             }
             Event::FetchFailed { tag, reason } => (tag, Answer::Failed(reason)),
-            Event::Nodes { tag, .. } if matches!(Asked::of(tag), Some(Asked::Get(_))) => {
-                (tag, Answer::Rejected(UNANSWERED.to_owned()))
-            }
             Event::Nodes {
                 tag,
                 closest,

@@ -193,7 +193,7 @@ impl Driver {
         env.book.announce(parts.announced);
         let policy = Policy::of(options, parts.anywhere);
         let mut driver = Self {
-            stack: Stack::new(&parts.config),
+            stack: Stack::new(&parts.config).with_unanswered_gets_reported(),
             shown: Shown::default(),
             timers: Timers::new(),
             later: VecDeque::new(),

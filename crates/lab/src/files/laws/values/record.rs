@@ -123,8 +123,9 @@ impl Record {
                 version(value).unwrap_or_default()
             )),
             (What::Value(_), Some(Answer::Value(None))) => Err("finds nothing".to_owned()),
-            (_, None | Some(Answer::Nodes { .. })) => Err("gets no answer".to_owned()),
+            (_, Some(Answer::Rejected(why))) => Err(format!("fails ({why})")),
             (_, Some(other)) => Err(format!("is told {other:?}")),
+            (_, None) => Err("gets no answer".to_owned()),
         }
     }
 }
