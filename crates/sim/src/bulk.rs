@@ -114,7 +114,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 
     /// Appends a message to its stream.
-    pub(crate) fn stream(&mut self, mut queued: Queued<P>) {
+    pub(crate) fn stream(&mut self, queued: Queued<P>) {
         let Packet { from, to, order } = queued.packet;
         let (bytes, account) = (u64::from(queued.parcel.bytes), queued.account());
         let bulk = P::streamed(&queued.parcel.message).unwrap_or(0);
@@ -138,7 +138,6 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             latency: passage.arrives.since(self.shard.now),
             sent: queued.sent,
         };
-        queued.parcel.leg = Leg::Stream;
         let copy = passage.copy.map(|_| self.duplicate(&queued.parcel));
         self.meter(from, account, Movement::Queued(bytes));
         self.check_stream_meter((from, to));
@@ -159,7 +158,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let (world, packet) = (self.world, &queued.packet);
         let latency = (world.network).latency_of(world.curve.as_deref(), world.seed, packet);
         let mut passage = Passage::at(self.shard.now + latency);
-        self.befall(packet, queued.faults, &mut passage)?;
+        self.apply_faults(packet, queued.faults, &mut passage)?;
         let mapped = self.map_outbound(packet.from, packet.to);
         let is_open = self.passes_nat(packet.from, packet.to, mapped);
         is_open.then_some(passage).ok_or(DropCause::Filtered)
@@ -283,13 +282,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// The last byte of a message has left, and arrives at `time`.
     fn leave_stream(&mut self, (from, to): Pair, item: &Item, time: Time) {
         let mut queued = self.unload((from, to), item);
+        let life = self.shard.own(to).life;
+        queued.parcel.leg = Leg::Stream { life };
         self.note_spared(&queued);
         let mut faults = LinkFaults::default();
         faults.add(LinkFault::Corrupt(self.faults_of(&queued, 0).corrupt));
         faults.add(LinkFault::Corrupt(self.world.network.impairment.corrupt));
         let mut passage = Passage::at(time);
         passage.corrupt = item.is_corrupt;
-        let passes = self.befall(&queued.packet, faults, &mut passage).is_ok();
+        let passes = self
+            .apply_faults(&queued.packet, faults, &mut passage)
+            .is_ok();
         if passes && (!passage.corrupt || self.garble(&mut queued)) {
             self.launch(stamp_of(queued.packet, time), queued.parcel, item.sent);
         } else {

@@ -1,4 +1,4 @@
-//! Messages: from a protocol's send to the other protocol's handler, or to the reason why not.
+//! The path of a message, from a protocol's send until its [arrival](crate::arrival).
 //!
 //! ```text
 //!   send ──▶ uplink ──▶ rules, network ──▶ (queue) ──▶ arrive ──▶ downlink ──▶ newer rules ──▶ handler
@@ -28,15 +28,12 @@ use crate::network::flow::Direction;
 use crate::network::{Packet, Source, Transport, Verdict};
 use crate::queue::Stamp;
 use crate::shard::{Input, Leg, Parcel, Pending, Stage, source};
-use crate::slot::State;
 use crate::world::Meddling;
 
-/// Sets the dice of link rules apart from those of the network.
+/// Separates the RNG of link rules from that of the network.
 const LINK_RULES: u64 = 0x7765_6174_6865_7221;
-/// Separates a packet's RNG at the downlink from that at the uplink.
-const DOWNLINK: u64 = 1 << 62;
 
-/// What befalls a packet on its way.
+/// The outcome of a packet that the network does not drop.
 pub(crate) struct Passage {
     pub(crate) arrives: Time,
     /// When a second copy arrives, if it was duplicated.
@@ -170,7 +167,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// A message sets out. Gives the record of that.
     ///
     /// `PLAIN` is a promise ([`Stage::is_plain`]) that makes the way of most messages short: this
-    /// is compiled twice, and once without what cannot befall them.
+    /// is compiled twice, and once without the faults that cannot apply to them.
     #[inline]
     fn dispatch<const PLAIN: bool>(
         &mut self,
@@ -200,12 +197,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             self.read_meter(from);
             return cause;
         };
+        let rules = self.world.link_rules.count;
         let parcel: Parcel<P> = Parcel {
             message,
             bytes: size,
             source: Source::PUBLIC,
-            rules: self.world.link_rules.count,
-            leg: Leg::Network,
+            leg: Leg::Network { rules },
         };
         if PLAIN {
             self.send_plain(packet, parcel, cause);
@@ -281,7 +278,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             Err(why) => return self.discard(queued, why),
         };
         queued.parcel.source = self.map_outbound(packet.from, packet.to);
-        queued.parcel.rules = self.world.link_rules.count;
+        let rules = self.world.link_rules.count;
+        queued.parcel.leg = Leg::Network { rules };
         if let Some(time) = passage.copy {
             // What happens to the one does not happen to the other.
             let order = (queued.copy_order).unwrap_or_else(|| self.shard.own(packet.from).tick());
@@ -323,7 +321,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             copy: copy.map(|after| now + after),
             corrupt,
         };
-        self.befall(packet, faults, &mut passage)?;
+        self.apply_faults(packet, faults, &mut passage)?;
         Ok(passage)
     }
 
@@ -342,7 +340,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return false;
         };
         let (now, Packet { from, to, order }) = (self.shard.now, queued.packet);
-        let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, from, !order);
+        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULES, from, !order);
         let view = PacketView {
             time: now,
             from,
@@ -350,7 +348,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             message: &queued.parcel.message,
             bytes: queued.parcel.bytes.into(),
         };
-        let understood = codec.damage(&view, &mut dice);
+        let understood = codec.damage(&view, &mut rng);
         self.log
             .note(now, from, queued.sent, |words| match &understood {
                 Ok(message) => What::Fault {
@@ -402,7 +400,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         faults
     }
 
-    pub(crate) fn befall(
+    /// Applies `faults` to the passage of a packet, or returns why it is dropped.
+    pub(crate) fn apply_faults(
         &self,
         packet: &Packet,
         faults: LinkFaults,
@@ -411,14 +410,14 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if faults == LinkFaults::default() {
             return Ok(());
         }
-        let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, packet.from, packet.order);
-        if faults.cut || dice.chance(faults.loss) {
+        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULES, packet.from, packet.order);
+        if faults.cut || rng.chance(faults.loss) {
             return Err(DropCause::Fault);
         }
         passage.arrives += faults.delay;
         passage.copy = passage.copy.map(|copy| copy + faults.delay);
-        passage.corrupt |= dice.chance(faults.corrupt);
-        if dice.chance(faults.duplicate) {
+        passage.corrupt |= rng.chance(faults.corrupt);
+        if rng.chance(faults.duplicate) {
             passage.copy = passage
                 .copy
                 .or(Some(passage.arrives + Duration::from_nanos(1)));
@@ -465,173 +464,5 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 bytes,
                 why,
             })
-    }
-
-    /// A message reaches its receiver's NAT and downlink or, once it has passed them, the receiver.
-    #[inline]
-    pub(crate) fn arrive(&mut self, stamp: Stamp, parcel: Parcel<P>, cause: Cause) {
-        let packet = packet_of(stamp);
-        let Some(slot) = self.shard.slot(packet.to) else {
-            return self.refuse(packet, &parcel, DropCause::NoSuchPeer, cause);
-        };
-        if slot.state != State::Up {
-            return self.refuse(packet, &parcel, DropCause::PeerDown, cause);
-        }
-        // `plain` rules out limited links, unless a throttle gives the peer a condition.
-        let is_direct = self.plain && slot.condition.is_none();
-        if is_direct || parcel.leg == Leg::Delivery {
-            self.deliver(packet.from, packet.to, parcel, cause);
-        } else {
-            self.enter(Queued::new(packet, parcel, cause));
-        }
-    }
-
-    /// Passes a message through its receiver's NAT, and into the downlink.
-    fn enter(&mut self, queued: Queued<P>) {
-        let Packet { from, to, .. } = queued.packet;
-        let is_packet = queued.parcel.leg == Leg::Network && from != to;
-        if is_packet && !self.passes_nat(from, to, queued.parcel.source) {
-            // Silently: the sender learns nothing, as on the Internet.
-            return self.drop_queued(&queued, DropCause::Filtered);
-        }
-        let passed = if is_packet && self.must_queue(to, Direction::Down) {
-            return self.queue(to, Direction::Down, queued);
-        } else if self.world.fifo && self.must_queue(to, Direction::Down) {
-            self.follow_packets(queued)
-        } else {
-            Some(queued)
-        };
-        if let Some(queued) = passed {
-            self.hand_over(queued, self.shard.now);
-        }
-    }
-
-    /// A message has passed its receiver's downlink. The link rules that were set since a packet
-    /// left its sender act on it now.
-    pub(crate) fn leave_downlink(&mut self, mut queued: Queued<P>) {
-        let faults = match queued.parcel.leg {
-            Leg::Network => self.faults_of(&queued, queued.parcel.rules),
-            Leg::Stream | Leg::Delivery => queued.faults,
-        };
-        let (packet, mut passage) = (queued.packet, Passage::at(self.shard.now));
-        let order = packet.order ^ DOWNLINK;
-        if let Err(why) = self.befall(&Packet { order, ..packet }, faults, &mut passage) {
-            return self.drop_queued(&queued, why);
-        }
-        let copy = passage.copy.map(|_| self.duplicate(&queued.parcel));
-        let sent = queued.sent;
-        if passage.corrupt && !self.garble(&mut queued) {
-            self.drop_queued(&queued, DropCause::Corrupt);
-        } else {
-            self.hand_over(queued, passage.arrives);
-        }
-        // The original may crash its receiver, so the copy is an event, which checks that.
-        if let (Some(copy), Some(time)) = (copy, passage.copy) {
-            self.hand_over(Queued::new(packet, copy, sent), time);
-        }
-    }
-
-    /// Delivers a message at `time`, or later if it is not its turn or its receiver is busy.
-    fn hand_over(&mut self, queued: Queued<P>, time: Time) {
-        let Queued {
-            packet,
-            mut parcel,
-            sent: cause,
-            ..
-        } = queued;
-        parcel.leg = Leg::Delivery;
-        let turn = self.turn_of(packet.from, packet.to, time);
-        if turn.is_none() && self.shard.own(packet.to).condition.is_none() {
-            return self.deliver(packet.from, packet.to, parcel, cause);
-        }
-        let (stamp, input) = (
-            stamp_of(packet, turn.unwrap_or(time)),
-            Input::Packet(parcel),
-        );
-        match turn {
-            Some(_) => self.shard.push(stamp, Pending { cause, input }),
-            None => self.happen_unless_busy(stamp, Pending { cause, input }),
-        }
-    }
-
-    #[inline]
-    fn deliver(&mut self, from: Peer, to: Peer, parcel: Parcel<P>, cause: Cause) {
-        let Parcel { message, bytes, .. } = parcel;
-        let bytes = u64::from(bytes);
-        self.shard.counts.in_flight -= 1;
-        let kind = self.shard.totals.kind(message.name());
-        self.shard.totals.delivered(kind, bytes);
-        let slot = self.shard.own(to);
-        slot.received = slot.received.saturating_add(1);
-        let view = PacketView {
-            time: self.shard.now,
-            from,
-            to,
-            message: &message,
-            bytes,
-        };
-        let cause = self.log.note_received(&view, cause);
-        if self.world.transport != Transport::Ideal {
-            self.accept(from, to, &message, bytes);
-        }
-        self.show_adversary(from, to, &message);
-        self.handle(to, cause, |protocol, cx| {
-            protocol.on_message(from, message, cx)
-        });
-    }
-
-    /// The receiver is not there: the message is lost, and its sender hears of it after a while.
-    pub(crate) fn refuse(
-        &mut self,
-        packet: Packet,
-        parcel: &Parcel<P>,
-        why: DropCause,
-        cause: Cause,
-    ) {
-        let Packet { from, to, order } = packet;
-        let cause = self.lose(
-            from,
-            to,
-            &parcel.message,
-            u64::from(parcel.bytes),
-            why,
-            cause,
-        );
-        if let Some(delay) = self.world.refusal(&packet).filter(|_| from != to) {
-            // The packet's own place in the order is free again, and now at its sender.
-            let stamp = Stamp {
-                time: self.shard.now + delay,
-                dest: from.0,
-                source: source(from),
-                order,
-            };
-            self.shard.push(
-                stamp,
-                Pending {
-                    cause,
-                    input: Input::Unreachable {
-                        peer: to,
-                        is_dial: true,
-                    },
-                },
-            );
-        }
-    }
-
-    /// The sender hears that `other` could not be reached.
-    pub(crate) fn unreachable(&mut self, peer: Peer, other: Peer, is_dial: bool, cause: Cause) {
-        if !self.is_up(peer) || is_dial && self.has_reconnected(peer, other) {
-            self.shard.counts.ignored += 1;
-            return;
-        }
-        self.disconnect(peer, other);
-        let cause = self
-            .log
-            .note(self.shard.now, peer, cause, |_| What::Unreachable {
-                peer: other,
-            });
-        self.handle(peer, cause, |protocol, cx| {
-            protocol.on_unreachable(other, cx)
-        });
     }
 }

@@ -130,7 +130,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let mut queued = stage.take_queued(peer, place, key, Movement::Left);
         let Packet { from, to, order } = queued.packet;
         if place == Place::Link(Direction::Down) {
-            queued.parcel.leg = Leg::Stream;
+            let life = stage.shard.own(to).life;
+            queued.parcel.leg = Leg::Stream { life };
         } else {
             queued.parcel.source = stage.map_outbound(from, to);
             stage.vacate(from, to, order);

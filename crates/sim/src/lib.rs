@@ -73,7 +73,7 @@
 //! | [`network`] | the packet model: access links, loss, latency, jitter, impairment |
 //! | [`host`] | [`Host`], the local application of one peer |
 //! | `engine`, `world`, `shard` | [`Simulation`] and its step; state shared by all peers; a subset of the peers |
-//! | `effects`, `deliver`, `lifecycle` | one step: handlers and their effects; message delivery; joins, crashes, faults and panics |
+//! | `effects`; `deliver`, `arrival`; `lifecycle` | one step: handlers and their effects; message delivery; joins, crashes, faults and panics |
 //! | `disk` | persistent state, restored after a crash |
 //! | `links`, `meter` | packets that wait on access links, and their faults; the count of bytes that have left |
 //! | `bulk`, `streams`, `connections` | bulk data and its faults; the streams that carry it; handshakes |
@@ -86,6 +86,7 @@
 //! | [`statistics`] | confidence intervals over replicated runs, and comparisons with theory |
 
 mod adversary;
+mod arrival;
 mod barrier;
 mod bulk;
 pub mod byzantine;

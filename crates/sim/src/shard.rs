@@ -112,18 +112,18 @@ pub(crate) struct Parcel<P: Protocol> {
     pub(crate) bytes: u32,
     /// What the receiver's NAT sees of it.
     pub(crate) source: Source,
-    /// How many link rules had been set when it left its sender.
-    pub(crate) rules: u32,
     pub(crate) leg: Leg,
 }
 
 /// The part of its path that a message is on.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Leg {
-    /// A packet, with the receiver's NAT and downlink still to pass.
-    Network,
-    /// A message of a stream, which has passed both.
-    Stream,
+    /// A packet, with the receiver's NAT and downlink still to pass. `rules` link rules had been
+    /// set when it left its sender.
+    Network { rules: u32 },
+    /// A message of a stream, which has passed both. Only this `life` of its receiver has the
+    /// connection.
+    Stream { life: u32 },
     /// Only a busy receiver can still hold it up.
     Delivery,
 }

@@ -179,6 +179,7 @@ impl Case {
             match (self.fault, self.victim) {
                 (Fault::Crash, 1) if arrives > AT => vec![],
                 (Fault::Freeze, 1) if arrives > AT => vec![arrives.max(AT + 2.0)],
+                (Fault::Restart, 1) if self.is_stream() && arrives > AT => vec![],
                 (Fault::Restart, 1) if (AT..AT + 0.001).contains(&arrives) => vec![],
                 (Fault::Link(_), _) if left < AT => vec![arrives],
                 (Fault::Link(LinkFault::Delay(extra)), _) => vec![arrives + extra.as_secs_f64()],

@@ -53,6 +53,33 @@ fn flows_share_a_link_and_small_messages_pass_them() {
 }
 
 #[test]
+fn a_restarted_receiver_gets_nothing_of_the_stream_that_its_crash_has_broken() {
+    for transport in [Transport::Ideal, Transport::Quic] {
+        for (crash, downtime) in (400..420)
+            .step_by(3)
+            .flat_map(|at| [1, 15, 70].map(|it| (at, it)))
+        {
+            let mut sim = world(1, 2, network());
+            sim.use_transport(transport);
+            // One leaves every 10 ms, so five are between the links.
+            let burst = send_many(Peer(1), 100, 10_000);
+            sim.command_at(ms(0), Peer(0), burst).unwrap();
+            sim.crash_at(ms(crash), Peer(1)).unwrap();
+            let restart = PeerFault::Restart { fresh: None };
+            sim.fault_at(ms(crash + downtime), Peer(1), restart)
+                .unwrap();
+            send(&mut sim, ms(5000), 0, 1, 10_000);
+            assert_eq!(sim.run_until_idle(10_000), Stop::Idle);
+            let times = arrivals(&sim, 1);
+            let later = Vec::from_iter(times.iter().filter(|time| **time > ms(crash)));
+            let case = format!("{transport:?}, down at {crash} ms for {downtime} ms: {later:?}");
+            assert!(times.len() > 5, "{case}");
+            assert!(matches!(later[..], [time] if *time > ms(5000)), "{case}");
+        }
+    }
+}
+
+#[test]
 fn a_narrower_link_is_felt_from_the_instant_at_which_it_gets_narrow() {
     let mut sim = world(1, 2, network());
     send(&mut sim, ms(0), 0, 1, MEGABYTE);

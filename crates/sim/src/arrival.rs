@@ -1,0 +1,194 @@
+//! The receiver's end of a message's [path](crate::deliver): its NAT, its downlink and its handler.
+//!
+//! A message that finds its receiver down is refused, and the sender learns of that after the
+//! network's detection time. So is a message of a stream whose receiver has restarted: its
+//! connection is gone, and delivering it could leave a gap in the stream.
+
+use peerglass_core::codec::PacketView;
+use peerglass_core::{Describe, Peer, Protocol, Time};
+use peerglass_record::{Cause, DropCause, What};
+
+use crate::Host;
+use crate::deliver::{Passage, packet_of, stamp_of};
+use crate::links::Queued;
+use crate::network::flow::Direction;
+use crate::network::{Packet, Transport};
+use crate::queue::Stamp;
+use crate::shard::{Input, Leg, Parcel, Pending, Stage, source};
+use crate::slot::State;
+
+/// Separates a packet's RNG at the downlink from that at the uplink.
+const DOWNLINK: u64 = 1 << 62;
+
+impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
+    /// A message reaches its receiver's NAT and downlink or, once it has passed them, the receiver.
+    #[inline]
+    pub(crate) fn arrive(&mut self, stamp: Stamp, parcel: Parcel<P>, cause: Cause) {
+        let packet = packet_of(stamp);
+        let Some(slot) = self.shard.slot(packet.to) else {
+            return self.refuse(packet, &parcel, DropCause::NoSuchPeer, cause);
+        };
+        if slot.state != State::Up {
+            return self.refuse(packet, &parcel, DropCause::PeerDown, cause);
+        }
+        if matches!(parcel.leg, Leg::Stream { life } if life != slot.life) {
+            return self.refuse(packet, &parcel, DropCause::Closed, cause);
+        }
+        // `plain` rules out limited links, unless a throttle gives the peer a condition.
+        let is_direct = self.plain && slot.condition.is_none();
+        if is_direct || parcel.leg == Leg::Delivery {
+            self.deliver(packet.from, packet.to, parcel, cause);
+        } else {
+            self.enter(Queued::new(packet, parcel, cause));
+        }
+    }
+
+    /// Passes a message through its receiver's NAT, and into the downlink.
+    fn enter(&mut self, queued: Queued<P>) {
+        let Packet { from, to, .. } = queued.packet;
+        let is_packet = matches!(queued.parcel.leg, Leg::Network { .. }) && from != to;
+        if is_packet && !self.passes_nat(from, to, queued.parcel.source) {
+            // Silently: the sender learns nothing, as on the Internet.
+            return self.drop_queued(&queued, DropCause::Filtered);
+        }
+        let passed = if is_packet && self.must_queue(to, Direction::Down) {
+            return self.queue(to, Direction::Down, queued);
+        } else if self.world.fifo && self.must_queue(to, Direction::Down) {
+            self.follow_packets(queued)
+        } else {
+            Some(queued)
+        };
+        if let Some(queued) = passed {
+            self.hand_over(queued, self.shard.now);
+        }
+    }
+
+    /// A message has passed its receiver's downlink. The link rules that were set since a packet
+    /// left its sender act on it now.
+    pub(crate) fn leave_downlink(&mut self, mut queued: Queued<P>) {
+        let faults = match queued.parcel.leg {
+            Leg::Network { rules } => self.faults_of(&queued, rules),
+            Leg::Stream { .. } | Leg::Delivery => queued.faults,
+        };
+        let (packet, mut passage) = (queued.packet, Passage::at(self.shard.now));
+        let order = packet.order ^ DOWNLINK;
+        if let Err(why) = self.apply_faults(&Packet { order, ..packet }, faults, &mut passage) {
+            return self.drop_queued(&queued, why);
+        }
+        let copy = passage.copy.map(|_| self.duplicate(&queued.parcel));
+        let sent = queued.sent;
+        if passage.corrupt && !self.garble(&mut queued) {
+            self.drop_queued(&queued, DropCause::Corrupt);
+        } else {
+            self.hand_over(queued, passage.arrives);
+        }
+        // The original may crash its receiver, so the copy is an event, which checks that.
+        if let (Some(copy), Some(time)) = (copy, passage.copy) {
+            self.hand_over(Queued::new(packet, copy, sent), time);
+        }
+    }
+
+    /// Delivers a message at `time`, or later if it is not its turn or its receiver is busy.
+    fn hand_over(&mut self, queued: Queued<P>, time: Time) {
+        let Queued {
+            packet,
+            mut parcel,
+            sent: cause,
+            ..
+        } = queued;
+        parcel.leg = Leg::Delivery;
+        let turn = self.turn_of(packet.from, packet.to, time);
+        if turn.is_none() && self.shard.own(packet.to).condition.is_none() {
+            return self.deliver(packet.from, packet.to, parcel, cause);
+        }
+        let (stamp, input) = (
+            stamp_of(packet, turn.unwrap_or(time)),
+            Input::Packet(parcel),
+        );
+        match turn {
+            Some(_) => self.shard.push(stamp, Pending { cause, input }),
+            None => self.happen_unless_busy(stamp, Pending { cause, input }),
+        }
+    }
+
+    #[inline]
+    fn deliver(&mut self, from: Peer, to: Peer, parcel: Parcel<P>, cause: Cause) {
+        let Parcel { message, bytes, .. } = parcel;
+        let bytes = u64::from(bytes);
+        self.shard.counts.in_flight -= 1;
+        let kind = self.shard.totals.kind(message.name());
+        self.shard.totals.delivered(kind, bytes);
+        let slot = self.shard.own(to);
+        slot.received = slot.received.saturating_add(1);
+        let view = PacketView {
+            time: self.shard.now,
+            from,
+            to,
+            message: &message,
+            bytes,
+        };
+        let cause = self.log.note_received(&view, cause);
+        if self.world.transport != Transport::Ideal {
+            self.accept(from, to, &message, bytes);
+        }
+        self.show_adversary(from, to, &message);
+        self.handle(to, cause, |protocol, cx| {
+            protocol.on_message(from, message, cx)
+        });
+    }
+
+    /// The receiver is not there: the message is lost, and its sender hears of it after a while.
+    pub(crate) fn refuse(
+        &mut self,
+        packet: Packet,
+        parcel: &Parcel<P>,
+        why: DropCause,
+        cause: Cause,
+    ) {
+        let Packet { from, to, order } = packet;
+        let cause = self.lose(
+            from,
+            to,
+            &parcel.message,
+            u64::from(parcel.bytes),
+            why,
+            cause,
+        );
+        if let Some(delay) = self.world.refusal(&packet).filter(|_| from != to) {
+            // The packet's own place in the order is free again, and now at its sender.
+            let stamp = Stamp {
+                time: self.shard.now + delay,
+                dest: from.0,
+                source: source(from),
+                order,
+            };
+            self.shard.push(
+                stamp,
+                Pending {
+                    cause,
+                    input: Input::Unreachable {
+                        peer: to,
+                        is_dial: true,
+                    },
+                },
+            );
+        }
+    }
+
+    /// The sender hears that `other` could not be reached.
+    pub(crate) fn unreachable(&mut self, peer: Peer, other: Peer, is_dial: bool, cause: Cause) {
+        if !self.is_up(peer) || is_dial && self.has_reconnected(peer, other) {
+            self.shard.counts.ignored += 1;
+            return;
+        }
+        self.disconnect(peer, other);
+        let cause = self
+            .log
+            .note(self.shard.now, peer, cause, |_| What::Unreachable {
+                peer: other,
+            });
+        self.handle(peer, cause, |protocol, cx| {
+            protocol.on_unreachable(other, cx)
+        });
+    }
+}
