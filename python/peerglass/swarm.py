@@ -272,6 +272,8 @@ class Swarm(Kademlia):
             file.serving.pop(sender, None)
             file.declined.add(sender)
             return
+        if block == file.serving.get(sender) or block in file.neighbours.get(sender, ()):
+            return  # A repeated request: the block is on its way, or has arrived.
         file.serving[sender] = block
         file.sent[block] += 1
         size = min(self.block_size, file.size - block * self.block_size)
@@ -280,9 +282,13 @@ class Swarm(Kademlia):
     # Downloading.
 
     def on_offer(self, file: File, sender: Peer, blocks: tuple[int, ...], cx: Context) -> None:
-        file.coming.pop(sender, None)
         file.corrupt.discard(sender)
         recent = cx.now - self.patience / 4
+        block, since = file.coming.get(sender, (None, 0))
+        if block in blocks and block not in file.have and since > recent:
+            # A repeated offer has crossed our request, or the request is lost.
+            return cx.send(sender, Request(file.key, block))
+        file.coming.pop(sender, None)
         taken = file.have | {block for block, since in file.coming.values() if since > recent}
         offered = [block for block in blocks if file.asks and block not in taken]
         block = None

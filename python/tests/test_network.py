@@ -6,6 +6,7 @@ Each implementation is the other's oracle, and the peers' keys tell who is close
 import doctest
 import gc
 import statistics
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ BUILT_IN = pg.Scenario(
     peers=12, duration=400, join={"within": 2}, network={"latency": "40 ms", "up": "8 Mbit/s"}
 )
 PYTHON = BUILT_IN.but(protocol=pg.Swarm)
+SENT_BLOCKS = "kind == sent && type == Block"
 both = pytest.mark.parametrize("lab", [BUILT_IN, PYTHON], ids=["built-in", "python"])
 
 
@@ -116,6 +118,20 @@ def test_a_download_survives_loss_and_a_dead_and_a_slow_receiver(lab: pg.Scenari
     assert [request.wait() for request in downloads[:4]] == [None] * 4
     with pytest.raises(pg.PeerglassError, match=r"fetch\('film'\) at p5 failed .* p5 went down"):
         downloads[4].wait()
+
+
+@pytest.mark.parametrize(
+    "network", [{"duplicate": 0.3}, {"duplicate": 0.3, "jitter": "80 ms"}, {"latency": "900 ms"}]
+)
+def test_a_repeated_offer_or_request_sends_no_block_twice(network: dict[str, Any]) -> None:
+    sim = started(PYTHON.but(peers=4, network=network))
+    for request in download(sim, 12, 3):
+        request.wait()
+    sim.run_for(10)
+    blocks = Counter(
+        (row["other"], row["fields"]["block"]) for row in sim.finish().rows(SENT_BLOCKS)
+    )
+    assert len(blocks) == 3 * 12 and set(blocks.values()) == {1}
 
 
 @both
