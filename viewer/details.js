@@ -23,11 +23,13 @@ export class DetailsPanel extends Panel {
     const links = linksOf(view, peer);
     const timers = model.timers.where("peer", peer).at(cursor).slice(-MOST_ROWS);
     const operations = model.operations.where("peer", peer).latest(cursor, MOST_ROWS);
-    this.update([model, peer, ...links, ...timers, ...operations], () => [
+    const uploads = model.uploads(peer, cursor);
+    this.update([model, peer, String(uploads), ...links, ...timers, ...operations], () => [
       heading(view, `Peer ${model.label(peer)}`),
       facts([
         ["group", model.peers.get(peer).group],
         ...linkFacts(view, links),
+        ["uploaded", uploads.length > 0 && uploadLines(model, uploads)],
         ["timers", timers.length > 0 && timers.map((row) => timerLine(model, row))],
         ["operations", operations.length > 0 && operations.map((row) => operationLink(view, row))],
       ]),
@@ -59,6 +61,16 @@ function linkFacts(view, links) {
     title,
     rows[0].rate === null ? peerLinks(view, rows.map(other)) : rows.map(withRate),
   ]);
+}
+
+function uploadLines(model, uploads) {
+  const amount = (bytes) => `${bytes.toLocaleString("en")} bytes`;
+  const total = uploads.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const line = ([to, bytes]) => element("div", `${amount(bytes)} to ${model.label(to)}`);
+  return [
+    element("div", `${amount(total)} since ${model.clock.moment(model.header.start)}`),
+    ...uploads.slice(0, MOST_ROWS).map(line),
+  ];
 }
 
 function timerLine(model, { name, end }) {

@@ -18,7 +18,7 @@ const IN_FRAME = [
   "drawings",
   "captions",
 ];
-const INTERVALS = [...IN_FRAME, "notes"];
+const INTERVALS = [...IN_FRAME, "notes", "corrections"];
 const NOTES_IN_FRAME = 5;
 export const DECISIVE = ["decision", "fault", "violation"];
 
@@ -41,7 +41,7 @@ export class Model {
     const { tables, ...header } = replay;
     const rows = {};
     for (const name of ["peers", ...INTERVALS]) rows[name] = objects(tables[name]);
-    return new Model(header, rows);
+    return new Model({ ...header, countsBytes: "corrections" in tables }, rows);
   }
 
   constructor(header, rows) {
@@ -162,6 +162,22 @@ export class Model {
     const frame = { time: cursor.time, record: cursor.record === Infinity ? null : cursor.record };
     for (const name of IN_FRAME) frame[name] = this[name].at(cursor);
     return { ...frame, notes: this.headlines.latest(cursor, NOTES_IN_FRAME) };
+  }
+
+  /**
+   * Returns the bytes that have left `peer` between the start of the replay and `cursor`, as pairs
+   * of a receiver and its bytes, the most first. Empty if the replay lacks messages.
+   */
+  uploads(peer, cursor) {
+    if (!this.header.countsBytes) return [];
+    const counts = new Map();
+    for (const table of [this.messages, this.corrections]) {
+      for (const row of table.where("from", peer).latest(cursor, Infinity)) {
+        if (row.start >= this.header.start && !row.duplicate)
+          counts.set(row.to, (counts.get(row.to) ?? 0) + row.bytes);
+      }
+    }
+    return [...counts].filter(([, bytes]) => bytes > 0).sort((a, b) => b[1] - a[1]);
   }
 
   /** Returns the note of a fault that changed `message`, such as a Byzantine peer's lie. */

@@ -257,7 +257,8 @@ class Run:
     def topology(self, at: str | float | None = None) -> Topology:
         """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end.
 
-        Each edge has the `messages` and `bytes` from its source to its target since the run began.
+        An edge has the `messages` and `bytes` from its source to its target since the run began. Of
+        a pair with a transfer and a contact, the transfer has them.
         """
         if at is not None and not 0 <= seconds(at) < 2**64 / 1e9:
             raise PeerglassError(f"cannot show the topology at {at}: choose a time within the run")

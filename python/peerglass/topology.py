@@ -29,6 +29,11 @@ class Topology:
         """The time of the snapshot, in seconds."""
         return int(self._graph["graph"]["t_ns"]) / 1e9
 
+    @property
+    def bytes(self) -> int:
+        """The bytes that all peers have sent: those of `edges`, and of pairs without an edge."""
+        return self._graph["graph"].get("bytes", 0)
+
     @cached_property
     def keys(self) -> dict[int, float]:
         """Each peer's position in the key space, from 0.0 to 1.0."""

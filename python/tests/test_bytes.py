@@ -99,9 +99,17 @@ CASES = itertools.product(
 )
 
 
-def uploaded(run: pg.Run, at: float) -> set[int]:
-    """Each kind of edge from p0 has all its traffic. A peer that is down has no contacts."""
-    return {edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0"}
+def uploaded(run: pg.Run, at: float) -> int:
+    """Returns the bytes on the edges from p0. A peer that is down has no contacts."""
+    return sum(edge["bytes"] for edge in run.topology(at).edges if edge["source"] == "p0")
+
+
+def played(run: pg.Run) -> int:
+    """Returns the bytes of p0 in the document that the player reads."""
+    replay = run.replay()
+    sent = [row for row in replay._rows("messages").dicts() if not row["duplicate"]]
+    rows = sent + replay._rows("corrections").dicts()
+    return sum(row["bytes"] for row in rows if row["from"] == 0)
 
 
 @pytest.mark.parametrize(
@@ -123,18 +131,23 @@ def test_faults_and_counts_agree_with_arithmetic(case: Case) -> None:
     by_peer = [row["bytes_sent"] for row in run.peers]
     assert sum(by_peer) == sum(it["bytes"] for it in run.summary["messages"].values())
     assert max(by_peer) == run.summary["watched"]["bytes_sent"]["max"]
-    if case.fault == "crash":
-        assert uploaded(run, END) <= {by_peer[0]}
-    else:
-        assert uploaded(run, END) == {by_peer[0]}
+    assert (run.topology().bytes, played(run)) == (sum(by_peer), by_peer[0])
+    assert uploaded(run, END) in ({0, by_peer[0]} if case.fault == "crash" else {by_peer[0]})
 
     if case.peer == 0:
-        [before] = uploaded(run, START - 0.5)
+        before = uploaded(run, START - 0.5)
         for time in (START + 0.5, AT - 0.01, 22, END):
             most = before + case.capacity(time) + case.rate * 0.05
-            assert all(count <= most for count in uploaded(run, time))
+            assert uploaded(run, time) <= most
         if case.protocol == "pieces" and case.fault in {"none", "crash", "freeze", "throttle"}:
             assert by_peer[0] == pytest.approx(case.capacity(END), abs=2)
+
+
+def test_a_replay_that_lacks_messages_has_no_count() -> None:
+    run = Case("crash", 1 << 20, 0, "queue", "rust swarm").simulate()
+    assert "corrections" in run.replay(AT)._document["tables"]
+    for replay in (run.replay(filter="type == WANT"), run.replay(operation="p1:kad#1")):
+        assert "corrections" not in replay._document["tables"]
 
 
 @pytest.mark.parametrize("size", [16_384, 1 << 20])

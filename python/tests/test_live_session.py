@@ -84,6 +84,13 @@ def test_random_controls_add_up_to_the_replay_and_repeat_as_python(
     assert_same_records(sim, repeated(client.send("python")["python"]))
 
 
+def test_the_corrections_of_a_slow_link_come_as_rows() -> None:
+    client = Client(Session.of_module("raft", network={"up": "2 kbit/s"}))
+    client.send("advance", by=0.2)
+    tables = [row["table"] for row in client.send("advance", by=0.4)["rows"]]
+    assert "corrections" in tables and client.rows == rows_of(client.session.document())
+
+
 def test_an_update_builds_no_replay(monkeypatch: pytest.MonkeyPatch) -> None:
     client = Client(Session.of_module("raft"))
     client.send("advance", by=0.11)

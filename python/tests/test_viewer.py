@@ -164,6 +164,31 @@ def test_a_filter_hides_one_type_but_not_from_the_frame(page: Page, raft: pg.Rep
     assert page.frame() == frame
 
 
+@pytest.mark.parametrize("start", [0, 2])
+@pytest.mark.parametrize("size", [16_384, 1 << 20])
+def test_a_peer_has_uploaded_the_bytes_that_have_left_its_link(
+    page: Page, size: int, start: int
+) -> None:
+    class Burst(pg.Protocol):
+        def on_command(self, command: object, cx: pg.Context) -> None:
+            for piece in range((2 << 20) // size):
+                cx.send(1, piece, size=size)
+
+    faults = [pg.throttle(0, up="400 kbit/s", at=2), pg.crash(0, at=3.25)]
+    keys: Any = {"network": {"up": "800 kbit/s", "buffer": "4 MiB"}, "faults": faults}
+    run = pg.Scenario(Burst, peers=2, asks=[pg.ask(0, "go", at=1)], **keys).simulate()
+    page.open(replay := run.replay(start), "#t=2.5")
+    page.click(".network", y=0.12)
+    for time, count in [(2.5, 25_000), (3, 50_000), (replay.end, 62_500)]:
+        page.run(f"player.seek({time})")
+        shown = re.search(
+            r"uploaded\s*([\d,]+) bytes.*?([\d,]+) bytes to p1", page.text(".details"), re.S
+        )
+        assert shown and shown[1] == shown[2]
+        earlier = 0 if start else 100_000
+        assert int(shown[1].replace(",", "")) == pytest.approx(earlier + count, abs=2)
+
+
 def test_clicks_show_a_messages_causes_and_a_peer_and_seek(page: Page) -> None:
     network = {"latency": {"kind": "constant", "mean": "100 ms"}}
     asks = [pg.ask(0, pg.Peer(1), at="1 s")]

@@ -77,7 +77,10 @@ impl TopologyLog {
                     let bytes = i64::from(entry.what) - NO_CHANGE;
                     topology.count_traffic(entry.peer, entry.other, 0, bytes);
                 }
-                None => _ = topology.add(&self.view(entry, time)),
+                None if entry.what < CORRECTION => {
+                    topology.count_traffic(entry.peer, entry.other, 1, entry.what.into());
+                }
+                None => _ = topology.add(&self.step(entry, time)),
             }
         }
         Some(topology)
@@ -164,20 +167,19 @@ impl TopologyLog {
         true
     }
 
-    /// Returns the sent message or the step of an entry, as far as a topology reads it.
-    fn view(&self, entry: &Entry, time: Time) -> View<'_> {
-        let form = entry.what.checked_sub(STEP);
-        let (protocol, name) = form.map(|form| self.forms[form as usize]).unzip();
+    /// Returns the step of an entry, as far as a topology reads it.
+    fn step(&self, entry: &Entry, time: Time) -> View<'_> {
+        let (protocol, name) = self.forms[(entry.what - STEP) as usize];
         View {
             seq: 0,
             time,
             peer: entry.peer,
             cause: None,
-            kind: form.map_or(Kind::Sent, |_| Kind::Step).name(),
+            kind: Kind::Step.name(),
             other: Some(entry.other),
-            protocol,
-            name,
-            bytes: form.is_none().then_some(entry.what.into()),
+            protocol: Some(protocol),
+            name: Some(name),
+            bytes: None,
             why: None,
             operation: None,
             fields: None,

@@ -8,7 +8,9 @@ use super::drawings::{Caption, Drawing};
 use super::staging::places::Place;
 use super::staging::story::Sentence;
 use super::staging::xor_tree::TreeRow;
-use super::tables::{Fault, Link, Message, Note, Operation, Peer, Progress, Row, State, Timer};
+use super::tables::{
+    Correction, Fault, Link, Message, Note, Operation, Peer, Progress, Row, State, Timer,
+};
 use super::{Frame, Replay};
 
 impl Replay {
@@ -110,6 +112,7 @@ columns!(Message, "messages", |row| "from": row.from, "to": row.to, "type": row.
 columns!(State, "states", |row| "peer": row.peer, "field": row.field, "part": row.part,
     "kind": row.value.kind(), "value": row.value);
 columns!(Link, "links", |row| "from": row.from, "to": row.to, "kind": row.kind, "rate": row.rate);
+columns!(Correction, "corrections", |row| "from": row.from, "to": row.to, "bytes": row.bytes);
 columns!(Timer, "timers", |row| "peer": row.peer, "name": row.name);
 columns!(Fault, "faults", |row| "kind": row.kind, "peers": row.peers, "sides": row.sides,
     "direction": row.direction, "text": row.text);
@@ -217,6 +220,9 @@ impl Serialize for Tables<'_> {
         wanted.table(&mut map, &replay.progress)?;
         wanted.table(&mut map, &replay.drawings)?;
         wanted.table(&mut map, &replay.captions)?;
+        if let Some(corrections) = &replay.corrections {
+            wanted.table(&mut map, corrections)?;
+        }
         map.end()
     }
 }

@@ -25,7 +25,9 @@ pub use history::Bar;
 #[doc(hidden)]
 pub use html::player_source;
 pub use tables::Cursor;
-use tables::{Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer};
+use tables::{
+    Correction, Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer,
+};
 
 /// The name of the fault record with which a run ends when it violates an invariant.
 #[doc(hidden)]
@@ -65,6 +67,8 @@ pub struct Replay {
     pub(crate) progress: Vec<Row<Progress>>,
     pub(crate) drawings: Vec<Row<Drawing>>,
     pub(crate) captions: Vec<Row<Caption>>,
+    /// `None` unless these and the sizes of the messages add up to the count of bytes.
+    pub(crate) corrections: Option<Vec<Row<Correction>>>,
 }
 
 /// What made the records.

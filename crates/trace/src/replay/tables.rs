@@ -207,6 +207,15 @@ pub(crate) enum LinkKind {
     Transfer,
 }
 
+/// A change in the count of the bytes that have left a peer, at one instant.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Correction {
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    /// Negative for bytes of earlier messages that have not left, and positive once they do.
+    pub(crate) bytes: i64,
+}
+
 /// A timer, from the input that set it until it fired.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Timer {

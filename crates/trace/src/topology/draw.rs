@@ -12,7 +12,8 @@
 //! where they sit in the key space, their role, their side of a partition and whether they are
 //! Byzantine, as far as that is known; links carry their kind, since when they are
 //! there, and what went over them if it was counted. Every file says which run it is of and of what
-//! time. A pair may have a link of each kind, so graphs are multigraphs.
+//! time. A pair may have a link of each kind, so graphs are multigraphs. Only one of them has the
+//! pair's traffic, so that sums count it once: the transfer, or else the connection or the contact.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -71,7 +72,7 @@ impl Drawing<'_> {
             from,
             to,
             since,
-            traffic: self.topology.traffic(from, to),
+            traffic: self.traffic_of(kind, (from, to)),
             blocks: 0,
         };
         let peers = self
@@ -95,6 +96,19 @@ impl Drawing<'_> {
             ..edge(Link::Transfer, from, to, transfer.since)
         });
         contacts.chain(connections).chain(transfers)
+    }
+
+    fn traffic_of(&self, kind: Link, pair: (Peer, Peer)) -> Traffic {
+        let has_transfer = || self.topology.transfers.contains_key(&pair);
+        let is_elsewhere = match kind {
+            Link::Transfer => false,
+            Link::Connection => has_transfer(),
+            Link::Contact => has_transfer() || self.topology.connections.contains_key(&pair),
+        };
+        match is_elsewhere {
+            true => Traffic::default(),
+            false => self.topology.traffic(pair.0, pair.1),
+        }
     }
 
     /// Peers that a record or a link tells of.
@@ -284,6 +298,10 @@ impl Drawing<'_> {
             "{{\"directed\":true,\"multigraph\":true,\"graph\":{{\"run\":{},",
             self.header.to_json()
         )?;
+        if self.topology.counts_traffic {
+            let Traffic { messages, bytes } = self.topology.total;
+            write!(out, "\"messages\":{messages},\"bytes\":{bytes},")?;
+        }
         write!(
             out,
             "\"t_ns\":\"{}\"}},\"nodes\":[",

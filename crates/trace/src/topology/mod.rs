@@ -80,6 +80,8 @@ pub struct Topology {
     connections: BTreeMap<(Peer, Peer), Time>,
     transfers: BTreeMap<(Peer, Peer), Transfer>,
     traffic: FxHashMap<(Peer, Peer), Traffic>,
+    /// The sum of `traffic`.
+    total: Traffic,
     counts_traffic: bool,
     partitions: Partitions,
     /// How many peers are up, and how many contacts they have together: kept with every change.
@@ -172,9 +174,10 @@ impl Topology {
     #[doc(hidden)]
     pub fn count_traffic(&mut self, from: Peer, to: Peer, messages: u64, bytes: i64) {
         if self.counts_traffic {
-            let traffic = self.traffic.entry((from, to)).or_default();
-            traffic.messages += messages;
-            traffic.bytes = traffic.bytes.saturating_add_signed(bytes);
+            for traffic in [self.traffic.entry((from, to)).or_default(), &mut self.total] {
+                traffic.messages += messages;
+                traffic.bytes = traffic.bytes.saturating_add_signed(bytes);
+            }
         }
     }
 

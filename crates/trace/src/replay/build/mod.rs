@@ -47,7 +47,7 @@ use self::selection::Problem;
 use self::states::States;
 use self::store::{Store, seconds};
 use self::timers::Timers;
-use super::tables::StateValue;
+use super::tables::{Correction, StateValue};
 use super::{COUNTEREXAMPLE, Cursor, LAW_BROKEN, Layout, Replay, Source};
 use crate::filter::Look;
 use crate::{Kind, Record, RunHeader};
@@ -121,6 +121,7 @@ impl Builder {
         let replay = Replay {
             title: header.scenario.clone(),
             source: if is_real { Source::Node } else { Source::Sim },
+            corrections: (!is_real).then(Vec::new),
             ..Replay::default()
         };
         Self {
@@ -189,6 +190,9 @@ impl Builder {
         let mut replay = self.store.finish(self.now.time)?;
         replay.protocol = self.seen.protocols.join(", ");
         replay.warnings = warnings;
+        replay
+            .corrections
+            .take_if(|_| !self.selection.has_all_messages());
         if let Some(text) = &self.seen.violation {
             replay.explain_violation(text);
         }
@@ -207,7 +211,7 @@ impl Builder {
             Kind::Received | Kind::Dropped => self.arrived(record),
             Kind::Timer => self.timer(record),
             Kind::Unreachable => {}
-            Kind::Step if record.is_correction() => {}
+            Kind::Step if record.is_correction() => self.correction(record),
             Kind::Step if record.is_state() => self.state(record),
             _ => self.other(kind, record),
         }
@@ -283,6 +287,15 @@ impl Builder {
         {
             seen.protocols.push(protocol.to_owned());
         }
+    }
+
+    fn correction(&mut self, record: &dyn Look) {
+        let correction = Correction {
+            from: record.peer().0,
+            to: record.other().unwrap_or(record.peer()).0,
+            bytes: record.bytes_left(),
+        };
+        self.store.correct(self.now, correction);
     }
 
     fn timer(&mut self, record: &dyn Look) {

@@ -65,6 +65,12 @@ impl Selection {
             || self.recorded.as_ref().is_some_and(selects_peers)
     }
 
+    /// Whether it is known to have every message of its window. The filter of a partial run
+    /// includes its times, so any may have left messages out.
+    pub(super) fn has_all_messages(&self) -> bool {
+        !self.is_partial() && self.recorded.is_none()
+    }
+
     pub(super) fn condition(&self) -> Option<&Filter> {
         self.filter.as_ref().map(|(filter, _)| filter)
     }

@@ -7,7 +7,9 @@ use super::selection::{Problem, ReplayError, Selection};
 use crate::filter::Ranges;
 use crate::replay::drawings::Drawing;
 use crate::replay::json::{Columns, put_live_row};
-use crate::replay::tables::{Fault, Link, Message, Note, Operation, Progress, Row, State, Timer};
+use crate::replay::tables::{
+    Correction, Fault, Link, Message, Note, Operation, Progress, Row, State, Timer,
+};
 use crate::replay::{Cursor, Replay, Source};
 
 /// The most messages that a replay holds.
@@ -183,6 +185,17 @@ impl Store {
         } else {
             self.exceeded
                 .get_or_insert(Problem::TooLarge { what, limit });
+        }
+    }
+
+    /// Takes a correction. Too many end the count of bytes, which is no reason to refuse a replay.
+    pub(super) fn correct(&mut self, now: Cursor, correction: Correction) {
+        let row = Row::open(now, correction).closed(now);
+        match &mut self.replay.corrections {
+            _ if !row.overlaps(self.window) => {}
+            Some(_) if self.lines.is_some() => self.show(&row),
+            Some(rows) if rows.len() < MAX_ROWS => rows.push(row),
+            too_many => *too_many = None,
         }
     }
 
