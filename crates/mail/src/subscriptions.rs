@@ -190,7 +190,7 @@ impl Subscriptions {
 
 /// Writes the record of missed publications, and returns whether there are any.
 fn record_missed<P: Host>(miss: Miss, count: usize, cx: &mut Cx<'_, P>) -> bool {
-    if count > 0 {
+    if count > 0 && miss.is_released() {
         let (protocol, number) = ("mail", 0);
         cx.step(Operation { protocol, number }, |step| {
             let step = step.named("publication_missed").with("reason", miss.name());
@@ -326,7 +326,7 @@ impl<P: Host> Layer<'_, P> {
             let miss = match state {
                 State::Expired => Miss::Expired,
                 State::Refused(Refusal::TooLong) => Miss::TooLong,
-                State::Refused(_) => Miss::Refused,
+                State::Refused(_) => Miss::Undeliverable,
                 _ => Miss::Ended,
             };
             self.state.note_missed(miss, &topic, 1, cx);

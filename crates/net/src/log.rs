@@ -26,7 +26,7 @@ pub(crate) const fn is_recorded_command(command: &Command) -> bool {
     )
 }
 
-/// Does the same for an event. A notice is for the logger; drops have `publication_missed`.
+/// Does the same for an event. A notice is only for the logger.
 pub(crate) const fn is_recorded_event(event: &Event) -> bool {
     !matches!(
         event,

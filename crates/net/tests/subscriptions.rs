@@ -100,7 +100,7 @@ impl Scene {
     fn missed(&mut self, net: &Net, reason: &str) -> usize {
         self.metric(
             net,
-            &format!("publications_missed_total{{reason=\"{reason}\"}}"),
+            &format!("publications_dropped_total{{reason=\"{reason}\"}}"),
         )
     }
 

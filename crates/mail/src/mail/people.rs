@@ -277,6 +277,12 @@ impl People {
         selected.map(|(who, _)| *who).collect()
     }
 
+    /// Returns a peer that is no contact, and has sent more than its card.
+    pub(crate) fn stranger_that_wrote(&self) -> Option<Public> {
+        let mut strangers = self.strangers.iter();
+        strangers.find_map(|(who, it)| it.has_written.then_some(*who))
+    }
+
     pub(crate) fn paths_mut(&mut self, who: Public) -> Option<&mut Paths> {
         Some(&mut self.get_mut(who)?.paths)
     }

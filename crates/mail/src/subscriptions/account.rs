@@ -15,6 +15,7 @@ const MAX_TOPICS: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Miss {
     Absent,
+    Cancelled,
     Closed,
     DeadLetter,
     Ended,
@@ -27,6 +28,7 @@ pub(super) enum Miss {
     Skipped,
     TooLong,
     Unconfirmed,
+    Undeliverable,
     Unknown,
     Unsubscribed,
     Visitor,
@@ -37,6 +39,7 @@ impl Miss {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Absent => "absent",
+            Self::Cancelled => "cancelled",
             Self::Closed => "closed",
             Self::DeadLetter => "dead_letter",
             Self::Ended => "ended",
@@ -49,15 +52,30 @@ impl Miss {
             Self::Skipped => "skipped",
             Self::TooLong => "too_long",
             Self::Unconfirmed => "unconfirmed",
+            Self::Undeliverable => "undeliverable",
             Self::Unknown => "unknown",
             Self::Unsubscribed => "unsubscribed",
             Self::Visitor => "visitor",
         }
     }
 
+    /// Returns whether it counts in `publications_missed` and has a line in the log file. Programs
+    /// rely on the reasons that those had in 0.1.3, so later ones are only in the full account.
+    pub(super) const fn is_released(self) -> bool {
+        !matches!(
+            self,
+            Self::Cancelled
+                | Self::Closed
+                | Self::NoSubscriber
+                | Self::Unconfirmed
+                | Self::Undeliverable
+        )
+    }
+
     const fn explanation(self) -> &'static str {
         match self {
             Self::Absent => "the subscription was closed or its peer offline",
+            Self::Cancelled => "their call was cancelled after it had reached other subscribers",
             Self::Closed => "this peer closed before they had left; call `drain` first",
             Self::DeadLetter => "workers lost the job too often",
             Self::Ended => "the subscription has ended, or its peer was removed",
@@ -68,12 +86,13 @@ impl Miss {
             Self::NoSubscriber => {
                 "no subscription matches; a subscriber must be a contact of this peer, so `add` it"
             }
-            Self::Refused => {
-                "a subscriber had no room or no key for them, or a friend refused to hold them"
-            }
+            Self::Refused => "a subscriber had no room, so the call failed",
             Self::Skipped => "a subscriber had no room, and `skip_full` left it out",
             Self::TooLong => "a subscriber's setting `longest` or `room` is too small",
             Self::Unconfirmed => "the subscriber restarted or left before it had confirmed them",
+            Self::Undeliverable => {
+                "a subscriber could not decrypt them, or a friend refused to hold them"
+            }
             Self::Unknown => "a contact has never stated its subscriptions",
             Self::Unsubscribed => "their subscription ended before they were read",
             Self::Visitor => "visitors get only what is published with `public`",
@@ -128,11 +147,14 @@ impl Account {
     }
 
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
+        let sample = |name, help, (miss, count): (&Miss, &u64)| {
+            Sample::counter(name, help, *count as f64).with("reason", miss.name())
+        };
         let help = "Publications that were refused, or did not reach a subscription";
-        for (reason, count) in self.totals() {
-            let sample = Sample::counter("publications_missed", help, count as f64);
-            samples.push(sample.with("reason", reason));
-        }
+        let released = self.totals.iter().filter(|(miss, _)| miss.is_released());
+        samples.extend(released.map(|it| sample("publications_missed", help, it)));
+        let help = "Publications that were dropped, for any reason";
+        samples.extend((self.totals.iter()).map(|it| sample("publications_dropped", help, it)));
     }
 }
 

@@ -134,6 +134,12 @@ impl<P: Host> Layer<'_, P> {
                 who.short()
             );
             (Miss::Unknown, why)
+        } else if let Some(who) = self.mail.people.stranger_that_wrote() {
+            let why = format!(
+                "and the stranger {} has written to this peer: `add` it if it is a subscriber",
+                who.short()
+            );
+            (Miss::NoSubscriber, why)
         } else {
             return self.state.note_missed(Miss::NoSubscriber, topic, count, cx);
         };

@@ -168,7 +168,7 @@ impl<P: Host> Layer<'_, P> {
         let at = waiting.iter().position(|it| it.tag == tag);
         if let Some(Pending { call, owed, .. }) = at.and_then(|at| waiting.remove(at)) {
             let count = call.publish.transient.len() * owed.map_or(0, |it| it.len());
-            (self.state).note_missed(Miss::Refused, &call.publish.draft.topic, count, cx);
+            (self.state).note_missed(Miss::Cancelled, &call.publish.draft.topic, count, cx);
         }
     }
 

@@ -15,7 +15,7 @@ pub struct Drained {
 
 impl Drained {
     /// Returns how many publications this peer has dropped since its start, by the `reason` of the
-    /// metric `publications_missed`, such as `expired` or `no_subscriber`. Empty: none.
+    /// metric `publications_dropped`, such as `expired` or `no_subscriber`. Empty: none.
     ///
     /// `unconfirmed` also has those that a silent subscriber may yet confirm, so it can fall.
     #[must_use]

@@ -392,7 +392,7 @@ fn one_that_is_cancelled_after_it_has_reached_some_is_counted_for_the_others() {
     let publisher = scene.publisher.clone();
     let call = publisher.publish_with(Publication::new("other", "x").transient());
     assert!(scene.world.run_within(SECOND, call).is_none());
-    assert_eq!(scene.drain(), [("refused", 1)]);
+    assert_eq!(scene.drain(), [("cancelled", 1)]);
     assert_eq!(log.borrow().len(), 2);
 }
 

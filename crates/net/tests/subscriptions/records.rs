@@ -69,7 +69,7 @@ async fn a_lost_job_and_a_missed_publication_write_no_kind_of_line_that_a_releas
         "may_begin",
     ];
     let counts = names.map(|name| count_logged(&folder, name));
-    assert_eq!(counts, [1, 2, 0, 0, 0]);
+    assert_eq!(counts, [0, 2, 0, 0, 0]);
 }
 
 #[test]
@@ -97,4 +97,31 @@ async fn a_transient_publication_that_follows_the_stop_is_handled_or_refused() {
     let published = 1 + publish("b").await.unwrap_or(0);
     net.closed().await;
     assert_eq!(count_logged(&folder, "publish"), published);
+}
+
+#[test]
+fn only_the_full_account_has_the_reasons_that_a_release_lacks() {
+    let lines = Lines::default();
+    let mut scene = lines.scene();
+    let publisher = scene.publisher.clone();
+    assert_eq!(scene.publish("t", "no subscriber"), 0);
+    scene.contact("away");
+    scene.world.crash("away");
+    assert_eq!(scene.publish("t", "unknown"), 0);
+    let totals = ["publications_missed_total", "publications_dropped_total"];
+    assert_eq!(totals.map(|name| scene.metric(&publisher, name)), [1, 2]);
+    let names = ["publication_missed", "unknown", "no_subscriber"];
+    assert_eq!(names.map(|name| lines.count(name)), [1, 1, 0]);
+}
+
+#[test]
+fn a_publication_without_a_subscriber_is_a_warning_once_a_stranger_has_tried_to_subscribe() {
+    let lines = Lines::default();
+    let mut scene = lines.scene();
+    let stranger = scene.world.open("stranger");
+    scene.wait(5);
+    assert_eq!((scene.publish("t", "a"), lines.count("warning")), (0, 0));
+    stranger.add(scene.publisher.card());
+    let _jobs = scene.subscribe(&stranger, worker(1));
+    assert_eq!((scene.publish("t", "a"), lines.count("warning")), (0, 1));
 }
