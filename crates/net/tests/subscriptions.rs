@@ -97,6 +97,12 @@ impl Scene {
         people.iter().map(|it| it.waiting).sum()
     }
 
+    /// Drains the publisher, and returns what it has counted as missed.
+    fn drain(&mut self) -> Vec<(&'static str, u64)> {
+        let drained = self.world.run_within(SECOND * 60, self.publisher.drain());
+        Vec::from_iter(drained.unwrap().unwrap().missed().clone())
+    }
+
     fn missed(&mut self, net: &Net, reason: &str) -> usize {
         self.metric(
             net,

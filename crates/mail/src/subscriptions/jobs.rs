@@ -230,12 +230,16 @@ impl<P: Host> Layer<'_, P> {
 
     /// Removes a job that was taken from its place if it has expired, and returns whether it has.
     fn end_if_expired(&mut self, number: u64, job: &Job, date: Time, cx: &mut Cx<'_, P>) -> bool {
-        let has_expired = job.until <= date;
+        let has_expired = self.state.jobs.table.attempts(number).expiry(job) <= date;
         if has_expired {
-            self.state.jobs.table.remove(number, job, cx);
-            self.state.note_missed(Miss::Expired, &job.topic, 1, cx);
+            self.expire(number, job, cx);
         }
         has_expired
+    }
+
+    fn expire(&mut self, number: u64, job: &Job, cx: &mut Cx<'_, P>) {
+        self.state.jobs.table.remove(number, job, cx);
+        self.state.note_missed(Miss::Expired, &job.topic, 1, cx);
     }
 
     /// Makes dead letters of the jobs that have failed too often, as far as the inbox has room.

@@ -86,12 +86,6 @@ impl Scene {
         scene.world.trouble("lan", Trouble::Cut, SECOND * 121 / 2);
         scene
     }
-
-    /// Drains the publisher, and returns what it has counted as missed.
-    fn drain(&mut self) -> Vec<(&'static str, u64)> {
-        let drained = self.world.run_within(SECOND * 60, self.publisher.drain());
-        Vec::from_iter(drained.unwrap().unwrap().missed().clone())
-    }
 }
 
 fn transient(length: usize) -> Publication {

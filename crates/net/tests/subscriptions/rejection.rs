@@ -1,7 +1,8 @@
-//! Copies that a subscriber rejects.
+//! Copies and jobs that a subscriber rejects.
 
-use peerglass_net::Redelivery;
+use peerglass_net::{Message, Redelivery};
 
+use super::jobs::worker;
 use super::{SECOND, Scene, durable};
 
 #[test]
@@ -35,4 +36,48 @@ fn a_copy_returns_to_its_own_subscription_until_it_is_a_dead_letter() {
     }
     assert_eq!(scene.run(dead.next()).unwrap().original_topic(), Some("t"));
     assert_eq!([&all, &plain].map(|it| scene.read(it)), ["", ""]);
+}
+
+#[test]
+fn a_rejected_job_outlives_its_expiry_until_it_is_a_dead_letter() {
+    // The first rejection comes before the expiry or after it.
+    for (work, restarts) in [(0, false), (40, false), (0, true)] {
+        let mut scene = Scene::new(3);
+        let (bob, jobs) = scene.subscriber("bob", worker(1));
+        let dead = bob.messages("dead");
+        let policy = Redelivery::default().delay(SECOND * 20);
+        scene.publish("t", Message::from("a").expires(SECOND * 30));
+        for rejections in 0..4 {
+            let job = scene.world.run_within(SECOND * 100, jobs.next());
+            let job = job.flatten().unwrap();
+            assert_eq!(job.rejections(), rejections);
+            scene.wait(work);
+            job.reject(&policy.clone().dead_letter("dead", 4));
+            scene.wait(1);
+            if restarts {
+                scene.publisher = scene.world.open("publisher");
+            }
+        }
+        assert_eq!(scene.run(dead.next()).unwrap().text(), Some("a"));
+        assert_eq!(scene.drain(), []);
+    }
+}
+
+#[test]
+fn a_rejected_job_expires_with_the_worker_that_holds_it_or_a_default_life_later() {
+    for is_held in [true, false] {
+        let mut scene = Scene::new(4);
+        (scene.world).configure("publisher", |config| config.life = SECOND * 600);
+        let (_bob, jobs) = scene.subscriber("bob", worker(1));
+        scene.publish("t", Message::from("a").expires(SECOND * 30));
+        let policy = Redelivery::default().delay(SECOND * 40);
+        scene.run(jobs.next()).unwrap().reject(&policy);
+        let _held = is_held.then(|| scene.world.run(jobs.next()).unwrap());
+        scene.wait(1);
+        jobs.close();
+        scene.wait(580);
+        assert_eq!(scene.unfinished(), usize::from(!is_held));
+        scene.wait(70);
+        assert_eq!(scene.drain(), [("expired", 1)]);
+    }
 }

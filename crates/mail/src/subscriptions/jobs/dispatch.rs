@@ -115,7 +115,7 @@ impl<P: Host> Layer<'_, P> {
         let draft = Draft {
             topic: job.topic.clone(),
             body,
-            life: Some(job.until.since(date)),
+            life: Some(attempts.expiry(&job).since(date)),
             is_private,
             ..Draft::default()
         };

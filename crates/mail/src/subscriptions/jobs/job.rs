@@ -37,6 +37,8 @@ pub(super) struct Attempts {
     pub(super) rejections: u32,
     /// The date until which a rejection delays it. Zero: none does.
     pub(super) not_before: Time,
+    /// The date until which a rejection has extended its life. Zero: none has.
+    pub(super) renewed_until: Time,
 }
 
 /// The member that holds a job, and the id of its copy.
@@ -80,6 +82,11 @@ impl Job {
 }
 
 impl Attempts {
+    /// Returns the date at which a job with these attempts expires.
+    pub(super) fn expiry(&self, job: &Job) -> Time {
+        job.until.max(self.renewed_until)
+    }
+
     pub(super) fn encode(&self, lease: Option<Lease>) -> Vec<u8> {
         let mut out = Vec::new();
         put_varint_field(&mut out, 8, self.deliveries.into());
@@ -91,6 +98,9 @@ impl Attempts {
         }
         put_varint_field(&mut out, 13, self.rejections.into());
         put_varint_field(&mut out, 14, self.not_before.as_nanos());
+        if self.renewed_until > Time::ZERO {
+            put_varint_field(&mut out, 15, self.renewed_until.as_nanos());
+        }
         out
     }
 
@@ -106,6 +116,7 @@ impl Attempts {
                 12 => id = Some(Id::read(value.bytes()?)?),
                 13 => attempts.rejections = value.varint()?.try_into().unwrap_or(u32::MAX),
                 14 => attempts.not_before = Time::from_nanos(value.varint()?),
+                15 => attempts.renewed_until = Time::from_nanos(value.varint()?),
                 _ => {}
             }
         }
@@ -143,6 +154,7 @@ mod tests {
             failures: 2,
             rejections: 3,
             not_before: Time::from_secs(30),
+            renewed_until: Time::from_secs(90),
         };
         assert_eq!(
             Attempts::decode(&attempts.encode(lease)),

@@ -132,24 +132,28 @@ impl<P: Host> Layer<'_, P> {
             self.state.jobs.table.remove(held.number, &job, cx);
             return false;
         }
-        if self.end_if_expired(held.number, &job, date, cx) {
-            return false;
-        }
         let is_failure = outcome == Outcome::Failed
             || outcome == Outcome::Lost && self.is_to_blame(member, held, is_oldest && has_arrived);
-        let state = &mut *self.state;
-        let mut attempts = state.jobs.table.attempts(held.number);
+        let mut attempts = self.state.jobs.table.attempts(held.number);
         attempts.failures = attempts.failures.saturating_add(is_failure.into());
         match outcome {
             Outcome::Lost | Outcome::Failed => {
                 attempts.deliveries = attempts.deliveries.saturating_add(1);
+                attempts.renewed_until = Time::ZERO;
             }
             Outcome::Rejected(delay) => {
                 attempts.rejections = attempts.rejections.saturating_add(1);
-                attempts.not_before = job.until.min(date + delay.max(MIN_DELAY));
+                attempts.not_before = date + delay.min(cx.config().longest_life).max(MIN_DELAY);
+                // The worker's policy decides how its retries end, as for any other message.
+                attempts.renewed_until = attempts.not_before + cx.config().life;
             }
             _ => {}
         }
+        if attempts.expiry(&job) <= date {
+            self.expire(held.number, &job, cx);
+            return false;
+        }
+        let state = &mut *self.state;
         (state.jobs.table).requeue(held.number, &job, attempts, &state.index, cx);
         state.jobs.set_ready(&job.group);
         self.watch_jobs(date, cx);
@@ -364,15 +368,20 @@ impl<P: Host> Layer<'_, P> {
             .silence
             .is_some_and(|it| it.since + UNWITNESSED <= now);
         let may_replace = |other: &&Member| is_lost || is_overdue && other.0 == me;
-        let is_forfeited = |job: &Job| {
+        let table = &self.state.jobs.table;
+        let is_forfeited = |number, job: &Job| {
             let pools = self.state.index.workers_for(&job.group, &job.topic);
             let mut others = pools.flat_map(|pool| &pool.members).filter(may_replace);
-            job.until <= date
+            table.attempts(number).expiry(job) <= date
                 || others.any(|it| self.may_take(*it, (job.is_public, job.is_private), cx))
         };
-        let table = &self.state.jobs.table;
+        let is_forfeited = |number| {
+            table
+                .leased(number)
+                .is_some_and(|it| is_forfeited(number, it))
+        };
         let leases = worker.leases.iter().filter(|_| is_silent).copied();
-        (leases.filter(|held| table.leased(held.number).is_some_and(is_forfeited))).collect()
+        leases.filter(|held| is_forfeited(held.number)).collect()
     }
 
     /// Returns the leases of a member that has left and answers, whose copies it has not

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use peerglass_core::Time;
 
-use super::job::Job;
+use super::job::{Attempts, Job};
 use crate::headers::Priority;
 use crate::subscriptions::index::Index;
 
@@ -71,7 +71,8 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Lines up a job. One that was taken back returns to its place, and a retry goes last.
-    pub(super) fn push(&mut self, number: u64, job: &Job, is_retry: bool, index: &Index) {
+    pub(super) fn push(&mut self, number: u64, job: &Job, attempts: Attempts, index: &Index) {
+        let is_retry = attempts.rejections > 0;
         let pools = index.workers_for(&job.group, &job.topic);
         let mut patterns = Vec::from_iter(pools.map(|pool| Arc::clone(&pool.pattern)));
         patterns.dedup();
@@ -82,7 +83,7 @@ impl Queue {
             is_private: job.is_private,
             patterns,
         };
-        let seconds = job.until.as_nanos().div_ceil(1_000_000_000);
+        let seconds = attempts.expiry(job).as_nanos().div_ceil(1_000_000_000);
         let run = Run {
             first: number,
             count: 1,
@@ -187,6 +188,10 @@ mod tests {
         }
     }
 
+    fn push(queue: &mut Queue, number: u64, job: &Job) {
+        queue.push(number, job, Attempts::default(), &Index::default());
+    }
+
     fn pop(queue: &mut Queue) -> Option<u64> {
         let class = queue.heads().first()?.0.clone();
         queue.pop(&class)
@@ -196,7 +201,7 @@ mod tests {
     fn a_burst_of_jobs_takes_one_run() {
         let mut queue = Queue::default();
         for number in 0..1_000 {
-            queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+            push(&mut queue, number, &job(Priority::Normal, 9));
         }
         assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
         assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
@@ -207,7 +212,7 @@ mod tests {
         for (count, taken) in [(1, 0), (3, 0), (3, 1), (3, 2), (3, 3)] {
             let mut queue = Queue::default();
             for number in 0..count {
-                queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+                push(&mut queue, number, &job(Priority::Normal, 9));
             }
             assert_eq!(queue.take(taken), taken < count);
             let left = Vec::from_iter(core::iter::from_fn(|| pop(&mut queue)));
@@ -223,12 +228,12 @@ mod tests {
             limit in 1..9usize,
         ) {
             let jobs = Vec::from_iter(jobs.iter().map(|it| job(Priority::ALL[it.0], it.1)));
-            let (mut queue, index) = (Queue::default(), Index::default());
+            let mut queue = Queue::default();
             for (number, job) in (0..).zip(&jobs) {
-                queue.push(number, job, false, &index);
+                push(&mut queue, number, job);
             }
             for number in Vec::from_iter((0..returned).filter_map(|_| pop(&mut queue))) {
-                queue.push(number, &jobs[number as usize], false, &index);
+                push(&mut queue, number, &jobs[number as usize]);
             }
             let (date, mut expired) = (Time::from_secs(1), Vec::new());
             while queue.take_expired(date, expired.len() + limit, &mut expired) <= date {}

@@ -327,14 +327,12 @@ impl Table {
 
     /// Puts a job into its lane.
     pub(super) fn line_up(&mut self, number: u64, job: &Job, index: &Index) {
-        let is_retry = self.attempts.get_mut(&number).is_some_and(|attempts| {
-            attempts.not_before = Time::ZERO;
-            attempts.rejections > 0
-        });
+        (self.attempts.entry(number)).and_modify(|it| it.not_before = Time::ZERO);
+        let attempts = self.attempts(number);
         if let Some(queue) = self.queues.get_mut(&job.group) {
-            queue.push(number, job, is_retry, index);
+            queue.push(number, job, attempts, index);
         }
-        let sweep = job.until.max(self.last_sweep + SWEEP);
+        let sweep = attempts.expiry(job).max(self.last_sweep + SWEEP);
         self.next_sweep = Some(self.next_sweep.map_or(sweep, |next| next.min(sweep)));
     }
 
