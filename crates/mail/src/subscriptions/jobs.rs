@@ -18,10 +18,12 @@
 //! | `job`, `queue`, `table` | a job's rows; the order of a group's jobs; all jobs |
 //! | `workers` | the leases and the silence of each worker, and which ones are free |
 //! | `dispatch` | leasing jobs to free workers |
-//! | `polling` | reports, polls, and taking jobs back |
+//! | `leases` | the end of a lease |
+//! | `polling` | polls, and what their silence proves |
 
 mod dispatch;
 mod job;
+mod leases;
 mod polling;
 mod queue;
 mod table;
@@ -141,12 +143,11 @@ impl<P: Host> Layer<'_, P> {
         let jobs = &mut self.state.jobs;
         jobs.table = Table::restore(backlog, &self.state.index);
         for (number, job, lease) in jobs.table.leases() {
-            let worker = jobs.workers.activate(lease.member);
-            worker.is_private |= job.is_private;
-            worker.leases.push(Held {
+            jobs.workers.activate(lease.member).leases.push(Held {
                 id: lease.id,
                 number,
                 is_begun: false,
+                is_private: job.is_private,
             });
             jobs.workers.schedule(lease.member, now);
         }

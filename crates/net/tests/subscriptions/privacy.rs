@@ -75,3 +75,41 @@ fn a_worker_that_cannot_witness_for_a_private_job_still_gets_plain_ones() {
         assert_eq!(job.unwrap().text(), Some("b"), "{carriers:?}");
     }
 }
+
+#[test]
+fn a_private_job_does_not_keep_the_plain_ones_of_a_dead_worker_from_a_plain_worker() {
+    for is_private_first in [true, false] {
+        let mut scene = scene(3);
+        let (_alice, _held) = scene.subscriber("alice", worker(2));
+        let mut jobs = [private("private"), Message::from("plain")];
+        jobs.rotate_left(usize::from(!is_private_first));
+        assert_eq!(jobs.map(|job| scene.publish("t", job)), [1, 1]);
+        scene.world.open_on("bob", &["lan"]);
+        let (_bob, second) = scene.subscriber("bob", worker(2));
+        scene.wait(30);
+        scene.world.crash("alice");
+        let job = scene.world.run_within(SECOND * 20, second.next()).flatten();
+        assert_eq!(job.unwrap().text(), Some("plain"));
+        assert_eq!(scene.read(&second), "");
+    }
+}
+
+#[test]
+fn a_private_job_that_was_taken_back_causes_no_plain_poll_after_a_plain_job() {
+    let mut scene = scene(4);
+    let (_alice, first) = scene.subscriber("alice", worker(1));
+    scene.publish("t", private("a"));
+    let _running = scene.run(first.next()).unwrap();
+    let (_bob, second) = scene.subscriber("bob", worker(1));
+    scene.world.partition(&["alice"], SECOND * 40);
+    let _moved = scene.world.run_within(SECOND * 30, second.next()).unwrap();
+    scene.wait(90);
+    // She has room for it as far as the publisher knows, and gives it back.
+    scene.publish("t", Message::from("b").expires(SECOND * 5));
+    scene.wait(60);
+    assert_eq!(scene.unfinished(), 1);
+    let wire = scene.world.capture();
+    scene.wait(60);
+    let leak = wire.take().into_iter().find(|it| it.carrier == "lan");
+    assert_eq!(leak, None);
+}

@@ -132,11 +132,11 @@ impl<P: Host> Layer<'_, P> {
         jobs.table.lease(number, job, Lease { member, id }, cx);
         let worker = jobs.workers.activate(member);
         let was_idle = worker.leases.is_empty();
-        worker.is_private = is_private || worker.is_private && !was_idle;
         worker.leases.push(Held {
             id,
             number,
             is_begun: false,
+            is_private,
         });
         if was_idle {
             self.schedule_poll(member, self.mail.exchange_timeout(to, cx.config()), cx);

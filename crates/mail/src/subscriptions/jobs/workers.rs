@@ -33,8 +33,8 @@ pub(super) struct Worker {
     pub(super) recalled: Vec<Recalled>,
     /// Whether it has said that it has no free slot. Other publishers may have taken them.
     pub(super) is_busy: bool,
-    /// Whether polls take only private paths.
-    pub(super) is_private: bool,
+    /// Whether its last job was private, or the one for which it was last polled as a witness.
+    pub(super) was_private: bool,
     /// `None`: it has answered the last poll.
     pub(super) silence: Option<Silence>,
     next_poll: Option<Time>,
@@ -48,6 +48,7 @@ pub(super) struct Held {
     pub(super) number: u64,
     /// Whether the worker has said that its application has read it.
     pub(super) is_begun: bool,
+    pub(super) is_private: bool,
 }
 
 /// A job that was taken from a worker.
@@ -57,6 +58,7 @@ pub(super) struct Recalled {
     pub(super) number: u64,
     /// Whether that has counted as a failed attempt.
     pub(super) is_blamed: bool,
+    pub(super) is_private: bool,
 }
 
 /// A run of unanswered polls.
@@ -72,6 +74,25 @@ pub(super) struct Silence {
 }
 
 impl Worker {
+    /// Returns whether it is polled on any path, and whether on private ones. Each poll asks only
+    /// about the jobs of its kind, so that a private job causes no frame on a plain carrier.
+    pub(super) fn polls(&self) -> [bool; 2] {
+        let leased = self.leases.iter().map(|it| it.is_private);
+        let mut polls = [false; 2];
+        for is_private in leased.chain(self.recalled.iter().map(|it| it.is_private)) {
+            polls[usize::from(is_private)] = true;
+        }
+        match polls {
+            [false, false] => [!self.was_private, self.was_private],
+            polls => polls,
+        }
+    }
+
+    /// Returns whether all its polls take private paths.
+    pub(super) fn is_private(&self) -> bool {
+        !self.polls()[0]
+    }
+
     pub(super) fn is_silent(&self, now: Time) -> bool {
         self.silence.is_some_and(|it| it.silent_at <= now)
     }

@@ -1,0 +1,211 @@
+//! The end of a lease: by the worker's report, or because the worker has left or is lost.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Time};
+
+use super::Jobs;
+use super::job::Job;
+use super::workers::{Held, Recalled};
+use crate::headers::Headers;
+use crate::keys::Public;
+use crate::parcel::{Id, Refusal};
+use crate::subscriptions::report::{MAX_PREFETCH, Outcome};
+use crate::subscriptions::wire::Member;
+use crate::subscriptions::{Host, Layer};
+use crate::talk::{Command, State};
+
+/// The silence after which the publisher's own worker takes over, although that is no witness.
+const UNWITNESSED: Duration = Duration::from_secs(300);
+/// A worker must not be able to keep the publisher busy with one job.
+const MIN_DELAY: Duration = Duration::from_millis(1);
+
+impl<P: Host> Layer<'_, P> {
+    /// Handles the jobs that a member's report names.
+    pub(super) fn take_outcomes(
+        &mut self,
+        member: Member,
+        outcomes: &[(Id, Outcome)],
+        cx: &mut Cx<'_, P>,
+    ) {
+        for (id, outcome) in outcomes {
+            self.on_outcome(member, *id, *outcome, cx);
+        }
+        self.take_back(member, &self.stranded(member, cx), cx);
+    }
+
+    /// Takes back the jobs that a member loses, and forgets the recalled ones that are over.
+    pub(super) fn take_back_forfeited(&mut self, member: Member, cx: &mut Cx<'_, P>) {
+        let forfeited = self.forfeited(member, cx);
+        self.take_back(member, &forfeited, cx);
+        let Jobs { workers, table, .. } = &mut self.state.jobs;
+        if let Some(worker) = workers.get_mut(member) {
+            worker.recalled.retain(|it| table.was_leased(it.number));
+        }
+    }
+
+    fn on_outcome(&mut self, member: Member, id: Id, outcome: Outcome, cx: &mut Cx<'_, P>) {
+        let jobs = &mut self.state.jobs;
+        let Some(worker) = jobs.workers.get_mut(member) else {
+            return;
+        };
+        if matches!(outcome, Outcome::Held | Outcome::Running) {
+            if let Some(held) = worker.leases.iter_mut().find(|it| it.id == id) {
+                held.is_begun |= outcome == Outcome::Running;
+            }
+        } else if let Some(at) = worker.recalled.iter().position(|it| it.id == id) {
+            let recalled = worker.recalled.remove(at);
+            match outcome {
+                Outcome::Done => jobs.table.remove_unleased(recalled.number, cx),
+                Outcome::Failed if !recalled.is_blamed => {
+                    jobs.table.add_failure(recalled.number, cx);
+                }
+                _ => {}
+            }
+        } else if worker.leases.iter().any(|it| it.id == id) {
+            self.end_lease(member, id, outcome, true, cx);
+            // Its acknowledgement is lost, and the worker may exit before it is asked again.
+            let has_arrived = matches!(outcome, Outcome::Done | Outcome::Rejected(_));
+            if has_arrived && self.mail.outbox().is_open(member.0, id) {
+                self.cancel_copy(member.0, id, cx);
+            }
+        }
+    }
+
+    fn cancel_copy(&mut self, to: Public, id: Id, cx: &mut Cx<'_, P>) {
+        let cancel = Command::Cancel { to, id };
+        self.with_mail(cx, |mail, cx| mail.execute(cancel, Headers::default(), cx));
+    }
+
+    /// Returns whether the lease counts against its job.
+    fn end_lease(
+        &mut self,
+        member: Member,
+        id: Id,
+        outcome: Outcome,
+        has_arrived: bool,
+        cx: &mut Cx<'_, P>,
+    ) -> bool {
+        let date = self.date(cx);
+        let jobs = &mut self.state.jobs;
+        let ended = jobs.workers.get_mut(member).and_then(|worker| {
+            let at = worker.leases.iter().position(|it| it.id == id)?;
+            let held = worker.leases.remove(at);
+            worker.was_private = held.is_private;
+            Some((held, at == 0, jobs.table.release(held.number)?))
+        });
+        let Some((held, is_oldest, job)) = ended else {
+            return false;
+        };
+        self.relist(member);
+        if outcome == Outcome::Done {
+            self.state.jobs.table.remove(held.number, &job, cx);
+            return false;
+        }
+        let is_failure = outcome == Outcome::Failed
+            || outcome == Outcome::Lost && self.is_to_blame(member, held, is_oldest && has_arrived);
+        let mut attempts = self.state.jobs.table.attempts(held.number);
+        attempts.failures = attempts.failures.saturating_add(is_failure.into());
+        match outcome {
+            Outcome::Lost | Outcome::Failed => {
+                attempts.deliveries = attempts.deliveries.saturating_add(1);
+                attempts.renewed_until = Time::ZERO;
+            }
+            Outcome::Rejected(delay) => {
+                attempts.rejections = attempts.rejections.saturating_add(1);
+                attempts.not_before = date + delay.min(cx.config().longest_life).max(MIN_DELAY);
+                // The worker's policy decides how its retries end, as for any other message.
+                attempts.renewed_until = attempts.not_before + cx.config().life;
+            }
+            _ => {}
+        }
+        if attempts.expiry(&job) <= date {
+            self.expire(held.number, &job, cx);
+            return false;
+        }
+        let state = &mut *self.state;
+        (state.jobs.table).requeue(held.number, &job, attempts, &state.index, cx);
+        state.jobs.set_ready(&job.group);
+        self.watch_jobs(date, cx);
+        if is_failure {
+            self.bury_failed(cx);
+        }
+        is_failure
+    }
+
+    /// Returns whether a job that its worker cannot account for has had an attempt.
+    fn is_to_blame(&self, member: Member, held: Held, is_oldest: bool) -> bool {
+        // One that is too long for its workers would otherwise circle until it expires.
+        let copy = self.mail.outbox().by_id(member.0, held.id);
+        let is_too_long = copy.is_some_and(|it| it.state == State::Refused(Refusal::TooLong));
+        // A worker up to 0.1.3 does not say what it has read, so its oldest job is the best guess.
+        let is_guessed = self.interest_of(member).is_some_and(|it| !it.reports_begun);
+        held.is_begun || is_too_long || is_guessed && is_oldest
+    }
+
+    /// Takes back jobs, the youngest first so that only one of them is the oldest.
+    fn take_back(&mut self, member @ (to, _): Member, leases: &[Held], cx: &mut Cx<'_, P>) {
+        for held @ &Held { id, .. } in leases.iter().rev() {
+            let has_arrived = !self.mail.outbox().is_open(to, id);
+            self.cancel_copy(to, id, cx);
+            let is_blamed = self.end_lease(member, id, Outcome::Lost, has_arrived, cx);
+            if let Some(worker) = self.state.jobs.workers.get_mut(member)
+                && worker.recalled.len() < MAX_PREFETCH as usize
+            {
+                worker.recalled.push(Recalled {
+                    id,
+                    number: held.number,
+                    is_blamed,
+                    is_private: held.is_private,
+                });
+            }
+        }
+    }
+
+    /// Returns the leases that a member loses. A silent one keeps those that no other could take,
+    /// because it may still be working on them, until they expire. One that has left and answers
+    /// accounts for its own: it may be open again when a copy arrives.
+    fn forfeited(&mut self, member @ (who, _): Member, cx: &mut Cx<'_, P>) -> Vec<Held> {
+        let (now, me, date) = (cx.now(), self.mail.identity.key(), self.date(cx));
+        let Some(worker) = self.state.jobs.workers.get(member) else {
+            return Vec::new();
+        };
+        let is_removed = who != me && !self.mail.people.has(who);
+        let is_silent = worker.is_silent(now);
+        if is_removed || self.has_left(member) && (is_silent || self.is_dead(who, cx)) {
+            return worker.leases.clone();
+        }
+        let is_lost = self.is_lost(member, now);
+        let is_overdue = worker
+            .silence
+            .is_some_and(|it| it.since + UNWITNESSED <= now);
+        let may_replace = |other: &&Member| is_lost || is_overdue && other.0 == me;
+        let table = &self.state.jobs.table;
+        let is_forfeited = |number, job: &Job| {
+            let pools = self.state.index.workers_for(&job.group, &job.topic);
+            let mut others = pools.flat_map(|pool| &pool.members).filter(may_replace);
+            table.attempts(number).expiry(job) <= date
+                || others.any(|it| self.may_take(*it, (job.is_public, job.is_private), cx))
+        };
+        let is_forfeited = |number| {
+            table
+                .leased(number)
+                .is_some_and(|it| is_forfeited(number, it))
+        };
+        let leases = worker.leases.iter().filter(|_| is_silent).copied();
+        leases.filter(|held| is_forfeited(held.number)).collect()
+    }
+
+    /// Returns the leases of a member that answers, whose copies it has not acknowledged and may
+    /// never get: it has left, or they are private and have no path.
+    fn stranded(&self, member: Member, cx: &Cx<'_, P>) -> Vec<Held> {
+        let has_left = self.has_left(member);
+        let is_stranded = |held: &Held| {
+            (has_left || held.is_private && !self.is_reachable(member, true, cx))
+                && self.mail.outbox().is_open(member.0, held.id)
+        };
+        let worker = self.state.jobs.workers.get(member);
+        let leases = worker.into_iter().flat_map(|it| &it.leases).copied();
+        leases.filter(is_stranded).collect()
+    }
+}
