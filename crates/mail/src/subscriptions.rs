@@ -120,7 +120,7 @@ impl Subscriptions {
     }
 
     pub(crate) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
-        self.jobs.postpone(delay, &self.index, cx);
+        self.jobs.postpone(delay, cx);
     }
 
     /// Returns the bytes that [`Self::page_out`] would free.

@@ -42,7 +42,6 @@ pub(crate) use self::table::JOB_ROWS;
 use self::table::Table;
 use self::workers::{Held, Workers};
 use super::account::Miss;
-use super::index::Index;
 use super::{Host, Layer, Member, Publish, Timer};
 use crate::headers::Headers;
 use crate::keys::Public;
@@ -54,11 +53,16 @@ use crate::talk::{Config, Draft};
 
 /// The topic of dead letters in the publisher's inbox.
 const DEAD_LETTERS: &str = "peerglass.dead";
+/// The row of [`Jobs::lag`], in nanoseconds.
+const LAG: &str = "job-lag";
 
 /// The work queues of a publisher.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Jobs {
     table: Table,
+    /// How far the dates of jobs are behind those of delivery: the sum of the clock's steps. A step
+    /// therefore rewrites no job.
+    lag: Duration,
     workers: Workers,
     /// The groups that may have both a waiting job and a free worker.
     ready: BTreeSet<String>,
@@ -120,13 +124,10 @@ impl Jobs {
             && (has_share || count == 1 && is_present)
     }
 
-    pub(super) fn postpone(
-        &mut self,
-        delay: Duration,
-        index: &Index,
-        cx: &mut Cx<'_, impl Protocol>,
-    ) {
-        self.table.postpone(delay, index, cx);
+    /// Moves the dates of all jobs, because the clock was set forward.
+    pub(super) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, impl Protocol>) {
+        self.lag += delay;
+        cx.save(LAG, (Time::ZERO + self.lag).as_nanos().to_be_bytes());
     }
 
     /// Has the next dispatch look at a group, if it has jobs.
@@ -142,6 +143,8 @@ impl<P: Host> Layer<'_, P> {
         self.refresh_index();
         let jobs = &mut self.state.jobs;
         jobs.table = Table::restore(backlog, &self.state.index);
+        let lag = backlog.saved.get(LAG).and_then(|row| row.try_into().ok());
+        jobs.lag = Duration::from_nanos(lag.map_or(0, u64::from_be_bytes));
         for (number, job, lease) in jobs.table.leases() {
             jobs.workers.activate(lease.member).leases.push(Held {
                 id: lease.id,
@@ -177,7 +180,8 @@ impl<P: Host> Layer<'_, P> {
             until: date + cx.config().life_of(publish.draft.life),
         };
         if let Some(key) = key {
-            self.with_mail(cx, |mail, cx| mail.remember_key(key, job.until, cx));
+            let until = job.until + self.state.jobs.lag;
+            self.with_mail(cx, |mail, cx| mail.remember_key(key, until, cx));
         }
         job.headers.job = Some(key.unwrap_or_else(|| Id::draw(cx.rng())));
         let state = &mut *self.state;
@@ -198,6 +202,10 @@ impl<P: Host> Layer<'_, P> {
         if self.state.jobs.alarm.fire(cx.now()) {
             self.check_workers(self.state.jobs.workers.due(cx.now()), cx);
             self.take_due_jobs(cx);
+            let state = &mut *self.state;
+            if let Some(group) = state.jobs.table.resume_sorting(&state.index) {
+                state.jobs.set_ready(&group);
+            }
         }
     }
 
@@ -284,7 +292,8 @@ impl<P: Host> Layer<'_, P> {
         self.with_mail(cx, |mail, cx| mail.send_copy(me, id, draft, headers, cx));
     }
 
+    /// Returns the current time on the scale of the dates of jobs.
     fn date(&mut self, cx: &mut Cx<'_, P>) -> Time {
-        self.with_mail(cx, |mail, cx| mail.date(cx))
+        self.with_mail(cx, |mail, cx| mail.date(cx)) - self.state.jobs.lag
     }
 }

@@ -443,3 +443,21 @@ fn a_worker_whose_peer_has_closed_reads_no_more_jobs() {
     scene.run(bob.close());
     assert!(scene.run(jobs.next()).is_none());
 }
+
+#[test]
+fn a_worker_with_a_new_pattern_gets_its_jobs_from_all_of_a_long_backlog_in_order() {
+    let mut scene = Scene::new(30);
+    drop(scene.subscriber("bob", worker(1)));
+    // These are three batches of sorting.
+    for number in 0..40 {
+        let topic = if number % 13 == 0 { "rare" } else { "common" };
+        scene.publish(topic, vec![number; 250_000]);
+    }
+    let options = Subscribe::new("rare").queue("workers").durable("oven");
+    let (_carol, jobs) = scene.subscriber("carol", options.prefetch(1));
+    for number in [0, 13, 26, 39] {
+        let job = scene.run(jobs.next()).unwrap();
+        assert_eq!(job.body()[0], number);
+        job.accept();
+    }
+}

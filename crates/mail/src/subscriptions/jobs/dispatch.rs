@@ -15,11 +15,13 @@ use crate::headers::Headers;
 use crate::keys::Public;
 use crate::subscriptions::index::{Index, Pool};
 use crate::subscriptions::wire::{Interest, Member, of_peer};
-use crate::subscriptions::{Host, Layer};
+use crate::subscriptions::{Host, Layer, Timer};
 use crate::talk::Draft;
 
 /// The shortest interval between two looks at all absent workers. Most returns are noticed at once.
 const RECHECK: Duration = Duration::from_secs(1);
+/// The pause in which other inputs are handled while a backlog is sorted.
+const SORTING: Duration = Duration::from_millis(1);
 
 /// The result of a search for the next lease of a group.
 #[derive(Default)]
@@ -38,6 +40,11 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         self.refresh_index();
+        let jobs = &mut self.state.jobs;
+        if !jobs.table.is_sorted() {
+            jobs.alarm
+                .set(cx.now() + SORTING, P::timer(Timer::Jobs), cx);
+        }
         if self.state.jobs.next_recheck <= cx.now() {
             self.state.jobs.next_recheck = cx.now() + RECHECK;
             self.recheck_absent();

@@ -23,6 +23,8 @@ pub(super) struct Class {
     pub(super) is_private: bool,
     /// The patterns of the group's workers that match their topics.
     pub(super) patterns: Vec<Arc<str>>,
+    /// [`Queue::generation`] when those were looked up. An outdated lane may lack some.
+    generation: u64,
 }
 
 /// Jobs of a lane that have consecutive numbers, and expire in the same second.
@@ -62,6 +64,8 @@ impl Run {
 pub(super) struct Queue {
     /// None is empty.
     lanes: BTreeMap<Class, VecDeque<Run>>,
+    /// How often workers with a new pattern have come.
+    generation: u64,
     was_retry: bool,
     /// All unfinished jobs, their bytes, and how many of them are leased.
     pub(super) count: usize,
@@ -82,6 +86,7 @@ impl Queue {
             is_public: job.is_public,
             is_private: job.is_private,
             patterns,
+            generation: self.generation,
         };
         let seconds = attempts.expiry(job).as_nanos().div_ceil(1_000_000_000);
         let run = Run {
@@ -91,10 +96,12 @@ impl Queue {
             until: Time::from_nanos(seconds.saturating_mul(1_000_000_000)),
         };
         let lane = self.lanes.entry(class).or_default();
-        if !is_retry && lane.back().is_some_and(|last| number < last.first) {
-            lane.insert(lane.partition_point(|it| it.first < number), run);
-        } else if !lane.back_mut().is_some_and(|last| last.extend(run)) {
-            lane.push_back(run);
+        let at = match !is_retry && lane.back().is_some_and(|last| number < last.first) {
+            true => lane.partition_point(|it| it.first < number),
+            false => lane.len(),
+        };
+        if at == 0 || !lane[at - 1].extend(run) {
+            lane.insert(at, run);
         }
     }
 
@@ -114,13 +121,29 @@ impl Queue {
     }
 
     pub(super) fn pop(&mut self, class: &Class) -> Option<u64> {
+        self.was_retry = class.is_retry;
+        self.pop_lane(class)
+    }
+
+    /// Notes that the lanes lack a pattern. They still serve the workers with the others.
+    pub(super) const fn outdate_lanes(&mut self) {
+        self.generation += 1;
+    }
+
+    /// Takes the job of an outdated lane that would be leased first.
+    pub(super) fn pop_outdated(&mut self) -> Option<u64> {
+        let mut classes = self.heads().into_iter().map(|(class, _)| class);
+        let class = classes.find(|it| it.generation < self.generation)?.clone();
+        self.pop_lane(&class)
+    }
+
+    fn pop_lane(&mut self, class: &Class) -> Option<u64> {
         let lane = self.lanes.get_mut(class)?;
         let number = lane.front_mut()?.pop();
         lane.pop_front_if(|run| run.count == 0);
         if lane.is_empty() {
             self.lanes.remove(class);
         }
-        self.was_retry = class.is_retry;
         Some(number)
     }
 
@@ -138,15 +161,6 @@ impl Queue {
         lane.retain(|run| run.count > 0);
         self.lanes.retain(|_, lane| !lane.is_empty());
         true
-    }
-
-    /// Empties the lanes, and returns the numbers of their jobs in order.
-    pub(super) fn take_all(&mut self) -> Vec<u64> {
-        let runs = core::mem::take(&mut self.lanes).into_values().flatten();
-        let ranges = runs.flat_map(|run| run.first..run.first + u64::from(run.count));
-        let mut numbers = Vec::from_iter(ranges);
-        numbers.sort_unstable();
-        numbers
     }
 
     /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the
@@ -204,7 +218,22 @@ mod tests {
             push(&mut queue, number, &job(Priority::Normal, 9));
         }
         assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
-        assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
+        assert!(core::iter::from_fn(|| pop(&mut queue)).eq(0..1_000));
+    }
+
+    #[test]
+    fn sorting_again_keeps_the_order_and_the_runs_while_jobs_are_added() {
+        let (mut queue, job) = (Queue::default(), job(Priority::Normal, 9));
+        (0..100).for_each(|number| push(&mut queue, number, &job));
+        queue.outdate_lanes();
+        for added in 100..200 {
+            push(&mut queue, added, &job);
+            let sorted = queue.pop_outdated().unwrap();
+            push(&mut queue, sorted, &job);
+        }
+        assert_eq!(queue.pop_outdated(), None);
+        assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 2);
+        assert!(core::iter::from_fn(|| pop(&mut queue)).eq(0..200));
     }
 
     #[test]

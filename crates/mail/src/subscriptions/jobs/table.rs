@@ -25,6 +25,8 @@ pub(crate) const JOB_ROWS: [&str; 2] = [JOB, LEASE];
 const OVERHEAD: usize = 96;
 /// The most jobs that one handler expires or lines up again, which bounds its saves and its time.
 const BATCH: usize = 4_096;
+/// The most bytes of jobs that one handler reads to sort them into other lanes.
+const SORTED_BYTES: usize = 4 << 20;
 /// The shortest interval between two searches for expired jobs, which look at all.
 const SWEEP: Duration = Duration::from_secs(1);
 
@@ -36,6 +38,8 @@ pub(super) struct Table {
     /// Has all other rows.
     disk: Option<Arc<dyn Rows>>,
     queues: BTreeMap<String, Queue>,
+    /// The groups that have outdated lanes.
+    unsorted: BTreeSet<String>,
     /// Of the jobs that have a second row.
     attempts: BTreeMap<u64, Attempts>,
     leased: BTreeMap<u64, (Job, Lease)>,
@@ -157,7 +161,9 @@ impl Table {
     ) {
         let number = self.next;
         self.next += 1;
-        self.save(number, job, body, cx);
+        let row = job.encode(body);
+        self.keep(number, &row);
+        cx.save((JOB, number), row);
         self.count(job);
         self.place(number, job, index);
     }
@@ -274,42 +280,37 @@ impl Table {
         core::mem::take(&mut self.failed)
     }
 
-    /// Sorts the waiting jobs of a group into lanes again, for workers with a new pattern.
+    /// Begins to sort the waiting jobs of a group into lanes again, for workers with a new pattern.
     pub(super) fn reclassify(&mut self, group: &str, index: &Index) {
-        let numbers = self.queues.get_mut(group).map(Queue::take_all);
-        for number in numbers.unwrap_or_default() {
-            if let Some((job, _)) = self.load(number) {
-                self.line_up(number, &job, index);
-            }
+        if let Some(queue) = self.queues.get_mut(group) {
+            queue.outdate_lanes();
+            self.unsorted.insert(group.to_owned());
+            self.sort_batch(group, index);
         }
     }
 
-    /// Moves the dates of all jobs by `delay`.
-    pub(super) fn postpone(
-        &mut self,
-        delay: Duration,
-        index: &Index,
-        cx: &mut Cx<'_, impl Protocol>,
-    ) {
-        let waiting = Vec::from_iter(self.queues.values_mut().flat_map(Queue::take_all));
-        let delayed = core::mem::take(&mut self.delayed).into_iter();
-        let leased = Vec::from_iter(self.leased.keys().copied());
-        let all = (waiting.into_iter().chain(leased)).chain(delayed.map(|(_, number)| number));
-        for number in all.chain(self.take_failed()) {
-            let Some((mut job, body)) = self.load(number) else {
+    /// Goes on with that, and returns the group that it has worked on.
+    pub(super) fn resume_sorting(&mut self, index: &Index) -> Option<String> {
+        let group = self.unsorted.first()?.clone();
+        self.sort_batch(&group, index);
+        Some(group)
+    }
+
+    pub(super) fn is_sorted(&self) -> bool {
+        self.unsorted.is_empty()
+    }
+
+    /// Each job has to be read for its topic, so one handler sorts only the first ones.
+    fn sort_batch(&mut self, group: &str, index: &Index) {
+        let mut bytes = 0;
+        while bytes < SORTED_BYTES {
+            let number = self.queues.get_mut(group).and_then(Queue::pop_outdated);
+            let Some((number, (job, _))) = number.and_then(|it| Some((it, self.load(it)?))) else {
+                self.unsorted.remove(group);
                 return;
             };
-            job.until += delay;
-            self.save(number, &job, &body, cx);
-            let mut attempts = self.attempts(number);
-            if let Some((leased, _)) = self.leased.get_mut(&number) {
-                *leased = job;
-            } else if attempts.not_before > Time::ZERO {
-                attempts.not_before += delay;
-                self.requeue(number, &job, attempts, index, cx);
-            } else {
-                self.place(number, &job, index);
-            }
+            self.line_up(number, &job, index);
+            bytes += job.length.max(SORTED_BYTES / BATCH);
         }
     }
 
@@ -349,13 +350,6 @@ impl Table {
         queue.bytes += job.length;
         self.count += 1;
         self.bytes += job.length;
-    }
-
-    fn save(&mut self, number: u64, job: &Job, body: &[u8], cx: &mut Cx<'_, impl Protocol>) {
-        let row = job.encode(body);
-        self.forget(number);
-        self.keep(number, &row);
-        cx.save((JOB, number), row);
     }
 
     fn keep(&mut self, number: u64, row: &[u8]) {
