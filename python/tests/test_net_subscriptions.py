@@ -291,6 +291,7 @@ def test_drain_without_asyncio_and_a_closing_peer_names_its_backlog(
                 peer.drain(timeout=0)
             jobs.receive(timeout=60).accept()
         assert peer.drain(timeout=60).missed == {}
+        assert [peer.drain(timeout=0).missed for _ in range(50)] == [{}] * 50
         peer.publish("t", 2)
     assert "closing with a backlog: messages=0 jobs=1" in caplog.text
 

@@ -233,6 +233,7 @@ impl<P: Host> Layer<'_, P> {
             Request::Begun(number) => self.state.slots.read(number, cx),
             Request::Begin(number) => self.ask_to_begin(tag, number, cx),
             Request::Drain => self.state.draining.push(tag),
+            Request::TryDrain => self.try_drain(tag, cx),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
         }
         self.resume_waiting(cx);

@@ -273,6 +273,15 @@ impl NetPeer {
         })
     }
 
+    /// Does the same without waiting. The result is `None` if something is left.
+    fn try_drain(&self, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn_in_order(done, async move {
+            let drained = net.try_drain().await.map_err(|why| raise("drain", &why))?;
+            Ok(drained.map(|it| it.missed().clone()))
+        })
+    }
+
     /// Waits until the peer has stopped, and raises its failure.
     fn closed(&self, done: Done) -> PyResult<Call> {
         let (net, executor) = (self.0.clone(), self.1.clone());

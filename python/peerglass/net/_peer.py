@@ -6,6 +6,7 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property
 from typing import Self
 
@@ -74,17 +75,12 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
         expires. Raises `TimeoutError` after `timeout` seconds; delivery continues.
         """
         seconds = _seconds(timeout)
-        draining = asyncio.ensure_future(_result(self._peer.drain))
-        try:
-            await asyncio.wait([draining], timeout=seconds)
-            if not draining.done():
-                # The peer answers in order, so this gives a peer that is drained time to say so.
-                await _result(self._peer.people)
-                await asyncio.sleep(0)
-            if draining.done():
-                return Drained(missed=draining.result())
-        finally:
-            draining.cancel()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                return Drained(missed=await _result(self._peer.drain))
+        # The time may have been too short even for the answer of a peer that is drained.
+        if (missed := await _result(self._peer.try_drain)) is not None:
+            return Drained(missed=missed)
         raise TimeoutError(
             f"messages or jobs still wait after {seconds} s: call `drain` again, or close the peer "
             "to leave the stored ones for its next start"

@@ -4,8 +4,17 @@ use peerglass_core::Cx;
 
 use super::account::Miss;
 use super::{Host, Layer, Reply, reply};
+use crate::talk::Tag;
 
 impl<P: Host> Layer<'_, P> {
+    pub(super) fn try_drain(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
+        self.state.draining.push(tag);
+        self.check_drained(cx);
+        if self.state.draining.pop_if(|it| *it == tag).is_some() {
+            reply(tag, Reply::Undrained, cx);
+        }
+    }
+
     /// Completes the calls of `drain` if nothing waits any more.
     pub(super) fn check_drained(&mut self, cx: &mut Cx<'_, P>) {
         let state = &*self.state;

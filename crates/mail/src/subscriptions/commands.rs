@@ -173,6 +173,8 @@ pub enum Request {
     Misdirected(String),
     /// Waits until no message, job or publication is left: [`Reply::Drained`].
     Drain,
+    /// Does the same, but replies [`Reply::Undrained`] instead of waiting.
+    TryDrain,
 }
 
 /// What the application is told.
@@ -195,6 +197,8 @@ pub enum Reply {
     MayBegin,
     /// Nothing is left. It has the number of missed publications since the start, by reason.
     Drained(BTreeMap<&'static str, u64>),
+    /// Something is left.
+    Undrained,
 }
 
 impl Describe for Request {
@@ -207,7 +211,7 @@ impl Describe for Request {
             Self::Begun(_) => "begun",
             Self::Begin(_) => "begin",
             Self::Misdirected(_) => "misdirected",
-            Self::Drain => "drain",
+            Self::Drain | Self::TryDrain => "drain",
         }
     }
 
@@ -219,7 +223,7 @@ impl Describe for Request {
             Self::Read(receipt) => fields.add("count", receipt.count),
             Self::Begun(number) | Self::Begin(number) => fields.add("number", *number),
             Self::Misdirected(topic) => fields.add("topic", topic.as_str()),
-            Self::Drain => {}
+            Self::Drain | Self::TryDrain => {}
         }
     }
 }
@@ -235,6 +239,7 @@ impl Describe for Reply {
             Self::Transient(_) => "publications",
             Self::MayBegin => "may_begin",
             Self::Drained(_) => "drained",
+            Self::Undrained => "undrained",
         }
     }
 

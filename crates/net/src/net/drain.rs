@@ -50,4 +50,16 @@ impl Net {
             }
         }
     }
+
+    /// Returns the result of [`Net::drain`] if that need not wait, and otherwise `None`.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn try_drain(&self) -> Result<Option<Drained>, Stopped> {
+        Ok(match self.submit(Request::TryDrain.into()).next().await? {
+            endpoint::Reply::Subscriptions(Reply::Drained(missed)) => Some(Drained { missed }),
+            _ => None,
+        })
+    }
 }

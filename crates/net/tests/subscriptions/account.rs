@@ -181,8 +181,10 @@ fn drain_waits_for_messages_and_fails_when_the_peer_stops() {
             .run_within(SECOND * 100, publisher.drain())
             .is_none()
     );
+    assert_eq!(scene.run(publisher.try_drain()).unwrap(), None);
     scene.world.open("bob");
-    scene.world.run(publisher.drain()).unwrap().unwrap();
+    let drained = scene.world.run(publisher.drain()).unwrap().unwrap();
+    assert_eq!(scene.run(publisher.try_drain()).unwrap(), Some(drained));
     assert_eq!(sent.state(), peerglass_net::State::Delivered);
     scene.world.crash("publisher");
     assert!(scene.run(publisher.drain()).is_err());
