@@ -14,7 +14,10 @@
 //! random loss on a radio link is no reason to send less than the link delivers. After a pause, a
 //! window is spread over a round trip.
 //!
-//! Some frames *ask* for a `GOT`. An answer accounts for all that was sent before that frame.
+//! A loss behind a standing queue shows how much that queue holds, and caps the second term.
+//!
+//! The end of a round is a *mark* if it will be answered: by a `GOT`, or by the acknowledgement of
+//! its message. An answer accounts for all before its mark that the mark cannot have overtaken.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -23,6 +26,7 @@ use peerglass_core::Time;
 
 use crate::flight::Limits;
 use crate::frame::UNIT;
+use crate::headers::Lane;
 
 /// The largest window. It bounds what a subscriber gets before it can report that it is behind.
 const MAX_WINDOW: u64 = 2 << 20;
@@ -42,53 +46,66 @@ const ROUNDS: usize = 4;
 const SHORTEST_ROUND: (usize, usize) = (4, 16);
 /// The rate is the highest of the last two periods, each of at least four round trips.
 const MIN_PERIOD: Duration = Duration::from_millis(200);
+/// A loss behind fewer units than this is taken for random, and no limit on the queue is lower.
+const SHORTEST_QUEUE: usize = 6;
 /// The shortest round trip is measured again after this time, and after this many round trips.
 const REMEASURE: (Duration, u32) = (Duration::from_secs(10), 64);
 /// The most unanswered frames that are remembered.
-const MAX_MARKS: usize = 256;
+const MAX_MARKS: usize = 512;
 
 /// The estimates and the bytes in flight of one path.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Congestion {
-    /// Totals of bytes: sent, sent up to the last mark, arrived or lost, and arrived.
+    /// Totals of bytes: sent, sent up to the last mark, and arrived.
     sent: u64,
     marked: u64,
-    settled: u64,
     delivered: u64,
+    /// The bytes that are known neither to have arrived nor to be lost.
+    in_flight: u64,
     marks: VecDeque<Mark>,
     /// The earliest time for the next round.
     paced: Time,
-    /// The latest and the shortest round trip of the frames that were sent since `measured`.
-    rtt: Option<Duration>,
+    /// The shortest round trip of the frames that were sent since `measured`.
     shortest: Option<Duration>,
     measured: Time,
     /// Whether the queue is being emptied, so that the next round measures the path alone.
     is_draining: bool,
-    /// Bytes a second in the previous period and in the one that began at `period`.
+    /// Bytes a second in the previous period and in the current one, and its start and length.
     rates: [u64; 2],
-    period: Time,
+    period: (Time, Duration),
     /// How often the headroom is halved.
     losses: u32,
+    /// The most bytes that may wait in the link's queue. `None`: it has not overflowed.
+    queue_limit: Option<u64>,
     /// The total of bytes sent at the last halving. Further losses among those have its cause.
     halved: u64,
     /// Since when round trips have shown that the link is full.
     full_since: Option<Time>,
 }
 
-/// A frame that asks for an answer.
+/// The last frame of a round that will be answered.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoundEnd {
+    pub(crate) parcel: u64,
+    pub(crate) unit: u32,
+    /// When it left. `None`: the answer may be to an earlier copy (Karn's rule).
+    pub(crate) sent: Option<Time>,
+    /// Whether its answer waits for the disk, so that later ones may come first.
+    pub(crate) is_delayed: bool,
+    pub(crate) lane: Lane,
+    /// Whether it joins frames in the pacer, where it may overtake those of other lanes.
+    pub(crate) may_overtake: bool,
+}
+
+/// Such a frame, until it is accounted for.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
-    parcel: u64,
-    unit: u32,
+    frame: RoundEnd,
     /// The total of bytes sent, and how many of them since the previous mark.
     end: u64,
     bytes: u64,
     /// The total of bytes delivered when it left.
     delivered: u64,
-    /// When it left. `None`: the answer may be to an earlier copy (Karn's rule).
-    sent: Option<Time>,
-    /// Whether its answer waits for the disk, so that later ones may come first.
-    is_delayed: bool,
 }
 
 impl Congestion {
@@ -99,12 +116,15 @@ impl Congestion {
 
     /// Returns when another round may leave. `None`: only after an answer.
     pub(crate) fn opens_at(&self, limits: Limits, now: Time) -> Option<Time> {
-        (self.sent - self.settled < self.window(limits, now)).then_some(self.paced)
+        (self.in_flight < self.window(limits, now)).then_some(self.paced)
     }
 
     /// Returns the number of units in a round.
     pub(crate) fn round(&self, limits: Limits, now: Time) -> usize {
         let window = (self.window(limits, now) as usize).min(burst(limits));
+        let window = self
+            .queue_limit
+            .map_or(window, |it| window.min(it as usize));
         let share = window.div_ceil(ROUNDS * UNIT);
         share.max(limits.frame.clamp(SHORTEST_ROUND.0, SHORTEST_ROUND.1))
     }
@@ -126,23 +146,16 @@ impl Congestion {
         if self.is_draining {
             return (product / 2).max(smallest);
         }
-        (product + headroom.max(product / 4)).min(MAX_WINDOW)
+        let queued = headroom.max(product / 4);
+        (product + queued.min(self.queue_limit.unwrap_or(queued))).min(MAX_WINDOW)
     }
 
     /// An idle path starts again with the smallest window.
     fn rate(&self, now: Time) -> u64 {
-        match now < self.period + self.period_length() * 2 {
+        match now < self.period.0 + self.period.1 * 2 {
             true => self.rates[0].max(self.rates[1]),
             false => 0,
         }
-    }
-
-    fn period_length(&self) -> Duration {
-        (self.rtt.unwrap_or_default() * 4).max(MIN_PERIOD)
-    }
-
-    pub(crate) const fn rtt(&self) -> Option<Duration> {
-        self.rtt
     }
 
     /// Returns for how long the link has been full.
@@ -159,6 +172,7 @@ impl Congestion {
         let ahead = time_for(2 * self.round(limits, now) * UNIT);
         self.paced = self.paced.max(now - ahead) + time_for(bytes);
         self.sent += bytes as u64;
+        self.in_flight += bytes as u64;
         self.sent
     }
 
@@ -168,30 +182,29 @@ impl Congestion {
     }
 
     /// Returns whether all bytes up to a total have arrived or are lost.
-    pub(crate) const fn has_settled(&self, total: u64) -> bool {
-        total <= self.settled
+    pub(crate) fn has_settled(&self, total: u64) -> bool {
+        total <= (self.marks.front()).map_or(self.marked, |first| first.end - first.bytes)
     }
 
-    /// Notes that the last frame asks, and ends with `unit`. `sent` is `None` for a repetition.
-    pub(crate) fn mark(&mut self, parcel: u64, unit: u32, sent: Option<Time>, is_delayed: bool) {
-        if self.marks.len() == MAX_MARKS {
-            self.marks.pop_front();
+    /// Notes that the last frame will be answered.
+    pub(crate) fn mark(&mut self, frame: RoundEnd) {
+        if self.marks.len() == MAX_MARKS
+            && let Some(oldest) = self.marks.pop_front()
+        {
+            self.marks[0].bytes += oldest.bytes;
         }
         self.marks.push_back(Mark {
-            parcel,
-            unit,
+            frame,
             end: self.sent,
             bytes: self.sent - self.marked,
             delivered: self.delivered,
-            sent,
-            is_delayed,
         });
         self.marked = self.sent;
     }
 
     /// Returns whether a frame of this parcel has no answer yet.
     pub(crate) fn awaits(&self, parcel: u64) -> bool {
-        self.marks.iter().any(|mark| mark.parcel == parcel)
+        self.marks.iter().any(|mark| mark.frame.parcel == parcel)
     }
 
     /// Handles an answer. Returns the bytes that were delivered in its round trip, and that time.
@@ -201,46 +214,81 @@ impl Congestion {
         has_arrived: impl Fn(u32) -> bool,
         now: Time,
     ) -> Option<(usize, Duration)> {
-        let is_answered = |mark: &Mark| mark.parcel == parcel && has_arrived(mark.unit);
-        let at = self.marks.iter().rposition(is_answered)?;
-        let mark = self.marks[at];
-        let is_skipped = |mark: &Mark| !mark.is_delayed && !is_answered(mark);
+        let is_answered = |it: &RoundEnd| it.parcel == parcel && has_arrived(it.unit);
+        let at = self.marks.iter().rposition(|it| is_answered(&it.frame))?;
+        let mark @ Mark { frame, .. } = self.marks[at];
         // The units before these belong to an earlier mark.
         let units = (mark.bytes as usize).div_ceil(UNIT).min(SHORTEST_ROUND.1);
-        let mut before = (mark.unit + 1).saturating_sub(units as u32)..mark.unit;
-        let has_loss = self.marks.range(..at).any(is_skipped) || !before.all(&has_arrived);
-        let answered = self.marks.drain(..=at).filter(is_answered);
-        self.delivered += answered.map(|mark| mark.bytes).sum::<u64>();
-        self.settled = mark.end;
-        let rtt = now.since(mark.sent.filter(|sent| *sent >= self.measured)?);
+        let mut before = (frame.unit + 1).saturating_sub(units as u32)..frame.unit;
+        let has_loss = self.settle(at, is_answered) || !before.all(&has_arrived);
+        let rtt = now.since(frame.sent.filter(|sent| *sent >= self.measured)?);
         if has_loss && mark.end > self.halved {
-            self.halved = self.sent;
-            // The highest rate may be that of a burst, which a token bucket lets pass.
-            (self.losses, self.rates) = ((self.losses + 1).min(MAX_LOSSES), [0; 2]);
+            self.back_off(rtt, now);
         }
         let bytes = self.delivered - mark.delivered;
         self.measure(bytes, rtt.max(Duration::from_micros(1)), now);
+        // A slow disk is no full link.
+        if let Some(shortest) = self.shortest.filter(|_| !frame.is_delayed) {
+            self.full_since = (rtt > shortest * 9 / 8).then(|| self.full_since.unwrap_or(now));
+        }
         Some((bytes as usize, rtt))
     }
 
-    fn measure(&mut self, bytes: u64, rtt: Duration, now: Time) {
-        if now >= self.period + self.period_length() * 2 {
-            (self.rates, self.period, self.full_since) = ([0; 2], now, None);
-        } else if now >= self.period + self.period_length() {
-            (self.rates, self.period) = ([self.rates[1], 0], now);
+    /// Removes the marks that the one at `at` accounts for. Returns whether one of them is lost.
+    fn settle(&mut self, at: usize, is_answered: impl Fn(&RoundEnd) -> bool) -> bool {
+        let (last, mut has_loss, mut overtaken) = (self.marks[at].frame, false, Vec::new());
+        for mark @ Mark { frame, bytes, .. } in self.marks.drain(..=at) {
+            if last.may_overtake && frame.lane != last.lane {
+                overtaken.push(mark);
+                continue;
+            }
+            self.in_flight -= bytes;
+            match is_answered(&frame) || frame.is_delayed && !last.is_delayed {
+                true => self.delivered += bytes,
+                false => has_loss = true,
+            }
         }
+        for mark in overtaken.into_iter().rev() {
+            self.marks.push_front(mark);
+        }
+        has_loss
+    }
+
+    /// Reacts to a loss that has shown after this round trip.
+    fn back_off(&mut self, rtt: Duration, now: Time) {
+        let waited = rtt.saturating_sub(self.shortest.unwrap_or(rtt));
+        let queued = (self.rate(now) as f64 * waited.as_secs_f64()) as u64;
+        let least = (SHORTEST_QUEUE * UNIT) as u64;
+        self.queue_limit = match queued > least {
+            true => Some((queued.min(self.queue_limit.unwrap_or(queued)) * 2 / 3).max(least)),
+            // The link loses frames at random, so the earlier losses may have been random too.
+            false => self.queue_limit.map(|limit| (limit * 2).min(MAX_WINDOW)),
+        };
+        self.halved = self.sent;
+        // The highest rate may be that of a burst, which a token bucket lets pass.
+        (self.losses, self.rates) = ((self.losses + 1).min(MAX_LOSSES), [0; 2]);
+    }
+
+    fn measure(&mut self, bytes: u64, rtt: Duration, now: Time) {
+        let (mut start, length) = self.period;
+        if now >= start + length * 2 {
+            (self.rates, start, self.full_since) = ([0; 2], now, None);
+        } else if now >= start + length {
+            (self.rates, start) = ([self.rates[1], 0], now);
+        }
+        self.period = (start, (rtt * 4).max(MIN_PERIOD));
         self.rates[1] = self.rates[1].max((bytes as f64 / rtt.as_secs_f64()) as u64);
         if self.shortest.is_none() || core::mem::take(&mut self.is_draining) {
             self.shortest = None;
             self.measured = now - rtt;
         }
         let shortest = self.shortest.map_or(rtt, |old| old.min(rtt));
-        (self.rtt, self.shortest) = (Some(rtt), Some(shortest));
-        self.full_since = (rtt > shortest * 9 / 8).then(|| self.full_since.unwrap_or(now));
-        // The path may have become longer.
+        self.shortest = Some(shortest);
+        // The path may have become longer, and its queue too.
         if now >= self.measured + REMEASURE.0.max(shortest * REMEASURE.1) {
             (self.is_draining, self.measured) = (true, now);
             self.losses = self.losses.saturating_sub(1);
+            self.queue_limit = self.queue_limit.map(|it| (it + it / 4).min(MAX_WINDOW));
         }
     }
 }
@@ -250,78 +298,4 @@ fn burst(limits: Limits) -> usize {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Sends for a minute through a bottleneck whose delay is `delay(now)`. Returns the share of
-    /// its capacity that was used, and the longest wait in its queue.
-    fn saturate(rate: u64, delay: impl Fn(Time) -> Duration) -> (f64, Duration) {
-        let (mut congestion, limits) = (Congestion::default(), Limits::fast(1));
-        let (mut now, mut free, mut longest) = (Time::ZERO, Time::ZERO, Duration::ZERO);
-        let (mut answers, mut parcel) = (VecDeque::new(), 0);
-        while now < Time::from_secs(60) {
-            while congestion.is_open(limits, now) {
-                let bytes = congestion.round(limits, now) * UNIT;
-                congestion.send(bytes, limits, now);
-                congestion.mark(parcel, 0, Some(now), false);
-                longest = longest.max(free.since(now));
-                free = free.max(now) + Duration::from_secs_f64(bytes as f64 / rate as f64);
-                answers.push_back((free + delay(now), parcel));
-                parcel += 1;
-            }
-            let answer = answers.front().map(|(at, _)| *at);
-            now = answer
-                .into_iter()
-                .chain(congestion.opens_at(limits, now))
-                .min()
-                .unwrap();
-            if let Some((_, parcel)) = answers.pop_front_if(|(at, _)| *at <= now) {
-                congestion.acknowledge(parcel, |_| true, now);
-            }
-        }
-        (congestion.delivered as f64 / (60 * rate) as f64, longest)
-    }
-
-    #[test]
-    fn a_link_is_filled_and_its_queue_stays_short() {
-        for rate in [125_000, 2_500_000, 12_500_000] {
-            for delay in [1, 20, 100].map(Duration::from_millis) {
-                let (used, wait) = saturate(rate, |_| delay);
-                let headroom = Duration::from_secs_f64(80_000.0 / rate as f64);
-                assert!(used > 0.9, "{rate} B/s, {delay:?}: {used}");
-                assert!(
-                    wait < delay / 3 + headroom,
-                    "{rate} B/s, {delay:?}: {wait:?}"
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn the_losses_of_one_window_halve_the_headroom_once() {
-        let (mut congestion, limits) = (Congestion::default(), Limits::fast(1));
-        let mut now = Time::ZERO;
-        // Each window has four rounds of four units. A lost unit stays missing in later answers.
-        let lost = [14, 33, 37, 46, 49];
-        for (window, losses) in [(0, 1), (1, 1), (2, 2), (3, 3), (4, 3)] {
-            let ends = [3, 7, 11, 15].map(|unit| 16 * window + unit);
-            for end in ends {
-                congestion.send(4 * UNIT, limits, now);
-                congestion.mark(0, end, Some(now), false);
-            }
-            now += Duration::from_millis(100);
-            for end in ends {
-                congestion.acknowledge(0, |unit| unit <= end && !lost.contains(&unit), now);
-            }
-            assert_eq!(congestion.losses, losses, "window {window}");
-            assert!(congestion.rate(now) >= 160 * UNIT as u64 * 9 / 10);
-        }
-    }
-
-    #[test]
-    fn a_path_that_becomes_longer_is_filled_again() {
-        let delay = |now| Duration::from_millis(if now < Time::from_secs(5) { 5 } else { 150 });
-        let (used, _) = saturate(2_500_000, delay);
-        assert!(used > 0.75, "{used}");
-    }
-}
+mod tests;

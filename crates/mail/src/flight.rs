@@ -1,6 +1,6 @@
 //! [`Flight`]: a sealed parcel on its way, until it is acknowledged.
 //!
-//! Most parcels are one frame. A large one goes in rounds, as the congestion window of its path
+//! Most parcels are one frame. A longer one goes in rounds, as the congestion window of its path
 //! allows, and the last frame of each asks which units have arrived. Those that a later one has
 //! overtaken are sent again after the others.
 
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use peerglass_core::Time;
 
 use crate::frame::{Frame, UNIT};
-use crate::headers::Priority;
+use crate::headers::{Lane, Priority};
 use crate::paths::Path;
 
 /// Bodies of this size and more let words pass.
@@ -20,15 +20,14 @@ pub(crate) const LARGE: usize = 16 << 10;
 pub(crate) const FIRST: usize = 32;
 /// This many frames ask if no later round can make up for a lost answer.
 pub(crate) const ASKING: usize = 3;
-/// What a frame counts in a window at least, as bytes and as a share of a full frame. The buffers
-/// of sockets and carriers also limit the number of frames.
-const MIN_COST: (usize, usize) = (UNIT / 2, 24);
+/// What a frame counts in a window at least. The buffer of a socket also limits their number.
+pub(crate) const MIN_COST: usize = UNIT / 2;
 
 /// How long the end of a round may come after what stood before it.
 const GRACE: Duration = Duration::from_millis(10);
 
 /// What is on its way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum What {
     /// The message with this number in the outbox.
     Draft(u64),
@@ -61,6 +60,8 @@ impl Limits {
 pub(crate) struct Flight {
     pub(crate) what: What,
     pub(crate) priority: Priority,
+    /// Whether it is in the lane of large messages.
+    pub(crate) is_large: bool,
     /// Whether it takes private paths only.
     pub(crate) is_private: bool,
     sealed: Bytes,
@@ -135,6 +136,7 @@ impl Flight {
         Self {
             what,
             priority: Priority::Normal,
+            is_large: sealed.len() >= LARGE,
             is_private: false,
             sealed: sealed.into(),
             parcel,
@@ -159,6 +161,10 @@ impl Flight {
 
     pub(crate) fn len(&self) -> usize {
         self.sealed.len()
+    }
+
+    pub(crate) const fn lane(&self) -> Lane {
+        (self.priority, self.is_large)
     }
 
     /// Returns whether the receiver has confirmed some units, but not all.
@@ -208,7 +214,6 @@ impl Flight {
             self.outstanding += 1;
         }
         (self.left, self.sent, self.slack) = (now, now, limits.slack);
-        let min_cost = MIN_COST.0.max(limits.frame * UNIT / MIN_COST.1);
         let mut round = Round {
             frames: Vec::with_capacity(runs.len()),
             bytes: 0,
@@ -221,7 +226,7 @@ impl Flight {
             let start = unit as usize * UNIT;
             let bytes = (self.sealed).slice(start..self.len().min(start + length * UNIT));
             round.bytes += bytes.len();
-            round.cost += bytes.len().max(min_cost);
+            round.cost += bytes.len().max(MIN_COST);
             round.last = unit + length as u32 - 1;
             round.is_new = round.last >= self.fresh;
             round.is_whole = bytes.len() == self.len();
@@ -310,19 +315,14 @@ impl Flight {
         self.queued > 0
     }
 
-    /// The last round was lost, as far as anybody can tell.
-    pub(crate) fn lose(&mut self) {
+    /// Counts its last round as lost. It waits until its receiver answers and the window has room.
+    pub(crate) fn rest(&mut self) {
         self.is_first = false;
         self.paths.clear();
-    }
-
-    /// Nobody answers: it waits until somebody does.
-    pub(crate) fn rest(&mut self) {
-        self.lose();
         (self.hedge, self.again, self.due) = (None, None, Time::MAX);
     }
 
-    /// Whether it waits for its receiver to come back.
+    /// Returns whether it waits to be sent again.
     pub(crate) fn rests(&self) -> bool {
         self.due == Time::MAX
     }

@@ -209,11 +209,23 @@ impl Paths {
         let Some(known) = self.get(path) else { return };
         known.success += NEW * (1.0 - known.success);
         known.rest = FIRST_REST;
-        if let Some(new) = rtt {
-            let old = known.rtt.unwrap_or(new).as_secs_f64();
-            let mean = old + NEW * (new.as_secs_f64() - old);
+        if let Some(rtt) = rtt {
+            self.measure(path, rtt);
+        }
+    }
+
+    /// Adds a sample to the path's smoothed round trip.
+    pub(crate) fn measure(&mut self, path: Path, rtt: Duration) {
+        if let Some(known) = self.get(path) {
+            let old = known.rtt.unwrap_or(rtt).as_secs_f64();
+            let mean = old + NEW * (rtt.as_secs_f64() - old);
             known.rtt = Some(Duration::from_secs_f64(mean));
         }
+    }
+
+    /// Returns that estimate, on which all timeouts are based.
+    pub(crate) fn rtt(&self, path: Path) -> Option<Duration> {
+        self.known.iter().find(|known| known.path == path)?.rtt
     }
 
     /// So many bytes came through in this time.
@@ -356,11 +368,19 @@ impl Paths {
         Some((best.path, Some(change)))
     }
 
-    /// How long to wait for an answer by this path.
+    /// Returns the timeout of an acknowledgement, which may also wait for the receiver's disk.
     pub(crate) fn patience(&self, path: Path, config: &Config) -> Duration {
-        let known = self.known.iter().find(|known| known.path == path);
-        match known.and_then(|known| known.rtt) {
-            Some(rtt) => (rtt * 4).clamp(Duration::from_secs(1), Duration::from_secs(60)),
+        self.timeout_from(Duration::from_secs(1), path, config)
+    }
+
+    /// Returns the timeout of a `GOT`, which is sent at once.
+    pub(crate) fn timeout(&self, path: Path, config: &Config) -> Duration {
+        self.timeout_from(Duration::from_millis(100), path, config)
+    }
+
+    fn timeout_from(&self, least: Duration, path: Path, config: &Config) -> Duration {
+        match self.rtt(path) {
+            Some(rtt) => (rtt * 4).clamp(least, Duration::from_secs(60)),
             None => config
                 .carrier(path.carrier)
                 .map_or(Duration::from_secs(10), |carrier| carrier.patience),
@@ -369,8 +389,7 @@ impl Paths {
 
     /// How long to wait before another path is tried as well.
     pub(crate) fn hedge(&self, path: Path, config: &Config) -> Duration {
-        let known = self.known.iter().find(|known| known.path == path);
-        match known.and_then(|known| known.rtt) {
+        match self.rtt(path) {
             Some(rtt) => (rtt * 2).max(Duration::from_millis(250)),
             None => self.patience(path, config) / 2,
         }

@@ -19,6 +19,9 @@ const MAX_QUEUED: usize = 16 << 10;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
     pub(crate) congestion: Congestion,
+    /// The total of the window after the first round of the latest message, which is the outbox's
+    /// turn.
+    pub(crate) admitted: u64,
     /// The total of the window after the last round of a batch that asked, until it is answered.
     pub(crate) awaited: Option<u64>,
     /// When a batch goes on without an answer, and after how long that is.

@@ -109,6 +109,11 @@ impl Pacer {
         self.scope(path).is_some()
     }
 
+    /// Returns whether frames wait in that queue.
+    pub(super) fn is_busy(&self, path: Path) -> bool {
+        self.link(path).is_some_and(|link| link.queue.len() > 0)
+    }
+
     /// Returns the size in bytes to which frames for `path` are cut.
     pub(crate) fn frame_size(&self, path: Path, config: &Config) -> usize {
         let own = self.frame_sizes.get(&path.peer).copied();

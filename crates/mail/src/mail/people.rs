@@ -12,7 +12,6 @@ use super::holding::Backoff;
 use super::privacy::PrivateSearch;
 use super::receiving::PendingAcks;
 use super::room::{Credit, Refused};
-use super::sending::window::Window;
 use crate::card::Card;
 use crate::flight::Flight;
 use crate::keys::Public;
@@ -82,7 +81,8 @@ pub(crate) struct Person {
     pub(super) due: BTreeSet<Turn>,
     /// Forwarded letters that they cannot take yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
-    pub(super) window: Window,
+    /// The path of the latest message, whose window the next one waits for.
+    pub(super) sending: Option<Path>,
     /// `None`: the contact's inbox is not known to be full.
     pub(super) credit: Option<Credit>,
     pub(super) refused: Refused,
@@ -127,7 +127,7 @@ impl Person {
             open: BTreeSet::new(),
             due: BTreeSet::new(),
             deferred: VecDeque::new(),
-            window: Window::default(),
+            sending: None,
             credit: None,
             refused: Refused::default(),
             live: VecDeque::new(),

@@ -522,7 +522,7 @@ impl Mail {
             _ => return,
         };
         if let Some(person) = self.people.get_mut(from) {
-            person.flights.remove(&to);
+            person.finish_flight(to, cx.now());
         }
         let answer = answer.map_err(|why| match why {
             Failure::Refused(why) => Unanswered::Refused(why),

@@ -120,7 +120,7 @@ impl Mail {
 
     /// Asks for room if the next message needs it, and none is in flight that could take it.
     pub(super) fn ask_for_room(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let Some(draft) = self.blocked_draft(who) else {
+        let Some(draft) = self.blocked_draft(who, cx) else {
             return;
         };
         let (length, is_private) = (draft.body.len(), draft.is_private);
@@ -133,12 +133,15 @@ impl Mail {
     }
 
     /// Returns the shortest of the messages that are next in their priorities and lack credit.
-    fn blocked_draft(&self, who: Public) -> Option<&Draft> {
-        let person = self.people.get(who)?;
-        let credit = person.credit.filter(|it| it.pause.is_none())?;
+    fn blocked_draft(&self, who: Public, cx: &Cx<'_, Self>) -> Option<&Draft> {
+        let credit = self
+            .people
+            .get(who)?
+            .credit
+            .filter(|it| it.pause.is_none())?;
         let heads = Priority::ALL
             .into_iter()
-            .filter_map(|it| person.next_due(it));
+            .filter_map(|it| self.next_due(who, it, cx));
         let blocked = heads.filter_map(|turn| self.outbox.get(turn.1));
         let blocked = blocked.filter(|it| !credit.covers(it));
         (blocked.min_by_key(|it| it.body.len())).filter(|_| self.own_flights(who).is_empty())

@@ -9,16 +9,15 @@
 //!             │           ▲                            ▲
 //!          an answer      └── 4 × no answer ───────────┤
 //!             ▼                                        │
-//!   live: 20 messages at once, 2 large ones ───────────┘
+//!   live: as many as the congestion window takes ──────┘
 //! ```
 //!
-//! Each priority has these windows to itself, so an urgent message never waits for a slot that bulk
-//! traffic holds. On a fast path, `window` admits more short messages. Large ones, and transient
-//! publications, share a congestion window in `rounds`.
+//! Messages, requests and transient publications share one congestion window for each path.
+//! `dequeuing` admits messages to it, `rounds` sends, and `retries` retransmits.
 
+mod dequeuing;
 mod retries;
 mod rounds;
-pub(super) mod window;
 
 use core::time::Duration;
 
@@ -29,7 +28,7 @@ use super::Mail;
 use super::holding::Backoff;
 use super::people::{Pace, Person};
 use super::routed::with_peer;
-use crate::flight::{Flight, LARGE, What, has_unit};
+use crate::flight::{Flight, LARGE, What};
 use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::keys::Public;
@@ -38,9 +37,8 @@ use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Change, Path, Wish};
 use crate::talk::{Config, Event, State};
 
-/// Messages that are on their way to one person at once, and large ones of them.
+/// The number of short messages of one priority that may always be in flight to a contact.
 pub(super) const AT_ONCE: usize = 20;
-const LARGE_AT_ONCE: usize = 2;
 
 impl Mail {
     /// Sends what can be sent to somebody now.
@@ -50,7 +48,7 @@ impl Mail {
             && self.try_again(who, id, cx)
         {}
         let (mut stuck, mut needs_private) = (Vec::new(), false);
-        while let Some((id, what, mut item, mut wish)) = self.next_for(who, cx) {
+        while let Some((id, what, mut item, mut wish)) = self.next_admitted_item(who, cx) {
             let priority = item.headers().map(|headers| headers.priority);
             wish.barred = self.barred(who, &item);
             let path = self.path_to(who, wish, cx);
@@ -75,8 +73,13 @@ impl Mail {
             flight.priority = priority.unwrap_or_default();
             flight.is_private = wish.is_private;
             if let Some(person) = self.people.get_mut(who) {
-                if let (Some(credit), What::Draft(number)) = (&mut person.credit, what) {
-                    self.outbox.get(number).inspect(|it| credit.spend(it));
+                if let What::Draft(number) = what
+                    && let Some(draft) = self.outbox.get(number)
+                {
+                    (_, flight.is_large) = draft.lane();
+                    if let Some(credit) = &mut person.credit {
+                        credit.spend(draft);
+                    }
                 }
                 person.flights.insert(id, flight);
             }
@@ -94,34 +97,39 @@ impl Mail {
         }
         self.ask_for_room(who, cx);
         self.seek(who, cx);
-        self.set_alarm(who, cx);
+        self.feed(who, cx);
         self.entrust(who, cx);
     }
 
-    /// A flight that was given up while its receiver was silent, and can go on. One that needs a
-    /// private path waits for that without holding up others.
-    fn next_resting(&self, who: Public, cx: &Cx<'_, Self>) -> Option<Id> {
-        let person = self.people.get(who)?;
-        let has_private = person.paths.has_private(cx.now(), cx.config());
-        let can_go = |flight: &Flight| has_private || !flight.is_private;
-        let most = person.at_once();
-        let mut under_way = [0; Priority::ALL.len()];
-        for flight in person.flights.values().filter(|flight| !flight.rests()) {
-            under_way[flight.priority as usize] += 1;
+    /// Uses the room that an answer has made in a window.
+    fn use_window(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        match self.people.get(who).is_some_and(Person::is_wanted) {
+            true => self.pump(who, cx),
+            false => self.feed(who, cx),
         }
-        let is_spare = |what| self.is_forward(what) && self.has_spare_slot(person);
-        let has_slot = |it: &Flight| under_way[it.priority as usize] < most || is_spare(it.what);
-        let resting = person.flights.iter();
-        let resting = resting.filter(|(_, it)| it.rests() && can_go(it) && has_slot(it));
-        let (id, _) = resting.min_by_key(|(_, flight)| flight.priority)?;
-        Some(*id)
+    }
+
+    /// Sends the rounds that have their turn before the next item, and dequeues that.
+    fn next_admitted_item(
+        &mut self,
+        who: Public,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<(Id, What, Item, Wish)> {
+        loop {
+            if let Some(next) = self.next_for(who, cx) {
+                return Some(next);
+            }
+            let person = self.people.get(who).filter(|it| !it.due.is_empty())?;
+            if !self.send_next_round(who, person.sending?, cx) {
+                return None;
+            }
+        }
     }
 
     /// Dequeues the next item for a contact. A message lacks its body.
     fn next_for(&mut self, who: Public, cx: &mut Cx<'_, Self>) -> Option<(Id, What, Item, Wish)> {
         let person = self.people.get_mut(who)?;
-        let most = person.at_once();
-        if most == 0 {
+        if person.is_silent() {
             return None;
         }
         while let Some(id) = person.live.pop_front() {
@@ -133,13 +141,14 @@ impl Mail {
                 return Some((id, What::Live, item, wish));
             }
         }
+        let person = self.people.get(who)?;
         let has_credit = |turn: &Turn| {
             let both = person.credit.zip(self.outbox.get(turn.1));
             both.is_none_or(|(credit, draft)| credit.covers(draft))
         };
         let mut heads = Priority::ALL
             .into_iter()
-            .filter_map(|it| person.next_due(it));
+            .filter_map(|it| self.next_due(who, it, cx));
         let first = heads.find(has_credit);
         let turn = first.or_else(|| self.spare_turn(who))?;
         self.people.get_mut(who)?.due.remove(&turn);
@@ -252,8 +261,7 @@ impl Mail {
         };
         flight.restart(path);
         flight.hedge = flight.paths.is_empty().then_some(now + hedge);
-        let is_large = flight.len() >= LARGE;
-        person.window.follow(path);
+        let is_message = flight.what != What::Live;
         if !self.pacer.has_queue(path) {
             person.unanswered.get_or_insert(now);
             self.has_left(who, id, cx);
@@ -263,8 +271,10 @@ impl Mail {
             step.with("carrier", carrier_name(path, config))
         });
         self.send_round(who, id, path, false, cx);
-        if is_large {
-            self.feed(who, path, cx);
+        if let Some(person) = self.people.get_mut(who).filter(|_| is_message) {
+            person.sending = Some(path);
+            let turn = person.flights.get(&id).map_or(0, |flight| flight.turn);
+            person.pipes.entry(path).or_default().admitted = turn;
         }
     }
 
@@ -286,15 +296,16 @@ impl Mail {
         let (now, config) = (cx.now(), cx.config());
         let found = self.people.find_flight(parcel).and_then(|(who, id)| {
             let person = self.people.get_mut(who)?;
-            let flight = person.flights.get_mut(&id).filter(|it| it.hears(from))?;
+            let flight = person.flights.get(&id).filter(|it| it.hears(from))?;
             // The next round would follow this unauthenticated frame onto a plain path.
             if flight.is_private && !config.is_private(from) {
                 return None;
             }
             let sent_by = flight.path?;
-            let pipe = person.pipes.entry(sent_by).or_default();
-            let sample = pipe.acknowledge(parcel, |unit| has_unit(there, unit), now);
-            let rtt = pipe.congestion.rtt().unwrap_or_default();
+            let limits = self.pacer.limits(sent_by, config);
+            let sample = person.take_got(sent_by, (parcel, there), limits, now);
+            let rtt = person.paths.rtt(sent_by).unwrap_or_default();
+            let flight = person.flights.get_mut(&id)?;
             if let Some(news) = flight.got(from, there, rtt, now) {
                 if let Some((bytes, took)) = sample.or((flight.len() < LARGE).then_some(news)) {
                     person.paths.carried(from, bytes, took);
@@ -306,13 +317,10 @@ impl Mail {
                 person.unanswered = Some(now);
                 person.pipes.entry(from).or_default();
             }
-            Some((who, sent_by))
+            Some(who)
         });
-        if let Some((who, sent_by)) = found {
-            self.feed(who, from, cx);
-            if sent_by != from {
-                self.feed(who, sent_by, cx);
-            }
+        if let Some(who) = found {
+            self.use_window(who, cx);
         }
     }
 
@@ -385,24 +393,16 @@ impl Mail {
     ) {
         let now = cx.now();
         let flight = self.people.get_mut(who).and_then(|person| {
-            let flight = person.flights.remove(&id)?;
+            let flight = person.finish_flight(id, now)?;
             if let Some(path) = path.filter(|path| flight.paths.contains(path)) {
                 let rtt = flight.is_first && flight.paths.len() == 1;
                 let rtt = rtt.then(|| now.since(flight.sent));
                 person.paths.answered(path, rtt);
-                person.window.adapt(&flight, path, rtt);
             }
             Some(flight)
         });
         if let Some((flight, path)) = flight.as_ref().zip(path) {
             self.judge_routes(who, flight, path, now);
-        }
-        if let Some(flight) = flight.as_ref().filter(|it| it.len() >= LARGE)
-            && let Some((path, person)) = flight.path.zip(self.people.get_mut(who))
-            && let Some(pipe) = person.pipes.get_mut(&path)
-        {
-            pipe.acknowledge(flight.parcel, |_| true, now);
-            self.feed(who, path, cx);
         }
         if flight.is_some_and(|flight| flight.what == What::Live) {
             return;
@@ -516,46 +516,6 @@ fn carrier_name(path: Path, config: &Config) -> &str {
 }
 
 impl Person {
-    /// How many messages may be on their way to them now.
-    const fn at_once(&self) -> usize {
-        match self.pace {
-            Pace::Silent { .. } => 0,
-            Pace::Probing => 1,
-            Pace::Live => AT_ONCE,
-        }
-    }
-
-    /// Returns the next message of a priority, if its window has a free slot.
-    pub(super) fn next_due(&self, priority: Priority) -> Option<Turn> {
-        let turn = *self.due.range(((priority, false), 0)..).next()?;
-        let ((_, is_large), _) = Some(turn).filter(|turn| turn.0.0 == priority)?;
-        let flights = self.flights.values().filter(|flight| {
-            let is_alike = (flight.len() >= LARGE) == is_large;
-            is_alike && flight.what != What::Live && !flight.rests()
-        });
-        // On a slow link, a second large message could arrive minutes before the first.
-        let slots = |flight: &Flight| {
-            if is_large && !flight.slack.is_zero() {
-                LARGE_AT_ONCE
-            } else {
-                1
-            }
-        };
-        let (mut used, mut count, mut bytes) = (0, 0, 0);
-        for flight in flights {
-            (count, bytes) = (count + 1, bytes + flight.len());
-            if flight.priority == priority {
-                used += slots(flight);
-            }
-        }
-        let has_slot = match self.pace {
-            Pace::Live if is_large => used < LARGE_AT_ONCE,
-            Pace::Live => used < AT_ONCE || self.window.has_slot(count, bytes),
-            _ => used < self.at_once(),
-        };
-        has_slot.then_some(turn)
-    }
-
     /// Whether something waits for them.
     pub(super) fn is_wanted(&self) -> bool {
         !self.due.is_empty() || !self.live.is_empty() || !self.flights.is_empty()

@@ -172,7 +172,8 @@ fn acknowledgements_overtake_urgent_messages() {
 #[test]
 fn what_expires_or_is_cancelled_in_the_queue_is_never_sent() {
     let mut link = Link::new(7);
-    for _ in 0..15 {
+    // They leave room in the reserve, so the next two wait in the queue and not in the outbox.
+    for _ in 0..7 {
         link.send(filler(900, Priority::Normal));
     }
     let expiring = link.send(Message::from("stale").expires(SECOND * 2));
@@ -182,7 +183,7 @@ fn what_expires_or_is_cancelled_in_the_queue_is_never_sent() {
     let request = link.alice.ask(link.bob.key(), "job", "", SECOND * 2, false);
     let answer = link.world.run(request).unwrap();
     assert_eq!(answer, Err(AskError::Unanswered(Unanswered::NotSent)));
-    for _ in 0..15 {
+    for _ in 0..7 {
         assert_eq!(link.receive(HOUR).unwrap().body().len(), 900);
     }
     assert!(

@@ -115,23 +115,32 @@ fn a_large_publication_leaves_in_rounds_that_fit_a_socket_buffer() {
 fn a_link_is_filled_to_four_fifths_at_any_round_trip() {
     const RATE: u64 = 1_000_000;
     let millis = sized(&[100][..], &[2, 20, 100, 300][..]);
-    let kinds = [(DATAGRAM, 2_000), (STREAM, 200_000), (DATAGRAM, 250_000)];
+    let kinds = [
+        (DATAGRAM, 2_000),
+        (STREAM, 20_000),
+        (STREAM, 200_000),
+        (DATAGRAM, 250_000),
+    ];
     for round_trip in millis.iter().copied().map(Duration::from_millis) {
-        for (frame, length) in kinds {
+        let cases = kinds.into_iter().flat_map(|it| [(it, true), (it, false)]);
+        for ((frame, length), is_stored) in cases {
             let mut scene = Scene::on(2, frame, round_trip);
             scene.world.set_rate("lan", RATE);
             let (log, count) = (scene.reader("bob"), sized(3_000_000, 8_000_000) / length);
-            scene.send(count, Duration::ZERO, &transient(length));
+            let publication = match is_stored {
+                true => Publication::new("t", vec![0; length]).wait(None),
+                false => transient(length),
+            };
+            scene.send(count, Duration::ZERO, &publication);
             let log = log.borrow();
             assert_eq!(log.len(), count);
             // The first third lets the window grow.
             let (first, last) = (count / 3 - 1, count - 1);
             let rate =
                 ((last - first) * length) as f64 / (log[last].0 - log[first].0).as_secs_f64();
-            assert!(
-                rate > 0.8 * RATE as f64,
-                "{round_trip:?}, {length} B: {rate}"
-            );
+            let case = format!("{round_trip:?}, {length} B, stored: {is_stored}");
+            println!("{case}: {:.2} of the link", rate / RATE as f64);
+            assert!(rate > 0.8 * RATE as f64, "{case}: {rate}");
         }
     }
 }

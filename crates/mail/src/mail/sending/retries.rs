@@ -6,7 +6,6 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::operation;
-use super::window::Window;
 use crate::flight::{Flight, What};
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -31,18 +30,32 @@ impl Mail {
         if !person.alarm.fire(now) {
             return;
         }
-        self.resume_pipes(who, cx);
+        self.time_out_batches(who, cx);
         self.probe_flights(who, cx);
         self.hedge(who, cx);
         let lost = self.lost_flights(who, now);
         if !lost.is_empty() && !self.fall_silent(who, cx) {
             for id in lost {
-                if !self.recall_excess(who, id) {
+                let path = self.people.get(who).and_then(|it| it.sending);
+                if self.may_repeat(who, id, path, cx) {
                     self.try_again(who, id, cx);
                 }
             }
         }
         self.pump(who, cx);
+    }
+
+    /// Returns whether a flight may be sent again by `path`. Otherwise it rests until the window
+    /// admits it. A late acknowledgement still counts.
+    fn may_repeat(&mut self, who: Public, id: Id, path: Option<Path>, cx: &Cx<'_, Self>) -> bool {
+        let flight = self.people.get(who).and_then(|it| it.flights.get(&id));
+        let is_admitted =
+            |it: &Flight| it.what == What::Live || self.admits(who, it.lane(), path, cx);
+        let may_repeat = flight.is_some_and(is_admitted);
+        if !may_repeat && let Some(person) = self.people.get_mut(who) {
+            person.flights.entry(id).and_modify(Flight::rest);
+        }
+        may_repeat
     }
 
     /// Probes the parcels that have partly arrived, and whose last round has had no answer.
@@ -77,6 +90,7 @@ impl Mail {
             if flight.hedge.is_some_and(|hedge| hedge <= now) && is_awaited {
                 flight.hedge = None;
                 late.push((
+                    flight.what,
                     *id,
                     flight.paths.first().copied(),
                     flight.is_private,
@@ -84,7 +98,8 @@ impl Mail {
                 ));
             }
         }
-        for (id, except, is_private, bytes) in late {
+        late.sort_unstable();
+        for (_, id, except, is_private, bytes) in late {
             let wish = Wish {
                 bytes,
                 is_private,
@@ -92,14 +107,15 @@ impl Mail {
                 barred: self.barred_flight(who, id),
             };
             if let Some(path) = self.path_to(who, wish, cx)
-                && !self.recall_excess(who, id)
+                && self.may_repeat(who, id, Some(path), cx)
             {
                 self.launch(who, id, path, cx);
             }
         }
     }
 
-    /// Returns the flights that have timed out. Each path counts one failure for all of them.
+    /// Lets the flights rest that have timed out, and returns them, the oldest first. Each path
+    /// counts one failure for all of them.
     fn lost_flights(&mut self, who: Public, now: Time) -> Vec<Id> {
         let Some(person) = self.people.get_mut(who) else {
             return Vec::new();
@@ -108,9 +124,8 @@ impl Mail {
         for (id, flight) in &mut person.flights {
             if flight.due <= now && !flight.is_queued() {
                 failed.append(&mut flight.paths);
-                flight.lose();
-                person.window = Window::default();
-                lost.push(*id);
+                flight.rest();
+                lost.push((flight.what, *id));
             }
         }
         failed.sort_unstable();
@@ -118,7 +133,8 @@ impl Mail {
         failed
             .into_iter()
             .for_each(|path| person.paths.failed(path, now));
-        lost
+        lost.sort_unstable();
+        lost.into_iter().map(|(_, id)| id).collect()
     }
 
     /// Sends something again. False if there is no path for it: then it rests.

@@ -1,4 +1,4 @@
-//! Rounds: how large messages and transient publications share the congestion window of a path.
+//! Rounds: how messages and transient publications share the congestion window of a path.
 //!
 //! ```text
 //!   outbox ──▶ flights ─────┐ by priority,      ┌────────┐
@@ -21,19 +21,22 @@ use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
 use super::send;
-use crate::flight::{ASKING, Flight, LARGE, Limits, What, has_unit};
+use crate::congestion::RoundEnd;
+use crate::flight::{ASKING, Flight, Limits, What, has_unit};
 use crate::frame::UNIT;
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::mail::pacer::Share;
+use crate::mail::people::Person;
 use crate::parcel::{Channel, Id, Item};
 use crate::paths::{Path, Wish};
 use crate::pipe::{Batch, Head, Lane, Outlet, Pipe, Switch};
 use crate::talk::Config;
 
-/// The shortest time without an answer after which a batch goes on.
-const MIN_TIMEOUT: Duration = Duration::from_millis(100);
+/// A frame of a batch counts at least as this part of a full one. Unlike messages, batches have no
+/// other bound on their number, and the queue of a carrier has one.
+const MIN_SHARE: usize = 24;
 /// The time without an answer after which the queued batches are lost.
 const ABANDONED: Duration = Duration::from_secs(10);
 
@@ -65,11 +68,10 @@ impl Mail {
             is_answered,
             has_waited: false,
         });
-        let path = lane.head.as_ref().map(|head| head.path);
-        let Some(path) = path.or_else(|| self.choose_head(to, number, cx)) else {
+        if lane.head.is_none() && self.choose_head(to, number, cx).is_none() {
             return false;
-        };
-        self.feed(to, path, cx);
+        }
+        self.feed(to, cx);
         true
     }
 
@@ -172,9 +174,15 @@ impl Mail {
         core::mem::take(&mut self.upcalls.has_freed_outlet)
     }
 
-    /// Sends rounds by a path, and by those that lanes then change to. Sets the contact's alarm.
-    pub(super) fn feed(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
-        self.fill(who, path, cx);
+    /// Sends rounds by the paths in use, and by those that lanes then change to. Sets the contact's
+    /// alarm.
+    pub(super) fn feed(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let Some(person) = self.people.get(who) else {
+            return;
+        };
+        for path in Vec::from_iter(person.pipes.keys().copied()) {
+            self.fill(who, path, cx);
+        }
         while let Some(path) = (0..2).find_map(|number| self.switch_path(who, number, cx)) {
             self.fill(who, path, cx);
         }
@@ -187,14 +195,11 @@ impl Mail {
         let lane = &mut person.lanes[number];
         let switch = lane.switch.take();
         let next = (lane.head.as_ref().map(|it| it.path)).filter(|it| lane.path != Some(*it))?;
-        let fallback = self.round_trips(who, cx.config()) / 2;
-        let person = self.people.get_mut(who)?;
-        let lane = &mut person.lanes[number];
         if let Some((path, pipe)) = lane.path.and_then(|it| Some((it, person.pipes.get(&it)?))) {
             let is_paced = self.pacer.has_queue(path);
             if !(lane.is_counted && pipe.congestion.has_settled(lane.turn)) {
-                let timeout = pipe.congestion.rtt().map_or(fallback, |rtt| rtt * 3);
-                let timeout = timeout.max(MIN_TIMEOUT) + self.pacer.limits(path, cx.config()).slack;
+                let slack = self.pacer.limits(path, cx.config()).slack;
+                let timeout = person.paths.timeout(path, cx.config()) + slack;
                 let mut switch = switch.unwrap_or(Switch {
                     due: if is_paced { now } else { lane.left } + timeout,
                     is_last: !is_paced,
@@ -218,27 +223,24 @@ impl Mail {
 
     /// Sends rounds by a path while its window has room.
     fn fill(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
+        while self.send_next_round(who, path, cx) {}
         let limits = self.pacer.limits(path, cx.config());
-        while let Some(next) = self.next_in_turn(who, path, limits, cx.now()) {
-            match next {
-                Source::Flight(id) => self.send_round(who, id, path, false, cx),
-                Source::Lane(number) => self.send_batch_round(who, number, limits, cx),
-            }
-        }
         if let Some(person) = self.people.get_mut(who)
             && let Some(pipe) = person.pipes.get_mut(&path)
         {
             let has_batch = person.lanes.iter().any(|lane| lane.is_ready(path));
-            let waits = has_batch || person.flights.values().any(Flight::has_unsent);
-            let opens = waits.then(|| pipe.congestion.opens_at(limits, cx.now()));
-            pipe.resumes = opens.flatten().filter(|at| *at > cx.now());
-            for last in person.lanes.iter_mut().filter_map(|it| it.queue.back_mut()) {
+            let is_waiting = |it: &Flight| it.has_unsent() || it.rests();
+            let opens = pipe.congestion.opens_at(limits, cx.now());
+            pipe.resumes = opens.filter(|at| *at > cx.now()).filter(|_| {
+                has_batch || !person.due.is_empty() || person.flights.values().any(is_waiting)
+            });
+            let lanes = person.lanes.iter_mut().filter(|it| it.path == Some(path));
+            for last in lanes.filter_map(|it| it.queue.back_mut()) {
                 last.has_waited = true;
             }
             if pipe.deadline.is_none() && (pipe.awaited.is_some() || has_batch) {
                 let patience = person.paths.patience(path, cx.config());
-                let rtt = pipe.congestion.rtt();
-                let timeout = rtt.map_or(patience, |rtt| (rtt * 3).max(MIN_TIMEOUT));
+                let timeout = person.paths.timeout(path, cx.config());
                 let timeout = timeout.max(pipe.waited.min(patience)) + limits.slack * 2;
                 pipe.deadline = Some(cx.now() + timeout);
                 pipe.timeout = timeout;
@@ -246,14 +248,53 @@ impl Mail {
         }
     }
 
-    fn next_in_turn(&self, who: Public, path: Path, limits: Limits, now: Time) -> Option<Source> {
+    /// Sends the round whose turn it is on a path, and returns whether there is one.
+    pub(super) fn send_next_round(
+        &mut self,
+        who: Public,
+        path: Path,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let limits = self.pacer.limits(path, cx.config());
+        match self.next_in_turn(who, path, limits, cx.now()) {
+            Some((.., Source::Flight(id))) => self.send_round(who, id, path, false, cx),
+            Some((.., Source::Lane(number))) => self.send_batch_round(who, number, limits, cx),
+            None => return false,
+        }
+        true
+    }
+
+    /// Returns whether a path's window is open for a new message, before any round that waits.
+    pub(super) fn is_turn_of(
+        &self,
+        who: Public,
+        priority: Priority,
+        path: Path,
+        cx: &Cx<'_, Self>,
+    ) -> bool {
+        let (now, limits) = (cx.now(), self.pacer.limits(path, cx.config()));
+        let pipe = self.people.get(who).and_then(|it| it.pipes.get(&path));
+        pipe.is_some_and(|pipe| {
+            pipe.congestion.is_open(limits, now)
+                && (self.next_in_turn(who, path, limits, now))
+                    .is_none_or(|(other, turn, _)| (priority, pipe.admitted) < (other, turn))
+        })
+    }
+
+    fn next_in_turn(
+        &self,
+        who: Public,
+        path: Path,
+        limits: Limits,
+        now: Time,
+    ) -> Option<(Priority, u64, Source)> {
         let person = self.people.get(who)?;
         let has_work =
             !person.flights.is_empty() || person.lanes.iter().any(|it| it.is_ready(path));
         let pipe = person.pipes.get(&path).filter(|_| has_work)?;
         let is_open = pipe.congestion.is_open(limits, now);
         let flights = person.flights.iter().filter(|(_, flight)| {
-            let may_send = flight.is_idle() || is_open && flight.len() >= LARGE;
+            let may_send = is_open || flight.is_idle();
             flight.has_unsent() && may_send && flight.path == Some(path) && !flight.rests()
         });
         let flights =
@@ -264,7 +305,7 @@ impl Mail {
                 && self.pacer.takes_batches(path)
         });
         let lanes = lanes.map(|(number, lane)| (Priority::Normal, lane.turn, Source::Lane(number)));
-        flights.chain(lanes).min().map(|(_, _, source)| source)
+        flights.chain(lanes).min()
     }
 
     /// Sends the next round of a flight. `is_probe`: earlier rounds have had no answer.
@@ -283,33 +324,25 @@ impl Mail {
         let Some(flight) = person.flights.get_mut(&id) else {
             return;
         };
-        // Short messages are bounded by their slots instead.
-        let pipe = (flight.len() >= LARGE).then(|| person.pipes.entry(path).or_default());
-        let congestion = pipe.map(|pipe| &mut pipe.congestion);
+        let congestion = &mut person.pipes.entry(path).or_default().congestion;
         // In the pacer's queue, a flight needs enough frames to get the share of its priority.
         let is_paced = flight.is_idle() && self.pacer.has_queue(path);
-        let units = congestion.as_ref().map(|it| it.round(limits, now));
-        let units = units.map_or(limits.round, |it| {
-            it.max(usize::from(is_paced) * limits.round)
-        });
-        let is_alone = flight.is_idle()
-            && congestion
-                .as_ref()
-                .is_none_or(|it| !it.is_open(limits, now));
+        let units = (congestion.round(limits, now)).max(usize::from(is_paced) * limits.round);
+        let is_alone = flight.is_idle() && !congestion.is_open(limits, now);
         let mut round = flight.round(units, limits, now);
         if !round.is_whole {
             let is_last = is_probe || is_alone || is_paced || !flight.has_unsent();
             round.ask(if is_last { ASKING } else { 1 });
         }
-        if let Some(congestion) = congestion {
-            flight.turn = congestion.send(round.cost, limits, now);
-            congestion.mark(
-                flight.parcel,
-                round.last,
-                round.is_new.then_some(now),
-                !flight.has_unsent(),
-            );
-        }
+        flight.turn = congestion.send(round.cost, limits, now);
+        congestion.mark(RoundEnd {
+            parcel: flight.parcel,
+            unit: round.last,
+            sent: round.is_new.then_some(now),
+            is_delayed: !flight.has_unsent(),
+            lane: flight.lane(),
+            may_overtake: self.pacer.is_busy(path),
+        });
         if !flight.paths.contains(&path) {
             flight.paths.push(path);
         }
@@ -346,12 +379,20 @@ impl Mail {
         let is_over = !head.flight.has_unsent();
         (lane.left, lane.is_counted) = (now, batch.is_answered || !is_over);
         if lane.is_counted {
-            lane.turn = congestion.send(round.cost, limits, now);
+            let cost = round.cost.max(limits.frame * UNIT / MIN_SHARE);
+            lane.turn = congestion.send(cost, limits, now);
             // Closing waits for the answer to the end of the queue.
             let is_last = is_over && batch.has_waited && lane.queue.len() == 1;
             if congestion.unmarked() >= units * UNIT || !was_open || is_last {
                 round.ask(if was_open { 1 } else { ASKING });
-                congestion.mark(parcel, round.last, Some(now), false);
+                congestion.mark(RoundEnd {
+                    parcel,
+                    unit: round.last,
+                    sent: Some(now),
+                    is_delayed: false,
+                    lane: (Share::IN_ORDER.priority, true),
+                    may_overtake: self.pacer.is_busy(path),
+                });
                 pipe.awaited = Some(lane.turn);
                 self.batches.insert(parcel, (who, path));
             }
@@ -385,37 +426,31 @@ impl Mail {
         let Some(&(who, path)) = self.batches.get(&parcel) else {
             return false;
         };
-        let person = self.people.get_mut(who);
         // An unauthenticated frame on a plain path must not steer what leaves on a private one.
-        if let Some(pipe) = person.and_then(|person| person.pipes.get_mut(&path))
+        if let Some(person) = self.people.get_mut(who)
             && cx.config().is_private(from) == cx.config().is_private(path)
         {
-            pipe.acknowledge(parcel, |unit| has_unit(there, unit), cx.now());
-            if !pipe.congestion.awaits(parcel) {
+            let limits = self.pacer.limits(path, cx.config());
+            person.take_got(path, (parcel, there), limits, cx.now());
+            if !(person.pipes.get(&path)).is_some_and(|it| it.congestion.awaits(parcel)) {
                 self.batches.remove(&parcel);
             }
-            self.feed(who, path, cx);
+            self.use_window(who, cx);
         }
         true
     }
 
-    /// Sends the rounds whose time has come. Batches without an answer go on too, by a better path
-    /// if there is one, or are given up. Their streams count those.
-    pub(super) fn resume_pipes(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    /// Lets the batches without an answer go on, by a better path if there is one, or gives them
+    /// up. Their streams count those.
+    pub(super) fn time_out_batches(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        let is_due = |lane: &&Lane| lane.switch.is_some_and(|it| it.due <= cx.now());
-        let mut late = Vec::from_iter(person.lanes.iter().filter(is_due).filter_map(|it| it.path));
         let mut unanswered = Vec::new();
         for (path, pipe) in &mut person.pipes {
-            if pipe.deadline.take_if(|at| *at <= cx.now()).is_none() {
-                late.extend(pipe.resumes.filter(|at| *at <= cx.now()).map(|_| *path));
-                continue;
-            }
-            late.push(*path);
+            let is_late = pipe.deadline.take_if(|at| *at <= cx.now()).is_some();
             // A round that waits in the pacer is not overdue.
-            if self.pacer.backlog(*path) == 0 {
+            if is_late && self.pacer.backlog(*path) == 0 {
                 pipe.awaited = None;
                 pipe.waited += pipe.timeout;
                 let limit = ABANDONED.max(person.paths.patience(*path, cx.config()) * 2);
@@ -431,9 +466,6 @@ impl Mail {
                 lane.clear();
                 self.upcalls.has_freed_outlet = true;
             }
-        }
-        for path in late {
-            self.feed(who, path, cx);
         }
     }
 
@@ -456,5 +488,33 @@ impl Mail {
             let pipe = self.people.get(*who).and_then(|it| it.pipes.get(path));
             pipe.is_some_and(|pipe| pipe.congestion.awaits(*parcel))
         });
+    }
+}
+
+impl Person {
+    /// Passes a `GOT` to the window of a path, and returns its measurement.
+    pub(super) fn take_got(
+        &mut self,
+        path: Path,
+        (parcel, there): (u64, &[u8]),
+        limits: Limits,
+        now: Time,
+    ) -> Option<(usize, Duration)> {
+        let pipe = self.pipes.get_mut(&path)?;
+        let (bytes, rtt) = pipe.acknowledge(parcel, |unit| has_unit(there, unit), now)?;
+        // At a known rate, most of that is the wait in the pacer, which no timeout counts.
+        if limits.slack.is_zero() {
+            self.paths.measure(path, rtt);
+        }
+        Some((bytes, rtt))
+    }
+
+    /// Removes a flight that has arrived, and frees its part of the window.
+    pub(in crate::mail) fn finish_flight(&mut self, id: Id, now: Time) -> Option<Flight> {
+        let flight = self.flights.remove(&id)?;
+        if let Some(pipe) = flight.path.and_then(|path| self.pipes.get_mut(&path)) {
+            pipe.acknowledge(flight.parcel, |_| true, now);
+        }
+        Some(flight)
     }
 }
