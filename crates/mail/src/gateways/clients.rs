@@ -91,7 +91,7 @@ impl<P: Host> Layer<'_, P> {
             return;
         };
         // Keys cost nothing, so strangers must not keep contacts out.
-        let is_stranger = |key| self.mail.people.get(key).is_none_or(|it| it.is_welcomed);
+        let is_stranger = |key| self.mail.people.get(key).is_none_or(|it| it.is_welcomed());
         if gateway.clients.len() >= MAX_CLIENTS
             && (hello.page == 0 && !gateway.clients.contains_key(&from) && !is_stranger(from))
             && let Some(stranger) = gateway.clients.keys().copied().find(|it| is_stranger(*it))

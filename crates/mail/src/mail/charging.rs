@@ -20,7 +20,10 @@ pub(crate) const FREE_COPIES: u8 = 4;
 impl Mail {
     /// A peer that `Strangers::Welcome` has added is still a stranger: keys cost nothing.
     pub(crate) fn payer(&self, key: Public) -> Payer {
-        let is_stranger = self.people.get(key).is_none_or(|person| person.is_welcomed);
+        let is_stranger = self
+            .people
+            .get(key)
+            .is_none_or(|person| person.is_welcomed());
         Payer { key, is_stranger }
     }
 

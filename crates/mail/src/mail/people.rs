@@ -36,6 +36,19 @@ pub(super) enum Pace {
     Live,
 }
 
+/// Who has added a contact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// The application.
+    Chosen,
+    /// [`Strangers::Welcome`].
+    Welcomed,
+    /// A gateway, which alone vouches for it.
+    Introduced,
+    /// A group. It is trusted, but leaves as a visitor does.
+    Member,
+}
+
 /// A contact.
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
@@ -49,12 +62,7 @@ pub(crate) struct Person {
     pub(super) is_private: bool,
     pub(super) private_search: PrivateSearch,
     pub(super) is_friend: bool,
-    /// Whether the contact was added automatically, and not by the application.
-    pub(crate) is_welcomed: bool,
-    /// Whether, in addition, only a gateway vouches for the contact.
-    pub(crate) is_introduced: bool,
-    /// Whether a group has added the contact. It is trusted, but leaves as a visitor does.
-    pub(super) is_member: bool,
+    pub(super) standing: Standing,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether they have sealed for the newest key, so that they need no card.
@@ -106,9 +114,7 @@ impl Person {
             is_private: false,
             private_search: PrivateSearch::default(),
             is_friend,
-            is_welcomed: false,
-            is_introduced: false,
-            is_member: false,
+            standing: Standing::Chosen,
             last_seen: None,
             has_card: false,
             sealer: None,
@@ -143,15 +149,15 @@ impl Person {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
-        put_varint_field(&mut out, 3, self.is_welcomed.into());
-        put_varint_field(&mut out, 4, self.is_introduced.into());
+        put_varint_field(&mut out, 3, self.is_welcomed().into());
+        put_varint_field(&mut out, 4, self.is_introduced().into());
         if let Some(card) = &self.other_card {
             put_bytes_field(&mut out, 5, card.bytes());
         }
         if self.is_private {
             put_varint_field(&mut out, 6, 1);
         }
-        if self.is_member {
+        if self.standing == Standing::Member {
             put_varint_field(&mut out, 7, 1);
         }
         out
@@ -173,14 +179,27 @@ impl Person {
                 _ => {}
             }
         }
+        let standing = match (is_introduced, is_welcomed, is_member) {
+            (true, ..) => Standing::Introduced,
+            (_, true, _) => Standing::Welcomed,
+            (.., true) => Standing::Member,
+            _ => Standing::Chosen,
+        };
         Some(Self {
             other_card,
             is_private,
-            is_welcomed,
-            is_introduced,
-            is_member,
+            standing,
             ..Self::new(row, card?, is_friend)
         })
+    }
+
+    /// Returns whether neither the application nor a group vouches for the contact.
+    pub(crate) const fn is_welcomed(&self) -> bool {
+        matches!(self.standing, Standing::Welcomed | Standing::Introduced)
+    }
+
+    pub(crate) const fn is_introduced(&self) -> bool {
+        matches!(self.standing, Standing::Introduced)
     }
 
     /// Whether they answer.
@@ -289,7 +308,10 @@ impl People {
 
     #[cfg(test)]
     pub(crate) fn set_welcomed(&mut self, who: Public, is_welcomed: bool) {
-        self.get_mut(who).unwrap().is_welcomed = is_welcomed;
+        self.get_mut(who).unwrap().standing = match is_welcomed {
+            true => Standing::Welcomed,
+            false => Standing::Chosen,
+        };
     }
 
     pub(super) fn get_mut(&mut self, who: Public) -> Option<&mut Person> {
@@ -440,11 +462,14 @@ impl Mail {
             None if stranger.is_some_and(|it| it.is_suspect) => true,
             None => card.is_private && is_friend.is_some(),
         };
-        let is_group = self.identity.group().is_some();
+        let standing = match (is_friend, self.identity.group()) {
+            (Some(_), _) => Standing::Chosen,
+            (None, Some(_)) => Standing::Member,
+            (None, None) => Standing::Welcomed,
+        };
         let person = Person {
             is_private,
-            is_welcomed: is_friend.is_none() && !is_group,
-            is_member: is_friend.is_none() && is_group,
+            standing,
             ..Person::new(row, card, is_friend.unwrap_or_default())
         };
         cx.save((People::ROW, row), person.save());
@@ -470,9 +495,13 @@ impl Mail {
             return false;
         };
         let (is_chosen, sealing) = (is_friend.is_some(), person.card.sealing);
-        // Only a member's card can arrive in a group.
-        let joins = !is_chosen && person.is_welcomed && self.identity.group().is_some();
-        let is_adopted = joins || is_chosen && (person.is_welcomed || person.is_member);
+        let standing = match person.standing {
+            _ if is_chosen => Standing::Chosen,
+            // Only a member's card can arrive in a group.
+            _ if person.is_welcomed() && self.identity.group().is_some() => Standing::Member,
+            standing => standing,
+        };
+        let is_adopted = standing != person.standing;
         let is_friend = is_friend.unwrap_or(person.is_friend);
         let is_first_private = card.is_private && person.card_of_kind(true).is_none();
         let is_plain = !card.is_private && path.is_none();
@@ -482,9 +511,7 @@ impl Mail {
         }
         // A card that the application brings from elsewhere is no bait.
         person.is_private &= !(is_chosen && is_plain && is_newer);
-        person.is_welcomed &= !is_adopted;
-        person.is_introduced &= !is_adopted;
-        person.is_member = joins || person.is_member && !is_adopted;
+        person.standing = standing;
         if is_adopted {
             self.upcalls.reachable(who);
         }
@@ -516,8 +543,7 @@ impl Mail {
         }
         self.add_person(card, None, cx);
         if let Some(person) = self.people.get_mut(who) {
-            (person.is_introduced, person.is_welcomed) = (true, true);
-            person.is_member = false;
+            person.standing = Standing::Introduced;
             cx.save((People::ROW, person.row), person.save());
         }
     }

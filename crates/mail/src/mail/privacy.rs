@@ -106,7 +106,7 @@ impl Mail {
             && !card.hints.is_empty()
             && (!config.is_private(path) && !is_route(path.carrier))
             && let Some(person) = self.people.get_mut(who)
-            && (!person.is_welcomed && person.private_search.next_sharing <= now)
+            && (!person.is_welcomed() && person.private_search.next_sharing <= now)
             && !person.paths.iter().any(|it| config.is_private(it.path))
         {
             let search = &mut person.private_search;
@@ -157,7 +157,7 @@ impl Person {
     /// Returns the addresses on the contact's cards that may be dialled.
     pub(super) fn listed_paths(&self, config: &Config) -> Vec<Path> {
         let may_dial = |path: &Path| match config.is_private(*path) {
-            true => self.is_private || !self.is_welcomed || !config.has_plain(),
+            true => self.is_private || !self.is_welcomed() || !config.has_plain(),
             false => !self.is_private,
         };
         let hints = self.cards().flat_map(|card| &card.hints);

@@ -9,7 +9,7 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::Mail;
-use super::people::{Pace, Person};
+use super::people::{Pace, Person, Standing};
 use crate::card::Card;
 use crate::group::MAX_MEMBERS;
 use crate::keys::Public;
@@ -120,7 +120,7 @@ impl Person {
 
     /// The providers that gateways introduce have a bound of their own.
     const fn is_visitor(&self) -> bool {
-        self.is_member || self.is_welcomed && !self.is_introduced
+        matches!(self.standing, Standing::Welcomed | Standing::Member)
     }
 
     fn last_heard(&self) -> Option<Time> {

@@ -261,7 +261,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn look_for_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         let next = &mut self.state.discovery.next_broadcast;
         let people = &self.mail.people;
-        let silent = people.select(|it| it.is_silent() && !it.is_introduced);
+        let silent = people.select(|it| it.is_silent() && !it.is_introduced());
         if silent.is_empty() || cx.now() < *next {
             return;
         }

@@ -47,7 +47,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     pub(super) fn introduced(&self) -> impl Iterator<Item = Public> + Clone {
-        self.mail.people.select(|it| it.is_introduced).into_iter()
+        self.mail.people.select(|it| it.is_introduced()).into_iter()
     }
 
     /// Returns an introduced peer for which no call or message waits: one that provides nothing any

@@ -146,7 +146,7 @@ impl Query {
             Trust::Contacts => mail
                 .people
                 .get(record.provider)
-                .is_some_and(|it| !it.is_welcomed),
+                .is_some_and(|it| !it.is_welcomed()),
             Trust::Keys(keys) => keys.contains(&record.provider),
             Trust::Anyone => true,
         };
@@ -156,7 +156,7 @@ impl Query {
 
 /// Returns whether `who` is a contact for another reason than that it was called once.
 pub(super) fn is_contact(who: Public, mail: &Mail) -> bool {
-    mail.people.get(who).is_some_and(|it| !it.is_introduced)
+    mail.people.get(who).is_some_and(|it| !it.is_introduced())
 }
 
 /// A peer that provides a service, as its signed record describes it.

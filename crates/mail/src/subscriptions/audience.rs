@@ -57,7 +57,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     pub(super) fn is_visitor(&self, who: Public) -> bool {
-        self.mail.people.get(who).is_some_and(|it| it.is_welcomed)
+        self.mail.people.get(who).is_some_and(|it| it.is_welcomed())
     }
 
     /// Returns whether a contact's connections have closed, or it answers no query. One that only

@@ -285,7 +285,7 @@ impl<P: Host> Layer<'_, P> {
     /// A provider that only a gateway has reported was never admitted by the application.
     pub(super) fn may_link(&self, who: Public, cx: &Cx<'_, P>) -> bool {
         let person = self.mail.people.get(who);
-        person.is_some_and(|it| !it.is_introduced || cx.config().strangers == Strangers::Welcome)
+        person.is_some_and(|it| !it.is_introduced() || cx.config().strangers == Strangers::Welcome)
     }
 
     pub(super) fn list_version(&self) -> Version {
@@ -306,7 +306,7 @@ impl<P: Host> Layer<'_, P> {
         };
         let (is_near, is_visitor) = (
             person.is_near(now, cx.config().announce),
-            person.is_welcomed,
+            person.is_welcomed(),
         );
         let lacks_list = self.state.links.entry(who).acknowledged != Some(own);
         if lacks_list && self.state.own.has_subscribed {
