@@ -135,6 +135,7 @@ impl Endpoint {
 
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
+        self.warn_of_invitation(cx);
         self.stack().services().withdraw(cx);
         self.stack().subscriptions().close(cx);
         self.with_mail(cx, Mail::leave);
@@ -159,6 +160,12 @@ impl Endpoint {
             credits: &mut self.credits,
         };
         (stack, &mut self.dialling)
+    }
+
+    fn warn_of_invitation(&mut self, cx: &mut Cx<'_, Self>) {
+        if let Some(warning) = self.mail.take_group_warning() {
+            cx.emit(Event::Warning(warning));
+        }
     }
 
     fn wake_subscriptions(&mut self, timer: Due, cx: &mut Cx<'_, Self>) {
@@ -238,7 +245,7 @@ impl Protocol for Endpoint {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        let Some(frame) = self.mail.identity.reveal(message.frame) else {
+        let Some(frame) = self.mail.reveal(message.frame) else {
             return;
         };
         let message = Message { frame, ..message };
@@ -266,6 +273,9 @@ impl Protocol for Endpoint {
                 if timer == crate::Timer::Announce {
                     self.services.review(cx.now());
                     self.stack().subscriptions().review(cx);
+                    if self.mail.presence.has_settled() {
+                        self.warn_of_invitation(cx);
+                    }
                 }
             }
             Timer::Pacing(timer) => self.with_mail(cx, |mail, cx| mail.on_pacing_timer(timer, cx)),

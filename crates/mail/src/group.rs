@@ -38,6 +38,16 @@ impl Group {
         self.derive(b"mail-group-parcels\0")
     }
 
+    /// Returns a value that tells this group from others, and does not reveal its secret.
+    pub(crate) fn fingerprint(self) -> [u8; 32] {
+        self.derive(b"mail-group-fingerprint\0")
+    }
+
+    /// Returns whether a frame is the announcement of a member of any group.
+    pub(crate) const fn is_concealed(frame: &Frame) -> bool {
+        matches!(frame, Frame::Part { whole: 0, .. })
+    }
+
     /// Encrypts an announcement. `random` must be new.
     pub(crate) fn conceal(self, here: &Frame, random: [u8; 32]) -> Option<Frame> {
         let nonce: &[u8; NONCE] = random.first_chunk()?;
@@ -55,9 +65,7 @@ impl Group {
     pub(crate) fn reveal(self, frame: Frame) -> Option<Frame> {
         match frame {
             Frame::Here { .. } => None,
-            Frame::Part {
-                whole: 0, bytes, ..
-            } => {
+            Frame::Part { ref bytes, .. } if Self::is_concealed(&frame) => {
                 let (nonce, text) = bytes.split_first_chunk::<NONCE>()?;
                 Frame::decode(&self.cipher().decrypt(nonce.into(), text).ok()?).ok()
             }

@@ -13,6 +13,7 @@ mod forwarding;
 mod holding;
 mod identity;
 mod inbox;
+mod membership;
 mod order;
 pub(crate) mod pacer;
 mod people;
@@ -38,6 +39,7 @@ use self::admission::Admission;
 use self::finished::Finished;
 use self::identity::Identity;
 use self::inbox::Inbox;
+use self::membership::Membership;
 use self::pacer::Pacer;
 use self::people::{Pace, People};
 use self::presence::Presence;
@@ -77,6 +79,7 @@ pub struct Mail {
     pub(crate) finished: Finished,
     pub(crate) upcalls: Upcalls,
     pub(crate) admission: Admission,
+    membership: Membership,
     calendar: Calendar,
     outbox: Outbox,
     inbox: Inbox,
@@ -108,6 +111,7 @@ impl Mail {
             ledger: Ledger::default(),
             finished: Finished::default(),
             upcalls: Upcalls::default(),
+            membership: Membership::default(),
             calendar: Calendar::default(),
             admission: Admission::default(),
             outbox: Outbox::default(),
@@ -227,7 +231,6 @@ impl Mail {
 
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save(VERSION.0, VERSION.1);
-        self.identity.save_membership(cx);
         self.presence.replace_places(0, cx.config().lan.clone());
         self.identity.renew_card(cx);
         cx.wake_in(Duration::ZERO, Timer::Announce);
@@ -528,6 +531,7 @@ impl Mail {
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().born);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.people = People::restore(saved);
+        mail.join_group(saved, cx);
         mail.outbox = Outbox::restore(backlog);
         mail.finished = Finished::restore(&mail.outbox);
         mail.inbox = Inbox::restore(backlog, &mut mail.upcalls, cx);
@@ -569,6 +573,7 @@ impl Protocol for Mail {
 
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.identity.start(cx);
+        self.join_group(&Saved::default(), cx);
         self.begin(cx);
     }
 

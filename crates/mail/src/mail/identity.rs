@@ -13,8 +13,6 @@ use crate::talk::Event;
 /// The name under which an anonymous identity saves its secret key. Versions that do not know this
 /// kind of identity find no key, and so cannot announce it.
 const ANONYMOUS_SECRET: &str = "anonymous secret";
-/// The name under which a peer saves that it has been in a group.
-const MEMBER: &str = "member";
 
 /// The keys and cards of one peer.
 #[derive(Clone, Debug)]
@@ -86,14 +84,6 @@ impl Mail {
     pub fn is_anonymous(saved: &Saved) -> Option<bool> {
         let plain = saved.get("secret").map(|_| false);
         saved.get(ANONYMOUS_SECRET).map(|_| true).or(plain)
-    }
-
-    /// Returns whether a saved identity has been in a group. Outside one, it would show its card,
-    /// and deliver what waits for former members.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_member(saved: &Saved) -> bool {
-        saved.get(MEMBER).is_some()
     }
 
     /// Returns this peer's card. It has the addresses of plain carriers, or if there are none,
@@ -171,12 +161,6 @@ impl Identity {
         self.secret.psk = group.map(Group::psk);
     }
 
-    pub(super) fn save_membership(&self, cx: &mut Cx<'_, Mail>) {
-        if self.group.is_some() {
-            cx.save(MEMBER, [1]);
-        }
-    }
-
     pub(crate) const fn group(&self) -> Option<Group> {
         self.group
     }
@@ -186,14 +170,6 @@ impl Identity {
         match (self.group, &frame) {
             (Some(group), Frame::Here { .. }) => group.conceal(&frame, self.pool.draw(rng)),
             _ => Some(frame),
-        }
-    }
-
-    /// Returns a frame from a carrier as the layers handle it, unless it is from outside the group.
-    pub(crate) fn reveal(&self, frame: Frame) -> Option<Frame> {
-        match self.group {
-            Some(group) => group.reveal(frame),
-            None => Some(frame),
         }
     }
 

@@ -63,6 +63,8 @@ pub(crate) struct Person {
     pub(super) private_search: PrivateSearch,
     pub(super) is_friend: bool,
     pub(super) standing: Standing,
+    /// Whether the contact has not been heard since this peer got its current invitation.
+    pub(super) is_former: bool,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether they have sealed for the newest key, so that they need no card.
@@ -115,6 +117,7 @@ impl Person {
             private_search: PrivateSearch::default(),
             is_friend,
             standing: Standing::Chosen,
+            is_former: false,
             last_seen: None,
             has_card: false,
             sealer: None,
@@ -160,12 +163,15 @@ impl Person {
         if self.standing == Standing::Member {
             put_varint_field(&mut out, 7, 1);
         }
+        if self.is_former {
+            put_varint_field(&mut out, 8, 1);
+        }
         out
     }
 
     fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
-        let (mut is_welcomed, mut is_introduced) = (false, false);
+        let (mut is_welcomed, mut is_introduced, mut is_former) = (false, false, false);
         let (mut other_card, mut is_private, mut is_member) = (None, false, false);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
@@ -176,6 +182,7 @@ impl Person {
                 5 => other_card = Card::read(value.bytes().ok()?).ok(),
                 6 => is_private = value.varint().ok()? != 0,
                 7 => is_member = value.varint().ok()? != 0,
+                8 => is_former = value.varint().ok()? != 0,
                 _ => {}
             }
         }
@@ -189,6 +196,7 @@ impl Person {
             other_card,
             is_private,
             standing,
+            is_former,
             ..Self::new(row, card?, is_friend)
         })
     }
@@ -279,6 +287,30 @@ impl People {
 
     pub(crate) fn has(&self, who: Public) -> bool {
         self.known.contains_key(&who)
+    }
+
+    /// Returns whether a peer is a contact, and in a group not just a former member.
+    pub(crate) fn is_current(&self, who: Public) -> bool {
+        self.get(who).is_some_and(|person| !person.is_former)
+    }
+
+    /// Returns whether that has changed it.
+    pub(super) fn set_former(
+        &mut self,
+        who: Public,
+        is_former: bool,
+        cx: &mut Cx<'_, Mail>,
+    ) -> bool {
+        let Some(person) = self
+            .known
+            .get_mut(&who)
+            .filter(|it| it.is_former != is_former)
+        else {
+            return false;
+        };
+        person.is_former = is_former;
+        cx.save((Self::ROW, person.row), person.save());
+        true
     }
 
     pub(crate) fn len(&self) -> usize {

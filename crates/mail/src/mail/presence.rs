@@ -66,6 +66,11 @@ impl Presence {
         self.places.insert(carrier, at).unwrap_or_default()
     }
 
+    /// Returns whether the first announcements are over, so that the peers nearby have answered.
+    pub(crate) const fn has_settled(&self) -> bool {
+        self.announced > EARLY.len()
+    }
+
     pub(super) fn places(&self) -> impl Iterator<Item = Peer> {
         self.places.values().flatten().copied()
     }

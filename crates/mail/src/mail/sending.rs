@@ -332,6 +332,7 @@ impl Mail {
         is_fresh: bool,
         cx: &mut Cx<'_, Self>,
     ) {
+        self.confirm_member(who, cx);
         let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -360,6 +361,7 @@ impl Mail {
 
     /// Somebody seems to be there: one message goes ahead.
     pub(super) fn maybe_alive(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
+        self.confirm_member(who, cx);
         let Some(person) = self.people.get_mut(who) else {
             return;
         };

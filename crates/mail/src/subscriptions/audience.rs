@@ -27,7 +27,7 @@ impl<P: Host> Layer<'_, P> {
         let (me, layer) = (self.mail.identity.key(), &*self.state);
         let own = layer.own.interests().map(move |it| (me, it));
         let others = layer.links.interests();
-        own.chain(others.filter(|(who, _)| self.mail.people.has(*who)))
+        own.chain(others.filter(|(who, _)| self.mail.people.is_current(*who)))
     }
 
     pub(super) fn interest_of(&self, (who, id): Member) -> Option<&Interest> {
@@ -35,7 +35,8 @@ impl<P: Host> Layer<'_, P> {
             return Some(&self.state.own.get(id)?.interest);
         }
         let link = self.state.links.get(who);
-        link.filter(|_| self.mail.people.has(who))?.interest(id)
+        link.filter(|_| self.mail.people.is_current(who))?
+            .interest(id)
     }
 
     /// Rebuilds the index if a list or the contacts have changed.

@@ -1,5 +1,8 @@
 //! A peer without the invitation learns nothing, and delivers nothing.
 
+use std::cell::RefCell;
+
+use peerglass_net::subscriptions::Subscribe;
 use peerglass_net::{State, Strangers};
 
 use super::*;
@@ -56,4 +59,61 @@ fn a_new_invitation_shuts_out_a_member_that_has_all_cards() {
             assert!(world.run_within(SECOND, net.next()).is_none());
         }
     }
+}
+
+thread_local!(static WARNINGS: RefCell<Vec<String>> = RefCell::default());
+
+/// Starts a peer on the LAN, and collects its warnings.
+fn open_in(world: &mut World, name: &str, group: &str) -> Net {
+    world.set_group(name, group);
+    let net = world.open_on(name, LAN);
+    net.on_log(|level, line| {
+        WARNINGS.with_borrow_mut(|all| all.extend((level == "warning").then(|| line.to_owned())));
+    });
+    net
+}
+
+#[test]
+fn what_is_published_under_another_invitation_never_reaches_an_earlier_member() {
+    let mut world = world(1);
+    let subscribe = |world: &mut World, name, group| {
+        let net = open_in(world, name, group);
+        let all = net.subscribe(Subscribe::new("news").durable("all"));
+        world.run(all).unwrap().unwrap()
+    };
+    let publish = |world: &mut World, group, text| {
+        let alice = open_in(world, "alice", group);
+        world.run_for(SECOND * 10);
+        let copies = world.run(alice.publish("news", text)).unwrap().unwrap();
+        world.run_for(SECOND * 120);
+        (copies, WARNINGS.take())
+    };
+    let [_, eve] = ["bob", "eve"].map(|name| subscribe(&mut world, name, "old.key"));
+    assert_eq!(publish(&mut world, "old.key", "for all"), (2, vec![]));
+    world.crash("alice");
+    let bob = subscribe(&mut world, "bob", "new.key");
+    world.run_for(SECOND * 10);
+    WARNINGS.take();
+    for _restart in 0..2 {
+        let (copies, warnings) = publish(&mut world, "new.key", "secret");
+        assert_eq!((copies, warnings.len()), (1, 1), "{warnings:?}");
+        assert!(warnings[0].contains("1 of its contacts"), "{warnings:?}");
+    }
+    assert_eq!(publish(&mut world, "old.key", "again").0, 1);
+    assert_eq!(read(&mut world, &eve), ["for all", "again"]);
+    assert_eq!(read(&mut world, &bob), ["for all", "secret", "secret"]);
+}
+
+#[test]
+fn a_member_that_hears_only_another_group_is_warned_once() {
+    let mut world = world(1);
+    let _family = ["alice", "bob"].map(|name| open_in(&mut world, name, "family.key"));
+    world.run_for(SECOND * 10);
+    let _carol = open_in(&mut world, "carol", "famliy.key");
+    world.run_for(SECOND * 300);
+    let warnings = WARNINGS.take();
+    assert!(
+        warnings.len() == 1 && warnings[0].contains("mistyped"),
+        "{warnings:?}"
+    );
 }

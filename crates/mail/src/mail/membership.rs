@@ -1,0 +1,86 @@
+//! What a member does about other invitations than its own.
+//!
+//! A peer that starts with a new invitation cannot tell which of its contacts have got that too.
+//! Each is therefore a *former* member until it is heard, which takes the invitation. Former
+//! members are still dialled, but nothing new is published to them: it would wait in the outbox,
+//! and reach them if the peer ever started with the old invitation again.
+
+use peerglass_core::{Cx, Saved};
+
+use super::Mail;
+use crate::frame::Frame;
+use crate::group::Group;
+use crate::keys::Public;
+
+/// The row with the fingerprint of the last invitation.
+const ROW: &str = "member";
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Membership {
+    has_heard_other_group: bool,
+    has_warned: bool,
+}
+
+impl Mail {
+    /// Returns whether a saved identity has been in a group. Outside one, it would show its card,
+    /// and deliver what waits for former members.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_member(saved: &Saved) -> bool {
+        saved.get(ROW).is_some()
+    }
+
+    /// Saves the invitation of this start. If it is new, all contacts become former members.
+    pub(super) fn join_group(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        let fingerprint = self.identity.group().map(Group::fingerprint);
+        if let Some(new) = fingerprint.filter(|it| saved.get(ROW) != Some(&it[..])) {
+            cx.save(ROW, new);
+            for who in self.people.select(|_| true) {
+                self.people.set_former(who, true, cx);
+            }
+        }
+    }
+
+    /// Notes that a contact was heard, directly or by a gateway.
+    pub(super) fn confirm_member(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        if self.people.set_former(who, false, cx) {
+            self.upcalls.reachable(who);
+        }
+    }
+
+    /// Returns a frame from a carrier as the layers handle it, unless it is from outside the group.
+    pub(crate) fn reveal(&mut self, frame: Frame) -> Option<Frame> {
+        let Some(group) = self.identity.group() else {
+            return Some(frame);
+        };
+        let is_concealed = Group::is_concealed(&frame);
+        let revealed = group.reveal(frame);
+        self.membership.has_heard_other_group |= is_concealed && revealed.is_none();
+        revealed
+    }
+
+    /// Returns a warning about the invitation, once for each start.
+    pub(crate) fn take_group_warning(&mut self) -> Option<String> {
+        if self.membership.has_warned {
+            return None;
+        }
+        let former = self.people.select(|it| it.is_former);
+        let warning = match former.first() {
+            Some(who) => format!(
+                "the database was used with another invitation or none, and {} of its contacts, \
+                 such as {}, have not been heard since: they get no new publications; give them \
+                 this invitation or `remove` them, and use one database for each group",
+                former.len(),
+                who.short()
+            ),
+            None if self.membership.has_heard_other_group && self.people.len() == 0 => {
+                "no member of the group has been heard, but a peer with another invitation has: if \
+                 that should be a member, one of the two files is mistyped, so copy it again"
+                    .to_owned()
+            }
+            None => return None,
+        };
+        self.membership.has_warned = true;
+        Some(warning)
+    }
+}
