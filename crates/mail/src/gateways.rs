@@ -246,6 +246,7 @@ impl<P: Host> Layer<'_, P> {
                 self.on_neighbours(from, path, (version, list), cx);
             }
             Ok(Packet::Noted { version }) => self.on_noted(from, version, cx),
+            Ok(Packet::Unanswered { from: asker, to }) => self.on_unanswered(from, (asker, to), cx),
             Err(why) => cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());
                 step.with("why", why.to_string())
@@ -263,6 +264,9 @@ impl<P: Host> Layer<'_, P> {
 
     /// Follows up on a call into the delivery layer.
     pub(crate) fn after_mail(&mut self, cx: &mut Cx<'_, P>) {
+        for who in self.mail.upcalls.take_unanswered() {
+            self.check_neighbour(who, cx);
+        }
         let contacts = self.mail.people.revision();
         if core::mem::replace(&mut self.state.contacts, contacts) != contacts {
             self.remove_former_contacts(cx);

@@ -150,6 +150,13 @@ impl<P: Host> Layer<'_, P> {
         })
     }
 
+    /// Sends a packet by the best path to a neighbour that is not a route.
+    pub(super) fn send_directly(&mut self, to: Public, packet: &Packet, cx: &mut Cx<'_, P>) {
+        if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(to, cx)) {
+            self.send_packet(to, path, packet, cx);
+        }
+    }
+
     /// Sends a packet to a neighbour. Returns whether it was queued.
     pub(super) fn send_packet(
         &mut self,

@@ -12,6 +12,9 @@
 //!
 //! Longer routes follow: of the shortest paths between two members, take the one whose keys have
 //! the lowest sum. Each member on it is the lowest common neighbour of the two beside it.
+//!
+//! A member sends its list again to a neighbour that stops answering other frames. If that fails
+//! too, it has their common neighbours tell the other end, which may have had nothing to send.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -193,6 +196,9 @@ impl<P: Host> Layer<'_, P> {
             if tries > 1 && !cx.config().is_private(path) {
                 // Announcements keep a one-way path alive, and it would be preferred to any route.
                 paths.rest_until(path, now + 2 * delay);
+                if is_late && before.is_some_and(|it| it.is_neighbour) {
+                    self.report_unanswered(who, cx);
+                }
             }
             if is_update {
                 self.pay_for_update(path, cx);
@@ -209,6 +215,40 @@ impl<P: Host> Layer<'_, P> {
             self.neighbours_changed(cx);
         }
         self.state.neighbours.told.insert(who, told);
+    }
+
+    /// Has a neighbour acknowledge the list again, because the link to it may have failed.
+    pub(super) fn check_neighbour(&mut self, who: Public, cx: &mut Cx<'_, P>) {
+        let told = self.state.neighbours.told.get_mut(&who);
+        if let Some(told) = told.filter(|it| it.retry.is_none()) {
+            told.retry = Some((cx.now(), 0));
+            self.neighbours_changed(cx);
+        }
+    }
+
+    fn report_unanswered(&mut self, to: Public, cx: &mut Cx<'_, P>) {
+        let (from, state) = (self.mail.identity.key(), &self.state.neighbours);
+        let is_common = |(who, told): &(&Public, &Told)| {
+            let list = state.lists.get(who);
+            told.is_neighbour && list.is_some_and(|it| it.1.contains(&fingerprint(to)))
+        };
+        let common = state.told.iter().filter(is_common).map(|(who, _)| *who);
+        for relay in Vec::from_iter(common.take(RELAYS)) {
+            self.send_directly(relay, &Packet::Unanswered { from, to }, cx);
+        }
+    }
+
+    pub(super) fn on_unanswered(
+        &mut self,
+        sender: Public,
+        (from, to): (Public, Public),
+        cx: &mut Cx<'_, P>,
+    ) {
+        if to == self.mail.identity.key() {
+            self.check_neighbour(from, cx);
+        } else if sender == from && self.state.neighbours.list.contains(&fingerprint(to)) {
+            self.send_directly(to, &Packet::Unanswered { from, to }, cx);
+        }
     }
 
     fn pay_for_update(&mut self, path: Path, cx: &Cx<'_, P>) {

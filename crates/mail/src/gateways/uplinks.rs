@@ -125,9 +125,7 @@ impl<P: Host> Layer<'_, P> {
         let Some(Uplink { session, .. }) = self.state.uplinks.remove(&gateway) else {
             return;
         };
-        if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
-            self.send_packet(gateway, path, &Packet::Bye { session }, cx);
-        }
+        self.send_directly(gateway, &Packet::Bye { session }, cx);
         self.routes_changed(cx);
     }
 

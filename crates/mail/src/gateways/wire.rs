@@ -7,7 +7,7 @@
 //!   Envelope   one frame and its route ◀──▶
 //!           ◀── Refused   when to send again            if the client's allowance is used up
 //!   Bye ◀──▶
-//!   Neighbours, Noted ◀──▶                               between the members of a group
+//!   Neighbours, Noted, Unanswered ◀──▶                   between the members of a group
 //! ```
 //!
 //! Pages are numbered within a session and sent one at a time (stop-and-wait), so loss, duplication
@@ -60,6 +60,11 @@ pub(super) enum Packet {
     /// Acknowledges such a list.
     Noted {
         version: Version,
+    },
+    /// The member `to` does not acknowledge the list of `from`. Their common neighbours pass it on.
+    Unanswered {
+        from: Public,
+        to: Public,
     },
 }
 
@@ -156,6 +161,10 @@ impl Packet {
                 put_bytes_field(&mut out, 14, &bytes);
             }
             Self::Noted { version } => numbers(&[7, version.0, version.1]),
+            Self::Unanswered { from, to } => {
+                numbers(&[8]);
+                put_keys(&mut out, 9, &[*from, *to]);
+            }
             Self::Envelope(it) => {
                 numbers(&[4]);
                 put_keys(&mut out, 8, &it.behind);
@@ -229,6 +238,10 @@ impl Packet {
             }),
             7 => Ok(Self::Noted {
                 version: (session, stamp),
+            }),
+            8 if ahead.len() == 2 => Ok(Self::Unanswered {
+                from: ahead[0],
+                to: ahead[1],
             }),
             _ => Err(WireError::Invalid("an unknown kind of gateway packet")),
         }

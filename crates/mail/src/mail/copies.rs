@@ -212,6 +212,7 @@ impl Mail {
             && let Some(path) = person.paths.chosen()
         {
             person.paths.failed(path, cx.now());
+            self.upcalls.unanswered(who);
         }
         self.search_for(who, is_private, cx);
     }

@@ -27,6 +27,7 @@ pub(crate) struct Upcalls {
     headers: Vec<Headers>,
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,
+    unanswered: BTreeSet<Public>,
     failed_copies: Vec<(String, State)>,
 }
 
@@ -48,6 +49,15 @@ impl Upcalls {
     /// Notes that a silent contact has been heard, or that a contact has become trusted.
     pub(super) fn reachable(&mut self, who: Public) {
         self.reachable.extend(self.is_enabled.then_some(who));
+    }
+
+    /// Notes that a contact has stopped answering plain frames.
+    pub(super) fn unanswered(&mut self, who: Public) {
+        self.unanswered.extend(self.is_enabled.then_some(who));
+    }
+
+    pub(crate) fn take_unanswered(&mut self) -> BTreeSet<Public> {
+        take(&mut self.unanswered)
     }
 
     /// Notes that a message has ended undelivered, if it is a copy of a publication. The outbox

@@ -188,22 +188,28 @@ fn a_remote_newcomer_and_its_new_name_reach_a_lan_that_has_just_changed() {
 }
 
 #[test]
-fn gateways_take_over_within_four_minutes_from_a_link_that_fails_silently() {
-    let mut world = world(1);
-    let [alice, bob, _] = ["alice", "bob", "carol"].map(|name| member(&mut world, name, LAN));
-    let news = world.run(bob.subscribe("news")).unwrap().unwrap();
-    world.run_for(SECOND * 10);
-    world.cut("alice", "bob");
-    let mut texts = Vec::new();
-    for second in (0..400).step_by(10) {
-        let mut publication = Publication::new("news", second.to_string());
-        if second % 20 == 0 {
-            publication = publication.transient();
+fn gateways_take_over_within_half_a_minute_from_a_link_that_fails_silently() {
+    for (carriers, is_transient) in [(LAN, false), (LAN, true), (WEB, false), (WEB, true)] {
+        let mut world = world(1);
+        let links = [(0, 1), (0, 2), (1, 2)].into();
+        let members = connect(&mut world, carriers, &links);
+        let news = world.run(members[2].subscribe("news")).unwrap().unwrap();
+        world.run_for(SECOND * 70);
+        world.drop_if(|packet| packet.from != "0" && packet.to != "0");
+        for second in 0..300 {
+            let mut publication = Publication::new("news", second.to_string());
+            if is_transient {
+                publication = publication.transient();
+            }
+            let publishing = members[1].publish_with(publication);
+            world.run(publishing).unwrap().unwrap();
+            world.run_for(SECOND);
+            let last = read(&mut world, &news).pop();
+            let case = format!("{carriers:?}, transient: {is_transient}");
+            assert!(
+                second < 30 || last == Some(second.to_string()),
+                "{case}, {second} s"
+            );
         }
-        world.run(alice.publish_with(publication)).unwrap().unwrap();
-        world.run_for(SECOND * 10);
-        texts.extend(read(&mut world, &news));
     }
-    let expected = Vec::from_iter((250..400).step_by(10).map(|it| it.to_string()));
-    assert!(texts.ends_with(&expected), "{texts:?}");
 }

@@ -192,6 +192,9 @@ impl Mail {
         if person.unanswered.is_none_or(|since| now < since + patience) {
             return false;
         }
+        if person.flights.values().any(|flight| !flight.is_private) {
+            self.upcalls.unanswered(who);
+        }
         person.flights.values_mut().for_each(Flight::rest);
         (person.unanswered, person.is_away) = (None, true);
         person.pause = (person.pause * 2).clamp(SHORTEST_SILENCE, LONGEST_PAUSE);
