@@ -22,6 +22,9 @@ use crate::paths::Path;
 /// Bounds of the interval between keepalives.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(10);
 const LONGEST_INTERVAL: Duration = Duration::from_secs(600);
+/// In a group, that interval grows by this for each member. A gateway may serve all of them, and
+/// then answers no more hellos than in a small group.
+const INTERVAL_PER_MEMBER: Duration = Duration::from_millis(500);
 /// A gateway that answers no hello for this long, and for this many attempts, is down.
 const SILENCE: Duration = Duration::from_secs(15);
 const ATTEMPTS: u32 = 3;
@@ -50,6 +53,8 @@ pub(super) struct Uplink {
     /// The number of hellos that have timed out in a row, and the sum of their timeouts.
     attempts: u32,
     waited: Duration,
+    /// The least interval between keepalives that the last hello has allowed for.
+    least_interval: Duration,
     /// The number and the delay of the timer that counts.
     timer: (u64, Duration),
     /// When a hello is due early, unless something comes from the gateway before.
@@ -65,6 +70,10 @@ pub(super) struct Uplink {
 impl Uplink {
     pub(super) const fn is_up(&self) -> bool {
         self.link.is_some()
+    }
+
+    fn interval(&self, link: &Advert) -> Duration {
+        interval(link).max(self.least_interval)
     }
 
     /// Returns whole routes: the gateway, then the peers after it.
@@ -165,11 +174,11 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Notes that a frame goes to a gateway. Keepalives on a slow link are too rare to notice in
-    /// time that it has died.
+    /// Notes that a frame goes to a gateway. Keepalives on a slow link, or in a large group, are
+    /// too rare to notice in time that it has died.
     pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
         if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
-            && let Some(interval) = uplink.link.as_ref().map(interval)
+            && let Some(interval) = uplink.link.as_ref().map(|it| uplink.interval(it))
             && (interval > SHORTEST_INTERVAL && uplink.check.is_none())
         {
             let (delay, timer) = (interval / SOONER, Timer::Check(gateway));
@@ -237,7 +246,11 @@ impl<P: Host> Layer<'_, P> {
             timeout = person.paths.patience(path, cx.config());
             properties = link(self.mail, path, cx.config());
         }
-        let interval = interval(&properties);
+        if uplink.is_automatic {
+            // Answers also keep the routes fresh, as announcements do for direct paths.
+            let scaled = INTERVAL_PER_MEMBER * self.mail.people.len() as u32;
+            uplink.least_interval = scaled.min(cx.config().announce);
+        }
         uplink.stamp = cx.now().as_nanos().max(uplink.stamp + 1);
         uplink.tried = path;
         let hello = Hello {
@@ -245,12 +258,13 @@ impl<P: Host> Layer<'_, P> {
             stamp: uplink.stamp,
             page: uplink.page,
             rtt: uplink.link.as_ref().unwrap_or(&properties).rtt,
-            life: interval + SILENCE.max(timeout * ATTEMPTS),
+            life: uplink.interval(&properties) + SILENCE.max(timeout * ATTEMPTS),
         };
         if !uplink.is_waiting {
             uplink.is_waiting = true;
             if !uplink.is_up() {
-                timeout = backoff::delay(timeout, uplink.attempts.min(10), interval.max(timeout));
+                let longest = interval(&properties).max(timeout);
+                timeout = backoff::delay(timeout, uplink.attempts.min(10), longest);
             }
             set_timer(uplink, gateway, timeout, cx);
         }
@@ -353,7 +367,7 @@ impl<P: Host> Layer<'_, P> {
         }
         (uplink.answered, uplink.is_waiting) = (uplink.stamp, false);
         (uplink.attempts, uplink.waited) = (0, Duration::ZERO);
-        set_timer(uplink, gateway, interval(&link), cx);
+        set_timer(uplink, gateway, uplink.interval(&link), cx);
         uplink.link.replace(link.clone()) != Some(link)
     }
 

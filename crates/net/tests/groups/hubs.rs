@@ -71,11 +71,11 @@ impl Group {
     /// Returns the most bytes a second that a hub sends, and that another member does.
     fn idle_rates(&mut self) -> [usize; 2] {
         let (packets, mut sent) = (self.world.capture(), BTreeMap::<usize, usize>::new());
-        self.world.run_for(SECOND * 60);
+        self.world.run_for(SECOND * 300);
         for packet in packets.take() {
             *sent.entry(packet.from.parse().unwrap()).or_default() += packet.bytes.len();
         }
-        [0..HUBS, HUBS..usize::MAX].map(|it| sent.range(it).map(|it| it.1 / 60).max().unwrap())
+        [0..HUBS, HUBS..usize::MAX].map(|it| sent.range(it).map(|it| it.1 / 300).max().unwrap())
     }
 }
 
@@ -131,5 +131,5 @@ fn under_crashes_a_newcomer_hears_soon_and_durable_subscribers_get_everything() 
         texts.retain(|text| text != "hello");
         assert_eq!(texts, published, "{number}");
     }
-    assert!(slowest < SECOND * 5 && other < 1_000);
+    assert!(slowest < SECOND * 5 && other.max(hub) < 1_000);
 }
