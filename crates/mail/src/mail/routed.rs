@@ -292,6 +292,10 @@ impl Mail {
             return;
         };
         let is_path = person.paths.iter().any(|known| known.path == path);
+        // Without stored messages, a contact does not count as silent while it has no path.
+        if !person.is_near(cx.now(), cx.config().announce) {
+            self.upcalls.reachable(who);
+        }
         // The gateway's word replaces the destination's own announcements.
         person.paths.seen(path, cx.now());
         if !is_path || before.as_ref() != Some(advert) {

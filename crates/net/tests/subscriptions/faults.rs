@@ -3,8 +3,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use futures::FutureExt;
 use peerglass_core::Rng;
-use peerglass_net::subscriptions::Subscribe;
+use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::{Net, Trouble};
 use test_support::sized;
 
@@ -199,5 +200,35 @@ fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
             "seed {seed}"
         );
         scene.world.check().unwrap();
+    }
+}
+
+#[test]
+fn a_stream_through_a_gateway_resumes_within_a_keepalive_of_the_end_of_an_outage() {
+    let cases = ["publisher", "gateway", "bob"].map(|side| [40, 130, 415].map(|it| (side, it)));
+    for (side, outage) in cases.into_iter().flatten() {
+        let mut scene = Scene::new(9);
+        let (gateway, bob) = (scene.contact("gateway"), scene.contact("bob"));
+        scene.world.cut("publisher", "bob");
+        scene.world.introduce("bob", "gateway");
+        gateway.become_gateway();
+        for client in [&scene.publisher, &bob] {
+            client.use_gateway(gateway.key());
+        }
+        scene.wait(10);
+        let all = scene.subscribe(&bob, ">");
+        let is_heard = |scene: &mut Scene| {
+            let publication = Publication::new("t", "a").transient();
+            let publisher = scene.publisher.clone();
+            scene.run(publisher.publish_with(publication)).unwrap();
+            scene.wait(1);
+            std::iter::from_fn(|| all.next().now_or_never()).count() > 0
+        };
+        assert!(is_heard(&mut scene));
+        scene.world.partition(&[side], SECOND * outage);
+        let end = scene.world.now() + SECOND * outage;
+        while !is_heard(&mut scene) {
+            assert!(scene.world.now() < end + SECOND * 13, "{side}, {outage} s");
+        }
     }
 }
