@@ -133,24 +133,29 @@ impl Driver {
         }
     }
 
-    /// Starts the peer, with what it had saved if it is not new. False if that cannot be read.
+    /// Starts the peer, with what it had saved if it is not new. `None`: that cannot be read.
     /// The backlog is read from the file, and need not be in `saved`.
-    pub(crate) async fn start(&mut self, saved: &Saved) -> Result<bool, SavedError> {
+    pub(crate) async fn start(self, saved: Saved) -> Result<Option<Self>, SavedError> {
+        // A long backlog takes seconds, which the runtime's other tasks must not wait for.
+        let Some(mut driver) = peerglass_node::blocking(move || self.restore(&saved)).await else {
+            return Ok(None);
+        };
+        driver.take_first_signals();
+        driver.carry_out().await?;
+        driver.host.flush().await?;
+        Ok(Some(driver))
+    }
+
+    fn restore(mut self, saved: &Saved) -> Option<Self> {
         let rows = self.host.rows().filter(|_| !saved.is_empty());
-        let has_started = self.call(Cause::NONE, |peer, cx| {
+        self.call(Cause::NONE, |peer, cx| {
             match &rows {
                 Some(rows) => *peer = Endpoint::restore_paged(peer.group(), saved, rows, cx)?,
                 None => peer.start(cx),
             }
             Some(())
-        });
-        if has_started.is_none() {
-            return Ok(false);
-        }
-        self.take_first_signals();
-        self.carry_out().await?;
-        self.host.flush().await?;
-        Ok(true)
+        })?;
+        Some(self)
     }
 
     /// Puts the addresses that the carriers know at once on the card. Traffic is held back: a peer

@@ -439,10 +439,9 @@ impl Settings {
             recorder,
             problems,
         };
-        let mut driver = Driver::new(host, parts);
-        if !driver.start(&saved).await? {
+        let Some(driver) = Driver::new(host, parts).start(saved).await? else {
             return Err(OpenError::Unreadable(file));
-        }
+        };
         let end = Arc::new(OnceLock::new());
         let mut net = Net::new(ends, Arc::clone(&end));
         net.idle_calls = idle_calls;

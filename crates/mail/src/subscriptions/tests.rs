@@ -225,3 +225,24 @@ fn a_rejected_job_keeps_its_slot_if_its_publisher_cannot_take_it_back() {
         });
     }
 }
+
+#[test]
+fn a_step_of_the_clock_rewrites_no_job_and_shortens_no_life() {
+    let mut host = Machine::new(0);
+    let options = Subscribe::new(">").queue("q").durable("d").prefetch(1);
+    host.request(Request::Subscribe(options).into());
+    host.command(endpoint::Command::Abandon(0));
+    let mut publish = Publish::default();
+    (publish.draft.topic, publish.draft.life) = ("t".to_owned(), Some(DAY * 2));
+    host.request(Request::Publish(publish).into());
+    let rows = |host: &Machine| Vec::from_iter(host.disk.row("job").map(|it| it.1.to_vec()));
+    let before = rows(&host);
+    host.now += DAY * 100;
+    host.call(|it, cx| it.clock_stepped(DAY * 100, cx));
+    assert_eq!(rows(&host), before);
+    host.restart(host.now);
+    for left in [1, 0] {
+        host.wait(DAY);
+        assert_eq!(rows(&host).len(), left);
+    }
+}
