@@ -193,7 +193,9 @@ impl Endpoint {
                 cx.emit(Event::Reply(tag, Reply::Detached(reply)));
             }
             Request::Answering => {
-                cx.emit(Event::Reply(tag, Reply::Answering(self.mail.answering())));
+                let mut contacts = self.mail.answering();
+                contacts.extend(self.stack().subscriptions().unconfirmed(cx));
+                cx.emit(Event::Reply(tag, Reply::Answering(contacts)));
             }
         }
     }

@@ -256,7 +256,7 @@ impl<P: Host> Layer<'_, P> {
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
         self.state.turns.retain(&members);
-        self.settle_streams(true, cx);
+        self.settle_streams(transient::Occasion::Review, cx);
         self.state.outgoing.retain(&members);
         self.review_jobs(cx);
         self.review_slots(cx);

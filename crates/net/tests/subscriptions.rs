@@ -3,6 +3,7 @@
 mod account;
 mod attempts;
 mod delivery;
+mod drops;
 mod faults;
 mod isolation;
 mod jobs;

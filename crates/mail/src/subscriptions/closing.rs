@@ -3,7 +3,9 @@
 use peerglass_core::Cx;
 
 use super::account::Miss;
+use super::transient::Occasion;
 use super::{Host, Layer, Reply, reply};
+use crate::keys::Public;
 use crate::talk::Tag;
 
 impl<P: Host> Layer<'_, P> {
@@ -26,7 +28,7 @@ impl<P: Host> Layer<'_, P> {
             && state.waiting.len() == 0
             && state.outgoing.unsent().next().is_none();
         // The result is to include the last losses on the way.
-        if is_drained && !self.settle_streams(false, cx) && !self.mail.has_queued_publications() {
+        if is_drained && self.unconfirmed(cx).is_empty() && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
             state.log_missed(cx);
             let mut totals = state.account.totals();
@@ -39,6 +41,12 @@ impl<P: Host> Layer<'_, P> {
                 reply(tag, Reply::Drained(totals.clone()), cx);
             }
         }
+    }
+
+    /// Asks the subscribers to confirm the last transient publications, and returns those whose
+    /// answers are awaited.
+    pub(crate) fn unconfirmed(&mut self, cx: &mut Cx<'_, P>) -> Vec<Public> {
+        self.settle_streams(Occasion::Finish, cx)
     }
 
     /// Closes all subscriptions, and counts the publications that are only in memory. The caller of

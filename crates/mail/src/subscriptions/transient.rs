@@ -3,7 +3,9 @@
 //! Each subscription has a *stream*. A publication waits while its reader is behind (`outflow`), or
 //! while delivery has a queue for its path. A subscriber that answers no probe is not waited for
 //! until it does. The subscriptions with room get a publication at once, so only the caller is held
-//! up. `streams` is the subscriber's side.
+//! up. `probing` learns what has arrived, and `streams` is the subscriber's side.
+
+mod probing;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,7 +21,6 @@ use super::waiting::Call;
 use super::wire::of_peer;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::keys::Public;
-use crate::pipe::Outlet;
 use crate::sample::Sample;
 use crate::talk::Tag;
 
@@ -28,8 +29,6 @@ const TICK: Duration = Duration::from_millis(250);
 /// How long at least a publication that skips full subscriptions waits for one that has kept up so
 /// far. Any window fills in a burst, so a full one alone does not show that its reader is slow.
 const GRACE: Duration = Duration::from_millis(250);
-/// The interval at which streams are checked for losses that no credit has reported.
-const SETTLE: Duration = Duration::from_millis(500);
 /// A reader that is behind for less than this has only got several batches at once.
 const LAG: Duration = Duration::from_millis(50);
 
@@ -83,6 +82,16 @@ impl AudienceId {
             .clone()
             .map_or(Self::Subscription(*member), Self::Group)
     }
+}
+
+/// Why the streams are settled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Occasion {
+    Timer,
+    /// The periodic review, which also tries those that have stalled.
+    Review,
+    /// `drain` or `close` waits, so the last batches are probed at once.
+    Finish,
 }
 
 /// What a batch would do for one audience.
@@ -170,26 +179,6 @@ impl<P: Host> Layer<'_, P> {
             let count = call.publish.transient.len() * owed.map_or(0, |it| it.len());
             (self.state).note_missed(Miss::Cancelled, &call.publish.draft.topic, count, cx);
         }
-    }
-
-    /// Ends all streams. Counts what has left for subscribers that have stopped answering, and
-    /// returns the number of publications that have not left.
-    pub(super) fn end_streams(&mut self, cx: &mut Cx<'_, P>) -> usize {
-        let mut doubtful = BTreeMap::<Public, usize>::new();
-        for ((who, _), stream) in core::mem::take(&mut self.state.outgoing.streams) {
-            let outlet = (self.mail).outlet(who, stream.is_private, cx.now(), cx.config());
-            if self.is_stalled(who, &stream, outlet, cx) {
-                *doubtful.entry(who).or_default() += stream.unsettled();
-            }
-        }
-        for (who, count) in doubtful {
-            let count = count.saturating_sub(self.mail.unsent_publications(who, cx.now()));
-            self.state.note_missed(Miss::Unconfirmed, "", count, cx);
-        }
-        let contacts = self.mail.people.select(|_| true).into_iter();
-        contacts
-            .map(|who| self.mail.unsent_publications(who, cx.now()))
-            .sum()
     }
 
     /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
@@ -332,13 +321,6 @@ impl<P: Host> Layer<'_, P> {
         })
     }
 
-    /// Returns whether a probe has timed out. It is not late while the batches before it arrive.
-    fn is_stalled(&self, who: Public, stream: &Outflow, outlet: Outlet, cx: &Cx<'_, P>) -> bool {
-        let is_over = |at: Time| at + outlet.slack <= cx.now();
-        stream.stalls_at.is_some_and(is_over)
-            && is_over(outlet.progressed + self.mail.exchange_timeout(who, cx.config()))
-    }
-
     /// Returns whether the subscription has got the batch, as far as this peer knows.
     fn send_batch(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, P>) -> bool {
         if target.group.is_some() {
@@ -352,10 +334,7 @@ impl<P: Host> Layer<'_, P> {
         stream.is_private = publish.draft.is_private;
         let window = if stream.is_reported { stream.window } else { 0 };
         if stream.is_unsettled() {
-            self.state
-                .outgoing
-                .alarm
-                .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
+            self.state.outgoing.settle_later(cx);
         }
         let batch = Batch {
             topic: publish.draft.topic.clone(),
@@ -408,77 +387,6 @@ impl<P: Host> Layer<'_, P> {
         stream.window = (self.mail.reader_window(who, cx.config()) / shares).max(1) as u64;
     }
 
-    /// Sends a probe if one is due, and returns whether the stream has stalled.
-    fn probe_stream(
-        &mut self,
-        member: Member,
-        is_private: bool,
-        need: Need,
-        cx: &mut Cx<'_, P>,
-    ) -> bool {
-        let (now, who) = (cx.now(), member.0);
-        let stream = self.state.outgoing.streams.get(&member);
-        let mut is_stalled = false;
-        if let Some(stream) = stream.filter(|it| it.stalls_at.is_some()) {
-            let outlet = self.mail.outlet(who, is_private, now, cx.config());
-            is_stalled = self.is_stalled(who, stream, outlet, cx);
-            // A second probe would only wait behind the first.
-            if outlet.is_full && !is_stalled {
-                return false;
-            }
-        }
-        let timeout = self.mail.exchange_timeout(who, cx.config());
-        if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
-            && stream.probe(is_stalled, need, timeout, now)
-        {
-            // It has no topic, so it crosses every gateway that subscriptions cross.
-            let probe = Batch {
-                start: stream.sent,
-                asks: true,
-                ..Batch::default()
-            };
-            if is_stalled {
-                self.with_mail(cx, |mail, cx| mail.doubt_path(who, is_private, cx));
-            }
-            self.send_on_stream(member, probe, is_private, cx);
-        }
-        is_stalled
-    }
-
-    /// Probes the streams whose last batches may be lost, so that both ends count those. The ones
-    /// that have stalled are tried only `at_review`. Those whose subscriptions have ended get no
-    /// further credit, and are counted here. Returns whether an answer is awaited.
-    pub(super) fn settle_streams(&mut self, at_review: bool, cx: &mut Cx<'_, P>) -> bool {
-        let mut is_awaited = false;
-        let need = match self.state.draining.is_empty() {
-            true => Need::Nothing,
-            false => Need::Drain,
-        };
-        let streams = self.state.outgoing.streams.iter();
-        let unsettled = streams.filter(|(_, it)| it.is_unsettled());
-        for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
-            let (who, is_private) = (member.0, stream.is_private);
-            let outlet = self.mail.outlet(who, is_private, cx.now(), cx.config());
-            let Some(interest) = self.interest_of(member) else {
-                self.state.outgoing.streams.remove(&member);
-                (self.state).note_missed(Miss::Unconfirmed, "", stream.unsettled(), cx);
-                continue;
-            };
-            if self.is_present(who, interest, is_private, cx)
-                && (at_review || !self.is_stalled(who, &stream, outlet, cx))
-            {
-                is_awaited |= !self.probe_stream(member, is_private, need, cx);
-            }
-        }
-        if is_awaited {
-            self.state
-                .outgoing
-                .alarm
-                .set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
-        }
-        is_awaited
-    }
-
     /// Returns false if there is no path.
     fn send_on_stream(
         &mut self,
@@ -502,25 +410,10 @@ impl<P: Host> Layer<'_, P> {
         })
     }
 
-    pub(super) fn on_credit(&mut self, member: Member, credit: &Batch, cx: &mut Cx<'_, P>) {
-        let stream = self.state.outgoing.streams.get_mut(&member);
-        if let Some(stream) = stream.filter(|it| it.sent.epoch == credit.start.epoch) {
-            let (lost, forgotten) = stream.on_credit(credit, cx.now());
-            if stream.is_slow && stream.has_caught_up() {
-                let outlet = (self.mail).outlet(member.0, stream.is_private, cx.now(), cx.config());
-                stream.is_slow = outlet.congested_for >= GRACE;
-            }
-            self.state.outgoing.has_credit |= stream.has_room();
-            self.state.note_missed(Miss::Lost, "", lost as usize, cx);
-            self.state
-                .note_missed(Miss::Unconfirmed, "", forgotten as usize, cx);
-        }
-    }
-
     pub(super) fn on_transient_timer(&mut self, cx: &mut Cx<'_, P>) {
         if self.state.outgoing.alarm.fire(cx.now()) {
             self.retry_transient(true, cx);
-            self.settle_streams(false, cx);
+            self.settle_streams(Occasion::Timer, cx);
         }
     }
 

@@ -3,8 +3,8 @@
 //! Frames wait in several queues between `send` and the wire, and a program usually exits right
 //! after `close`. The peer therefore sends each online contact an empty request, which queues
 //! behind the earlier frames, and stops when it is answered. That covers broadcasts and
-//! acknowledgements, and needs no support from the transport. Messages and answers may take several
-//! rounds, so their own acknowledgements are awaited too.
+//! acknowledgements, and needs no support from the transport. Messages, answers and transient
+//! publications may take several rounds, so their own confirmations are awaited too.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

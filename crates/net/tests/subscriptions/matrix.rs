@@ -1,6 +1,6 @@
 //! Every kind of publication, on every kind of transport and link, in every size, with every fault.
 //!
-//! The oracle is the account: what the calls have accepted is read intact, or is counted as missed
+//! The oracle is the account: what the calls have accepted is read intact, or is logged as dropped
 //! with a cause. `PEERGLASS_LONG=1` runs all cases, and the default tier a sample.
 
 use std::cell::RefCell;
@@ -14,6 +14,7 @@ use peerglass_net::{Id, Net, Trouble, World};
 use peerglass_record::Off;
 use test_support::sized;
 
+use super::drops::{Drops, count_discards, count_drops};
 use super::{DATAGRAM, SECOND, STREAM, Scene};
 
 const TOPIC: &str = "t";
@@ -63,6 +64,8 @@ struct Case {
     length: usize,
     link: Link,
     fault: Fault,
+    /// Whether the subscription is. That of a worker has to be.
+    is_durable: bool,
 }
 
 /// Returns the case with this number. `None`: there are fewer.
@@ -88,6 +91,7 @@ fn case(kind: Kind, mut number: usize) -> Option<Case> {
             [Link::Clean, Link::Slow, Link::Lossy, Link::Long],
         ),
         length: pick(&mut number, [100, 20_000, largest]),
+        is_durable: kind == Kind::Job || pick(&mut number, [true, false]),
     };
     (number == 0).then_some(case)
 }
@@ -132,58 +136,62 @@ type Log = Rc<RefCell<Vec<(u8, Id)>>>;
 impl Case {
     fn run(self, seed: u64) {
         let (mut scene, log) = self.scene(seed);
-        let mut publisher = scene.publisher.clone();
+        count_drops(&scene.publisher);
         self.publish(&mut scene, 0..HALF);
         match self.fault {
             Fault::None => {}
             Fault::Close | Fault::KillPublisher => {
                 if self.fault == Fault::Close {
-                    scene.world.run(publisher.close()).unwrap();
+                    scene.world.run(scene.publisher.clone().close()).unwrap();
                 }
                 scene.publisher = scene.world.open("publisher");
-                publisher = scene.publisher.clone();
+                count_drops(&scene.publisher);
                 use_gateway(&mut scene);
             }
             Fault::KillSubscriber => scene.world.restart("bob"),
             Fault::Outage => scene.world.partition(&["bob"], SECOND * 30),
         }
         scene.wait(900);
-        let before = scene.metric(&publisher, "publications_missed_total");
+        let early = Drops::take();
         self.publish(&mut scene, HALF..2 * HALF);
         scene.wait(900);
-        let missed = scene.metric(&publisher, "publications_missed_total");
-        self.judge(&log.borrow(), before, missed - before);
+        self.judge(&log.borrow(), early, Drops::take());
         assert_eq!(scene.waiting(), 0, "{self:?}");
         scene.world.check().unwrap();
     }
 
-    /// `early` and `late` are the publications of each half that were counted as missed.
-    fn judge(self, log: &[(u8, Id)], early: usize, late: usize) {
+    /// `early` and `late` are the publications of each half that were logged as dropped.
+    fn judge(self, log: &[(u8, Id)], early: Drops, late: Drops) {
         let (read, all) = (Vec::from_iter(log.iter().map(|it| it.0)), 0..2 * HALF);
-        let story = format!("{self:?}: read {read:?}, missed {early} and {late}");
+        let story = format!("{self:?}: read {read:?}, dropped {early:?} and {late:?}");
         let distinct = BTreeSet::from_iter(log.iter().copied());
         let ids = BTreeSet::from_iter(log.iter().map(|it| it.1));
         assert_eq!(ids.len(), distinct.len(), "{story}");
-        if self.kind != Kind::Transient {
+        // A subscription that is not durable ends with its peer.
+        let has_ended = !self.is_durable && self.fault == Fault::KillSubscriber;
+        if self.kind != Kind::Transient && !has_ended {
             let numbers = distinct.iter().map(|it| it.0);
-            assert!(numbers.eq(all.clone()) && early + late == 0, "{story}");
+            assert!(
+                numbers.eq(all.clone()) && early.all + late.all == 0,
+                "{story}"
+            );
             let is_exact = self.kind == Kind::Stored && self.fault != Fault::KillSubscriber;
             assert!(!is_exact || read.iter().copied().eq(all), "{story}");
             return;
         }
         assert!(read.is_sorted_by(|one, next| one < next), "{story}");
         let (first, half) = (read.partition_point(|it| *it < HALF), usize::from(HALF));
-        assert_eq!(read.len() - first + late, half, "{story}");
-        // A publisher that stops takes its counters with it, and a subscriber its confirmations.
-        if matches!(self.fault, Fault::None | Fault::Outage) {
-            assert_eq!(first + early, half, "{story}");
+        assert_eq!(read.len() - first + late.all, half, "{story}");
+        match self.fault {
+            Fault::None | Fault::Outage => assert_eq!(first + early.all, half, "{story}"),
+            Fault::Close => assert!(early.accounts_for(half - first), "{story}"),
+            // The subscriber takes its confirmations with it, and the publisher its account.
+            Fault::KillSubscriber => assert!(first + early.all >= half, "{story}"),
+            Fault::KillPublisher => {}
         }
-        if self.fault == Fault::KillSubscriber {
-            assert!(first + early >= half, "{story}");
-        }
-        if self.link != Link::Lossy {
+        if self.link != Link::Lossy || self.kind == Kind::Stored {
             assert!(
-                late == 0 && (first == half || !self.keeps_the_first()),
+                late.all == 0 && (first == half || !self.keeps_the_first()),
                 "{story}"
             );
         }
@@ -248,7 +256,11 @@ impl Case {
     }
 
     async fn read(self, net: Net, log: Log) {
-        let mut options = Subscribe::new(TOPIC).durable("all");
+        count_discards(&net);
+        let mut options = Subscribe::new(TOPIC);
+        if self.is_durable {
+            options = options.durable("all");
+        }
         if self.kind == Kind::Job {
             options = options.queue("workers").prefetch(2);
         }

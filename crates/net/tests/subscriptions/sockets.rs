@@ -1,9 +1,25 @@
-//! A sample of `matrix` on real connections, which lose nothing.
+//! A sample of `matrix` on real connections, which lose frames only when they break.
 
-use peerglass_net::subscriptions::{Publication, Subscribe};
+use std::collections::BTreeSet;
+use std::pin::pin;
+
+use futures::FutureExt;
+use futures::future::{join, select};
+use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber};
 use peerglass_net::{Net, Settings};
 use tempfile::TempDir;
 use test_support::sized;
+use tokio::net::{TcpListener, TcpStream};
+
+use super::drops::{Drops, count_drops};
+use super::jobs::worker;
+use super::{SECOND, durable};
+use crate::support::{in_time, introduce};
+
+const WEBSOCKET: (&str, &str) = ("websocket", "ws://127.0.0.1:0");
+const LIBP2P: (&str, &str) = ("libp2p", "/ip4/127.0.0.1/tcp/0");
+/// The publications before a fault.
+const COUNT: u8 = 12;
 
 async fn open(folder: &TempDir, name: &str, (transport, address): (&str, &str)) -> Net {
     let settings = Settings::new(folder.path().join(name)).transports([transport]);
@@ -15,7 +31,7 @@ async fn open(folder: &TempDir, name: &str, (transport, address): (&str, &str)) 
         .await
         .unwrap();
     while net.card().hints.is_empty() {
-        net.sleep(super::SECOND / 100).await;
+        net.sleep(SECOND / 100).await;
     }
     net
 }
@@ -45,15 +61,12 @@ async fn stream(publisher: &Net, bob: &Net, is_transient: bool, length: usize, c
             message.accept();
         }
     };
-    futures::future::join(publishing, reading).await;
+    join(publishing, reading).await;
 }
 
 #[tokio::test]
 async fn every_publication_crosses_a_connection_in_order() {
-    for transport in [
-        ("websocket", "ws://127.0.0.1:0"),
-        ("libp2p", "/ip4/127.0.0.1/tcp/0"),
-    ] {
+    for transport in [WEBSOCKET, LIBP2P] {
         let folder = tempfile::tempdir().unwrap();
         let publisher = open(&folder, "publisher", transport).await;
         let bob = open(&folder, "bob", transport).await;
@@ -69,5 +82,140 @@ async fn every_publication_crosses_a_connection_in_order() {
                 stream(&publisher, &bob, is_transient, length, count).await;
             }
         }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fault {
+    ClosePublisher,
+    StopPublisher,
+    StopSubscriber,
+    /// The connection breaks in the middle of a frame.
+    Reset,
+}
+
+/// Returns an address that forwards one connection to `net`, and breaks it after `bytes` to there.
+async fn breaking_proxy(net: &Net, bytes: u64) -> String {
+    let address = net.card().hints[0].address.replace("ws://", "");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let own = format!("ws://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        let (from_near, mut to_near) = listener.accept().await.unwrap().0.into_split();
+        let far = TcpStream::connect(address.trim_end_matches('/')).await;
+        let (mut from_far, mut to_far) = far.unwrap().into_split();
+        let mut limited = tokio::io::AsyncReadExt::take(from_near, bytes);
+        let there = pin!(tokio::io::copy(&mut limited, &mut to_far));
+        select(there, pin!(tokio::io::copy(&mut from_far, &mut to_near))).await;
+    });
+    own
+}
+
+/// Accepts publications until `is_done` holds for the numbers of those that were read.
+async fn read(
+    all: &Subscriber,
+    numbers: &mut BTreeSet<u8>,
+    is_done: impl Fn(&BTreeSet<u8>) -> bool,
+) {
+    while !is_done(numbers) {
+        let message = all.next().await.unwrap();
+        let number = message.body()[0];
+        assert!(message.body().iter().all(|byte| *byte == number));
+        numbers.insert(number);
+        message.accept();
+    }
+}
+
+/// Lets a fault strike while publications are on their way, and compares the account with them.
+async fn check_fault(
+    transport: (&str, &str),
+    options: Subscribe,
+    is_transient: bool,
+    fault: Fault,
+) {
+    let case = format!("{transport:?}, {options:?}, transient: {is_transient}, {fault:?}");
+    let folder = tempfile::tempdir().unwrap();
+    let mut bob = open(&folder, "bob", transport).await;
+    let mut publisher = if fault == Fault::Reset {
+        // It does not listen, so its only connection is the one through the proxy.
+        let settings = Settings::new(folder.path().join("publisher")).transports([transport.0]);
+        let publisher = settings.unwrap().start().await.unwrap();
+        bob.add(publisher.card());
+        let proxy = breaking_proxy(&bob, 100_000).await;
+        publisher.dial(&proxy).await.unwrap();
+        publisher
+    } else {
+        let publisher = open(&folder, "publisher", transport).await;
+        introduce(&publisher, &bob);
+        bob.connect(publisher.key()).await.unwrap();
+        publisher
+    };
+    count_drops(&publisher);
+    let mut all = bob.subscribe(options.clone()).await.unwrap();
+    let publish = async |net: &Net, number, length| {
+        let publication = Publication::new("t", vec![number; length]);
+        let publication = match is_transient {
+            true => publication.transient(),
+            false => publication,
+        };
+        net.publish_with(publication).await.unwrap();
+    };
+    for number in 0..COUNT {
+        publish(&publisher, number, 30_000).await;
+    }
+    let mut numbers = BTreeSet::new();
+    match fault {
+        Fault::ClosePublisher => publisher.clone().close().await,
+        Fault::StopPublisher => drop(publisher.clone().close().now_or_never()),
+        Fault::StopSubscriber => {
+            bob.clone().close().now_or_never();
+            bob.closed().await;
+            bob = open(&folder, "bob", transport).await;
+            all = bob.subscribe(options).await.unwrap();
+        }
+        Fault::Reset => {}
+    }
+    if matches!(fault, Fault::ClosePublisher | Fault::StopPublisher) {
+        publisher.closed().await;
+        publisher = open(&folder, "publisher", transport).await;
+    }
+    if is_transient {
+        // Once a later one has arrived, the earlier ones cannot.
+        let repeating = async {
+            loop {
+                publish(&publisher, COUNT, 1).await;
+                publisher.sleep(SECOND / 10).await;
+            }
+        };
+        let reading = read(&all, &mut numbers, |it| it.contains(&COUNT));
+        in_time(&case, select(pin!(repeating), pin!(reading))).await;
+        publisher.drain().await.unwrap();
+        let (missing, drops) = (usize::from(COUNT) + 1 - numbers.len(), Drops::take());
+        match fault {
+            // What had arrived has ended unread with the subscriber's process.
+            Fault::StopSubscriber => {}
+            // Some of the later ones may be among the drops.
+            Fault::Reset => assert!((1..=drops.all).contains(&missing), "{case}: {drops:?}"),
+            _ => assert!(drops.accounts_for(missing), "{case}: {missing}, {drops:?}"),
+        }
+    } else {
+        let reading = read(&all, &mut numbers, |it| it.len() == usize::from(COUNT));
+        in_time(&case, reading).await;
+        // A job whose outcome was lost comes again.
+        let reading = read(&all, &mut numbers, |_| false);
+        in_time(&case, select(pin!(publisher.drain()), pin!(reading))).await;
+        assert_eq!(Drops::take().all, 0, "{case}");
+    }
+}
+
+#[tokio::test]
+async fn every_publication_is_accounted_for_when_a_peer_stops_or_a_connection_breaks() {
+    use Fault::{ClosePublisher, Reset, StopPublisher, StopSubscriber};
+    let stops = [ClosePublisher, StopPublisher, StopSubscriber];
+    let stops = stops.map(|fault| [(WEBSOCKET, fault), (LIBP2P, fault)]);
+    let faults = stops.into_iter().flatten().chain([(WEBSOCKET, Reset)]);
+    let kinds = [(durable(), false), (durable(), true), (worker(2), false)];
+    let cases = faults.flat_map(|fault| kinds.clone().map(|kind| (fault, kind)));
+    for ((transport, fault), (options, is_transient)) in cases.step_by(sized(2, 1)) {
+        check_fault(transport, options, is_transient, fault).await;
     }
 }

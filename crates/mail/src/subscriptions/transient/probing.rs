@@ -1,0 +1,148 @@
+//! Probes and credits: how a publisher learns what has become of its transient publications.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Cx, Time};
+
+use super::{GRACE, Occasion, Outgoing};
+use crate::keys::Public;
+use crate::pipe::Outlet;
+use crate::subscriptions::account::Miss;
+use crate::subscriptions::batch::Batch;
+use crate::subscriptions::outflow::{Need, Outflow};
+use crate::subscriptions::{Host, Layer, Member, Timer};
+
+/// The interval at which streams are checked for losses that no credit has reported.
+const SETTLE: Duration = Duration::from_millis(500);
+
+impl Outgoing {
+    pub(super) fn settle_later<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
+        (self.alarm).set(cx.now() + SETTLE, P::timer(Timer::Transient), cx);
+    }
+}
+
+impl<P: Host> Layer<'_, P> {
+    /// Returns whether a probe has timed out. It is not late while the batches before it arrive.
+    pub(super) fn is_stalled(
+        &self,
+        who: Public,
+        stream: &Outflow,
+        outlet: Outlet,
+        cx: &Cx<'_, P>,
+    ) -> bool {
+        let is_over = |at: Time| at + outlet.slack <= cx.now();
+        stream.stalls_at.is_some_and(is_over)
+            && is_over(outlet.progressed + self.mail.exchange_timeout(who, cx.config()))
+    }
+
+    /// Sends a probe if one is due, and returns whether the stream has stalled.
+    pub(super) fn probe_stream(
+        &mut self,
+        member: Member,
+        is_private: bool,
+        need: Need,
+        cx: &mut Cx<'_, P>,
+    ) -> bool {
+        let (now, who) = (cx.now(), member.0);
+        let stream = self.state.outgoing.streams.get(&member);
+        let mut is_stalled = false;
+        if let Some(stream) = stream.filter(|it| it.stalls_at.is_some()) {
+            let outlet = self.mail.outlet(who, is_private, now, cx.config());
+            is_stalled = self.is_stalled(who, stream, outlet, cx);
+            // A second probe would only wait behind the first.
+            if outlet.is_full && !is_stalled {
+                return false;
+            }
+        }
+        let timeout = self.mail.exchange_timeout(who, cx.config());
+        if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
+            && stream.probe(is_stalled, need, timeout, now)
+        {
+            // It has no topic, so it crosses every gateway that subscriptions cross.
+            let probe = Batch {
+                start: stream.sent,
+                asks: true,
+                ..Batch::default()
+            };
+            if is_stalled {
+                self.with_mail(cx, |mail, cx| mail.doubt_path(who, is_private, cx));
+            }
+            self.send_on_stream(member, probe, is_private, cx);
+        }
+        is_stalled
+    }
+
+    /// Probes the streams whose last batches may be lost, so that both ends count those. Those
+    /// whose subscriptions have ended get no further credit, and are counted here. Returns the
+    /// peers from which an answer is awaited.
+    pub(in crate::subscriptions) fn settle_streams(
+        &mut self,
+        occasion: Occasion,
+        cx: &mut Cx<'_, P>,
+    ) -> Vec<Public> {
+        let mut awaited = Vec::new();
+        let need = match occasion {
+            Occasion::Finish => Need::Drain,
+            Occasion::Timer | Occasion::Review => Need::Nothing,
+        };
+        let streams = self.state.outgoing.streams.iter();
+        let unsettled = streams.filter(|(_, it)| it.is_unsettled());
+        for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
+            let (who, is_private) = (member.0, stream.is_private);
+            let outlet = self.mail.outlet(who, is_private, cx.now(), cx.config());
+            let Some(interest) = self.interest_of(member) else {
+                self.state.outgoing.streams.remove(&member);
+                (self.state).note_missed(Miss::Unconfirmed, "", stream.unsettled(), cx);
+                continue;
+            };
+            if self.is_present(who, interest, is_private, cx)
+                && (occasion == Occasion::Review || !self.is_stalled(who, &stream, outlet, cx))
+                && !self.probe_stream(member, is_private, need, cx)
+            {
+                awaited.push(who);
+            }
+        }
+        if !awaited.is_empty() {
+            self.state.outgoing.settle_later(cx);
+        }
+        awaited
+    }
+
+    /// Ends all streams. Counts what has left and is not confirmed, and returns the number of
+    /// publications that have not left.
+    pub(in crate::subscriptions) fn end_streams(&mut self, cx: &mut Cx<'_, P>) -> usize {
+        let mut unsettled = BTreeMap::<Public, usize>::new();
+        for ((who, _), stream) in core::mem::take(&mut self.state.outgoing.streams) {
+            *unsettled.entry(who).or_default() += stream.unsettled();
+        }
+        for (who, count) in unsettled {
+            let count = count.saturating_sub(self.mail.unsent_publications(who, cx.now()));
+            self.state.note_missed(Miss::Unconfirmed, "", count, cx);
+        }
+        let contacts = self.mail.people.select(|_| true).into_iter();
+        contacts
+            .map(|who| self.mail.unsent_publications(who, cx.now()))
+            .sum()
+    }
+
+    pub(in crate::subscriptions) fn on_credit(
+        &mut self,
+        member: Member,
+        credit: &Batch,
+        cx: &mut Cx<'_, P>,
+    ) {
+        let stream = self.state.outgoing.streams.get_mut(&member);
+        if let Some(stream) = stream.filter(|it| it.sent.epoch == credit.start.epoch) {
+            let (lost, forgotten) = stream.on_credit(credit, cx.now());
+            if stream.is_slow && stream.has_caught_up() {
+                let outlet = (self.mail).outlet(member.0, stream.is_private, cx.now(), cx.config());
+                stream.is_slow = outlet.congested_for >= GRACE;
+            }
+            self.state.outgoing.has_credit |= stream.has_room();
+            self.state.note_missed(Miss::Lost, "", lost as usize, cx);
+            self.state
+                .note_missed(Miss::Unconfirmed, "", forgotten as usize, cx);
+        }
+    }
+}
