@@ -1,4 +1,8 @@
-"""The Python tests and notebooks of the last release pass with today's package."""
+"""The last release's tests and notebooks pass with today's package, and their peers work together.
+
+The long tier builds the release's package once, unless `PEERGLASS_RELEASED_PACKAGE` names a folder
+that has it.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +12,15 @@ import shutil
 import subprocess
 import sys
 import tomllib
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 import pytest
 from prerequisites import require
 from programs import run_offline
-from sizes import sized
+from sizes import LONG, sized
 
 COMMIT = "9b4473cb"
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,6 +28,8 @@ OUTDATED: dict[str, dict[str, str]] = tomllib.loads(
     Path(__file__).with_name("last_release.toml").read_text(encoding="utf-8")
 )
 PYTEST = [sys.executable, "-m", "pytest", "--quiet"]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+ADDRESSES = {"websocket": "127.0.0.1:0", "libp2p": "/ip4/127.0.0.1/tcp/0"}
 
 pytestmark = [pytest.mark.untraced, pytest.mark.timeout(3600)]
 
@@ -51,7 +60,7 @@ def test_its_tests_pass_unless_they_are_listed(file: str, sources: Path, tmp_pat
     options = ["-m", "not bed", "--json-report", f"--json-report-file={report}"]
     # They run at their small size, with today's programs.
     variables = {name: value for name, value in os.environ.items() if name != "PEERGLASS_LONG"}
-    variables["CARGO_TARGET_DIR"] = str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target"))
+    variables["CARGO_TARGET_DIR"] = str(TARGET)
     command = [*PYTEST, *options, f"--basetemp={tmp_path / 't'}", f"python/tests/{file}"]
     code = subprocess.run(command, cwd=sources, env=variables).returncode
     codes = pytest.ExitCode
@@ -67,3 +76,121 @@ def test_its_notebooks_run(sources: Path) -> None:
     # The solutions run the notebooks of the course.
     chosen = sized(["solutions/test_week01.py"], ["--nbmake", "--ignore=course", "."])
     run_offline([*PYTEST, *chosen], sources / "notebooks")
+
+
+def build_extension(sources: Path) -> Path:
+    """Builds the release's native module, unless an earlier call has."""
+    # Under its own name, it would replace today's in the shared target folder.
+    name = f"_native_{COMMIT}"
+    library = TARGET / "debug" / f"lib{name}.so"
+    if not library.exists():
+        manifest = sources / "crates/py/Cargo.toml"
+        manifest.write_text(manifest.read_text().replace('name = "_native"', f'name = "{name}"'))
+        variables = {"CARGO_TARGET_DIR": str(TARGET), "PYO3_BUILD_EXTENSION_MODULE": "1"}
+        features = ["--no-default-features", "--features=files,net"]
+        command = ["cargo", "build", "--quiet", "--package=peerglass-py", *features]
+        subprocess.run(command, cwd=sources, env=os.environ | variables, check=True)
+    return library
+
+
+@pytest.fixture(scope="module")
+def package(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder that has the release's package."""
+    if folder := os.environ.get("PEERGLASS_RELEASED_PACKAGE"):
+        return Path(folder)
+    require(sys.platform == "linux", "Linux, or the package in PEERGLASS_RELEASED_PACKAGE")
+    sources, folder = request.getfixturevalue("sources"), tmp_path_factory.mktemp("package")
+    shutil.copytree(sources / "python/peerglass", folder / "peerglass")
+    (folder / "peerglass/_native.abi3.so").symlink_to(build_extension(sources))
+    return folder
+
+
+class Peer:
+    """A process of `versions_peer.py`. Without a `package`, it has today's."""
+
+    def __init__(self, stack: ExitStack, file: Path, transport: str, package: Path | None) -> None:
+        script = Path(__file__).with_name("versions_peer.py")
+        command = [sys.executable, script, file, transport, ADDRESSES[transport]]
+        variables = os.environ | ({"PYTHONPATH": str(package)} if package else {})
+        pipe = subprocess.PIPE
+        self.process = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, text=True)
+        stack.enter_context(self.process)
+        stack.callback(self.process.kill)
+        module, self.card = self.result()
+        assert package is None or Path(module).is_relative_to(package)
+
+    def start(self, *call: object) -> None:
+        print(json.dumps(call), file=self.process.stdin, flush=True)
+
+    def result(self) -> Any:
+        assert self.process.stdout
+        return json.loads(self.process.stdout.readline())
+
+    def call(self, *call: object) -> Any:
+        self.start(*call)
+        return self.result()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def subscribe_to(self, publisher: Peer) -> None:
+        publisher.call("add", self.card)
+        self.call("connect", publisher.card)
+        self.call("subscribe")
+
+
+@pytest.fixture
+def stack() -> Iterator[ExitStack]:
+    with ExitStack() as stack:
+        yield stack
+
+
+def assert_every_kind_arrives(publisher: Peer, subscriber: Peer) -> None:
+    for kind in ("stored", "transient", "job"):
+        for lengths in ([100] * 300, [5_000] * 50, [250_000] * 8):
+            subscriber.start("read", kind, len(lengths))
+            sent = publisher.call("publish", kind, lengths)
+            assert subscriber.result() == sent, (kind, lengths[0])
+    publisher.call("await_jobs")
+
+
+if LONG:
+
+    @pytest.mark.parametrize("transport", ADDRESSES)
+    def test_peers_of_both_versions_exchange_publications_and_jobs(
+        transport: str, package: Path, stack: ExitStack, tmp_path: Path
+    ) -> None:
+        for name, packages in {"from": (package, None), "to": (None, package)}.items():
+            publisher = Peer(stack, tmp_path / f"{name}-publisher", transport, packages[0])
+            subscriber = Peer(stack, tmp_path / f"{name}-subscriber", transport, packages[1])
+            subscriber.subscribe_to(publisher)
+            assert_every_kind_arrives(publisher, subscriber)
+            publisher.call("publish_brief_job")
+            assert subscriber.call("reject_until_dead") == "dead: brief"
+            publisher.call("await_jobs")
+
+    @pytest.mark.parametrize("first", ["publisher", "subscriber"])
+    def test_a_rolling_upgrade_loses_no_pending_job_or_publication(
+        first: str, package: Path, stack: ExitStack, tmp_path: Path
+    ) -> None:
+        def start(upgraded: set[str]) -> list[Peer]:
+            publisher, subscriber = (
+                Peer(stack, tmp_path / name, "websocket", None if name in upgraded else package)
+                for name in ("publisher", "subscriber")
+            )
+            subscriber.subscribe_to(publisher)
+            return [publisher, subscriber]
+
+        publisher, subscriber = start(set())
+        for upgraded in ({first}, {"publisher", "subscriber"}):
+            # Four jobs are at the worker, which has read two, and the others wait.
+            jobs = publisher.call("publish", "job", [100, 20_000] * 10)
+            subscriber.call("read", "job", 2, False)
+            subscriber.kill()
+            stored = publisher.call("publish", "stored", [20_000] * 10)
+            publisher.kill()
+            publisher, subscriber = start(upgraded)
+            assert sorted(subscriber.call("read", "job", len(jobs))) == sorted(jobs)
+            assert subscriber.call("read", "stored", len(stored)) == stored
+            assert_every_kind_arrives(publisher, subscriber)
