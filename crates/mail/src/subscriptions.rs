@@ -120,7 +120,7 @@ impl Subscriptions {
     }
 
     pub(crate) fn postpone<P: Host>(&mut self, delay: Duration, cx: &mut Cx<'_, P>) {
-        self.jobs.postpone(delay, &self.index, cx);
+        self.jobs.postpone(delay, cx);
     }
 
     /// Returns the bytes that [`Self::page_out`] would free.
@@ -190,7 +190,7 @@ impl Subscriptions {
 
 /// Writes the record of missed publications, and returns whether there are any.
 fn record_missed<P: Host>(miss: Miss, count: usize, cx: &mut Cx<'_, P>) -> bool {
-    if count > 0 {
+    if count > 0 && miss.is_released() {
         let (protocol, number) = ("mail", 0);
         cx.step(Operation { protocol, number }, |step| {
             let step = step.named("publication_missed").with("reason", miss.name());
@@ -233,6 +233,7 @@ impl<P: Host> Layer<'_, P> {
             Request::Begun(number) => self.state.slots.read(number, cx),
             Request::Begin(number) => self.ask_to_begin(tag, number, cx),
             Request::Drain => self.state.draining.push(tag),
+            Request::TryDrain => self.try_drain(tag, cx),
             Request::Misdirected(topic) => self.note_misdirected(&topic, cx),
         }
         self.resume_waiting(cx);
@@ -255,7 +256,7 @@ impl<P: Host> Layer<'_, P> {
         self.review_links(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(who, it)| (who, it.id)));
         self.state.turns.retain(&members);
-        self.settle_streams(true, cx);
+        self.settle_streams(transient::Occasion::Review, cx);
         self.state.outgoing.retain(&members);
         self.review_jobs(cx);
         self.review_slots(cx);
@@ -326,7 +327,7 @@ impl<P: Host> Layer<'_, P> {
             let miss = match state {
                 State::Expired => Miss::Expired,
                 State::Refused(Refusal::TooLong) => Miss::TooLong,
-                State::Refused(_) => Miss::Refused,
+                State::Refused(_) => Miss::Undeliverable,
                 _ => Miss::Ended,
             };
             self.state.note_missed(miss, &topic, 1, cx);

@@ -12,7 +12,6 @@ use super::holding::Backoff;
 use super::privacy::PrivateSearch;
 use super::receiving::PendingAcks;
 use super::room::{Credit, Refused};
-use super::sending::window::Window;
 use crate::card::Card;
 use crate::flight::Flight;
 use crate::keys::Public;
@@ -37,6 +36,19 @@ pub(super) enum Pace {
     Live,
 }
 
+/// Who has added a contact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// The application.
+    Chosen,
+    /// [`Strangers::Welcome`].
+    Welcomed,
+    /// A gateway, which alone vouches for it.
+    Introduced,
+    /// A group. It is trusted, but leaves as a visitor does.
+    Member,
+}
+
 /// A contact.
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
@@ -50,12 +62,9 @@ pub(crate) struct Person {
     pub(super) is_private: bool,
     pub(super) private_search: PrivateSearch,
     pub(super) is_friend: bool,
-    /// Whether the contact was added automatically, and not by the application.
-    pub(crate) is_welcomed: bool,
-    /// Whether, in addition, only a gateway vouches for the contact.
-    pub(crate) is_introduced: bool,
-    /// Whether a group has added the contact. It is trusted, but leaves as a visitor does.
-    pub(super) is_member: bool,
+    pub(super) standing: Standing,
+    /// Whether the contact has not been heard since this peer got its current invitation.
+    pub(super) is_former: bool,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether they have sealed for the newest key, so that they need no card.
@@ -82,7 +91,8 @@ pub(crate) struct Person {
     pub(super) due: BTreeSet<Turn>,
     /// Forwarded letters that they cannot take yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
-    pub(super) window: Window,
+    /// The path of the latest message, whose window the next one waits for.
+    pub(super) sending: Option<Path>,
     /// `None`: the contact's inbox is not known to be full.
     pub(super) credit: Option<Credit>,
     pub(super) refused: Refused,
@@ -106,9 +116,8 @@ impl Person {
             is_private: false,
             private_search: PrivateSearch::default(),
             is_friend,
-            is_welcomed: false,
-            is_introduced: false,
-            is_member: false,
+            standing: Standing::Chosen,
+            is_former: false,
             last_seen: None,
             has_card: false,
             sealer: None,
@@ -127,7 +136,7 @@ impl Person {
             open: BTreeSet::new(),
             due: BTreeSet::new(),
             deferred: VecDeque::new(),
-            window: Window::default(),
+            sending: None,
             credit: None,
             refused: Refused::default(),
             live: VecDeque::new(),
@@ -143,23 +152,26 @@ impl Person {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
-        put_varint_field(&mut out, 3, self.is_welcomed.into());
-        put_varint_field(&mut out, 4, self.is_introduced.into());
+        put_varint_field(&mut out, 3, self.is_welcomed().into());
+        put_varint_field(&mut out, 4, self.is_introduced().into());
         if let Some(card) = &self.other_card {
             put_bytes_field(&mut out, 5, card.bytes());
         }
         if self.is_private {
             put_varint_field(&mut out, 6, 1);
         }
-        if self.is_member {
+        if self.standing == Standing::Member {
             put_varint_field(&mut out, 7, 1);
+        }
+        if self.is_former {
+            put_varint_field(&mut out, 8, 1);
         }
         out
     }
 
     fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
-        let (mut is_welcomed, mut is_introduced) = (false, false);
+        let (mut is_welcomed, mut is_introduced, mut is_former) = (false, false, false);
         let (mut other_card, mut is_private, mut is_member) = (None, false, false);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
@@ -170,17 +182,32 @@ impl Person {
                 5 => other_card = Card::read(value.bytes().ok()?).ok(),
                 6 => is_private = value.varint().ok()? != 0,
                 7 => is_member = value.varint().ok()? != 0,
+                8 => is_former = value.varint().ok()? != 0,
                 _ => {}
             }
         }
+        let standing = match (is_introduced, is_welcomed, is_member) {
+            (true, ..) => Standing::Introduced,
+            (_, true, _) => Standing::Welcomed,
+            (.., true) => Standing::Member,
+            _ => Standing::Chosen,
+        };
         Some(Self {
             other_card,
             is_private,
-            is_welcomed,
-            is_introduced,
-            is_member,
+            standing,
+            is_former,
             ..Self::new(row, card?, is_friend)
         })
+    }
+
+    /// Returns whether neither the application nor a group vouches for the contact.
+    pub(crate) const fn is_welcomed(&self) -> bool {
+        matches!(self.standing, Standing::Welcomed | Standing::Introduced)
+    }
+
+    pub(crate) const fn is_introduced(&self) -> bool {
+        matches!(self.standing, Standing::Introduced)
     }
 
     /// Whether they answer.
@@ -262,6 +289,30 @@ impl People {
         self.known.contains_key(&who)
     }
 
+    /// Returns whether a peer is a contact, and in a group not just a former member.
+    pub(crate) fn is_current(&self, who: Public) -> bool {
+        self.get(who).is_some_and(|person| !person.is_former)
+    }
+
+    /// Returns whether that has changed it.
+    pub(super) fn set_former(
+        &mut self,
+        who: Public,
+        is_former: bool,
+        cx: &mut Cx<'_, Mail>,
+    ) -> bool {
+        let Some(person) = self
+            .known
+            .get_mut(&who)
+            .filter(|it| it.is_former != is_former)
+        else {
+            return false;
+        };
+        person.is_former = is_former;
+        cx.save((Self::ROW, person.row), person.save());
+        true
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.known.len()
     }
@@ -277,13 +328,22 @@ impl People {
         selected.map(|(who, _)| *who).collect()
     }
 
+    /// Returns a peer that is no contact, and has sent more than its card.
+    pub(crate) fn stranger_that_wrote(&self) -> Option<Public> {
+        let mut strangers = self.strangers.iter();
+        strangers.find_map(|(who, it)| it.has_written.then_some(*who))
+    }
+
     pub(crate) fn paths_mut(&mut self, who: Public) -> Option<&mut Paths> {
         Some(&mut self.get_mut(who)?.paths)
     }
 
     #[cfg(test)]
     pub(crate) fn set_welcomed(&mut self, who: Public, is_welcomed: bool) {
-        self.get_mut(who).unwrap().is_welcomed = is_welcomed;
+        self.get_mut(who).unwrap().standing = match is_welcomed {
+            true => Standing::Welcomed,
+            false => Standing::Chosen,
+        };
     }
 
     pub(super) fn get_mut(&mut self, who: Public) -> Option<&mut Person> {
@@ -434,11 +494,14 @@ impl Mail {
             None if stranger.is_some_and(|it| it.is_suspect) => true,
             None => card.is_private && is_friend.is_some(),
         };
-        let is_group = self.identity.group().is_some();
+        let standing = match (is_friend, self.identity.group()) {
+            (Some(_), _) => Standing::Chosen,
+            (None, Some(_)) => Standing::Member,
+            (None, None) => Standing::Welcomed,
+        };
         let person = Person {
             is_private,
-            is_welcomed: is_friend.is_none() && !is_group,
-            is_member: is_friend.is_none() && is_group,
+            standing,
             ..Person::new(row, card, is_friend.unwrap_or_default())
         };
         cx.save((People::ROW, row), person.save());
@@ -464,9 +527,13 @@ impl Mail {
             return false;
         };
         let (is_chosen, sealing) = (is_friend.is_some(), person.card.sealing);
-        // Only a member's card can arrive in a group.
-        let joins = !is_chosen && person.is_welcomed && self.identity.group().is_some();
-        let is_adopted = joins || is_chosen && (person.is_welcomed || person.is_member);
+        let standing = match person.standing {
+            _ if is_chosen => Standing::Chosen,
+            // Only a member's card can arrive in a group.
+            _ if person.is_welcomed() && self.identity.group().is_some() => Standing::Member,
+            standing => standing,
+        };
+        let is_adopted = standing != person.standing;
         let is_friend = is_friend.unwrap_or(person.is_friend);
         let is_first_private = card.is_private && person.card_of_kind(true).is_none();
         let is_plain = !card.is_private && path.is_none();
@@ -476,9 +543,7 @@ impl Mail {
         }
         // A card that the application brings from elsewhere is no bait.
         person.is_private &= !(is_chosen && is_plain && is_newer);
-        person.is_welcomed &= !is_adopted;
-        person.is_introduced &= !is_adopted;
-        person.is_member = joins || person.is_member && !is_adopted;
+        person.standing = standing;
         if is_adopted {
             self.upcalls.reachable(who);
         }
@@ -510,8 +575,7 @@ impl Mail {
         }
         self.add_person(card, None, cx);
         if let Some(person) = self.people.get_mut(who) {
-            (person.is_introduced, person.is_welcomed) = (true, true);
-            person.is_member = false;
+            person.standing = Standing::Introduced;
             cx.save((People::ROW, person.row), person.save());
         }
     }

@@ -15,7 +15,7 @@ pub struct Drained {
 
 impl Drained {
     /// Returns how many publications this peer has dropped since its start, by the `reason` of the
-    /// metric `publications_missed`, such as `expired` or `no_subscriber`. Empty: none.
+    /// metric `publications_dropped`, such as `expired` or `no_subscriber`. Empty: none.
     ///
     /// `unconfirmed` also has those that a silent subscriber may yet confirm, so it can fall.
     #[must_use]
@@ -49,5 +49,17 @@ impl Net {
                 return Ok(Drained { missed });
             }
         }
+    }
+
+    /// Returns the result of [`Net::drain`] if that need not wait, and otherwise `None`.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn try_drain(&self) -> Result<Option<Drained>, Stopped> {
+        Ok(match self.submit(Request::TryDrain.into()).next().await? {
+            endpoint::Reply::Subscriptions(Reply::Drained(missed)) => Some(Drained { missed }),
+            _ => None,
+        })
     }
 }

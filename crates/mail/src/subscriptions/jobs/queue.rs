@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use peerglass_core::Time;
 
-use super::job::Job;
+use super::job::{Attempts, Job};
 use crate::headers::Priority;
 use crate::subscriptions::index::Index;
 
@@ -23,6 +23,8 @@ pub(super) struct Class {
     pub(super) is_private: bool,
     /// The patterns of the group's workers that match their topics.
     pub(super) patterns: Vec<Arc<str>>,
+    /// [`Queue::generation`] when those were looked up. An outdated lane may lack some.
+    generation: u64,
 }
 
 /// Jobs of a lane that have consecutive numbers, and expire in the same second.
@@ -62,6 +64,8 @@ impl Run {
 pub(super) struct Queue {
     /// None is empty.
     lanes: BTreeMap<Class, VecDeque<Run>>,
+    /// How often workers with a new pattern have come.
+    generation: u64,
     was_retry: bool,
     /// All unfinished jobs, their bytes, and how many of them are leased.
     pub(super) count: usize,
@@ -71,7 +75,8 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Lines up a job. One that was taken back returns to its place, and a retry goes last.
-    pub(super) fn push(&mut self, number: u64, job: &Job, is_retry: bool, index: &Index) {
+    pub(super) fn push(&mut self, number: u64, job: &Job, attempts: Attempts, index: &Index) {
+        let is_retry = attempts.rejections > 0;
         let pools = index.workers_for(&job.group, &job.topic);
         let mut patterns = Vec::from_iter(pools.map(|pool| Arc::clone(&pool.pattern)));
         patterns.dedup();
@@ -81,8 +86,9 @@ impl Queue {
             is_public: job.is_public,
             is_private: job.is_private,
             patterns,
+            generation: self.generation,
         };
-        let seconds = job.until.as_nanos().div_ceil(1_000_000_000);
+        let seconds = attempts.expiry(job).as_nanos().div_ceil(1_000_000_000);
         let run = Run {
             first: number,
             count: 1,
@@ -90,10 +96,12 @@ impl Queue {
             until: Time::from_nanos(seconds.saturating_mul(1_000_000_000)),
         };
         let lane = self.lanes.entry(class).or_default();
-        if !is_retry && lane.back().is_some_and(|last| number < last.first) {
-            lane.insert(lane.partition_point(|it| it.first < number), run);
-        } else if !lane.back_mut().is_some_and(|last| last.extend(run)) {
-            lane.push_back(run);
+        let at = match !is_retry && lane.back().is_some_and(|last| number < last.first) {
+            true => lane.partition_point(|it| it.first < number),
+            false => lane.len(),
+        };
+        if at == 0 || !lane[at - 1].extend(run) {
+            lane.insert(at, run);
         }
     }
 
@@ -113,13 +121,29 @@ impl Queue {
     }
 
     pub(super) fn pop(&mut self, class: &Class) -> Option<u64> {
+        self.was_retry = class.is_retry;
+        self.pop_lane(class)
+    }
+
+    /// Notes that the lanes lack a pattern. They still serve the workers with the others.
+    pub(super) const fn outdate_lanes(&mut self) {
+        self.generation += 1;
+    }
+
+    /// Takes the job of an outdated lane that would be leased first.
+    pub(super) fn pop_outdated(&mut self) -> Option<u64> {
+        let mut classes = self.heads().into_iter().map(|(class, _)| class);
+        let class = classes.find(|it| it.generation < self.generation)?.clone();
+        self.pop_lane(&class)
+    }
+
+    fn pop_lane(&mut self, class: &Class) -> Option<u64> {
         let lane = self.lanes.get_mut(class)?;
         let number = lane.front_mut()?.pop();
         lane.pop_front_if(|run| run.count == 0);
         if lane.is_empty() {
             self.lanes.remove(class);
         }
-        self.was_retry = class.is_retry;
         Some(number)
     }
 
@@ -137,15 +161,6 @@ impl Queue {
         lane.retain(|run| run.count > 0);
         self.lanes.retain(|_, lane| !lane.is_empty());
         true
-    }
-
-    /// Empties the lanes, and returns the numbers of their jobs in order.
-    pub(super) fn take_all(&mut self) -> Vec<u64> {
-        let runs = core::mem::take(&mut self.lanes).into_values().flatten();
-        let ranges = runs.flat_map(|run| run.first..run.first + u64::from(run.count));
-        let mut numbers = Vec::from_iter(ranges);
-        numbers.sort_unstable();
-        numbers
     }
 
     /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the
@@ -187,6 +202,10 @@ mod tests {
         }
     }
 
+    fn push(queue: &mut Queue, number: u64, job: &Job) {
+        queue.push(number, job, Attempts::default(), &Index::default());
+    }
+
     fn pop(queue: &mut Queue) -> Option<u64> {
         let class = queue.heads().first()?.0.clone();
         queue.pop(&class)
@@ -196,10 +215,25 @@ mod tests {
     fn a_burst_of_jobs_takes_one_run() {
         let mut queue = Queue::default();
         for number in 0..1_000 {
-            queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+            push(&mut queue, number, &job(Priority::Normal, 9));
         }
         assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 1);
-        assert_eq!(queue.take_all(), Vec::from_iter(0..1_000));
+        assert!(core::iter::from_fn(|| pop(&mut queue)).eq(0..1_000));
+    }
+
+    #[test]
+    fn sorting_again_keeps_the_order_and_the_runs_while_jobs_are_added() {
+        let (mut queue, job) = (Queue::default(), job(Priority::Normal, 9));
+        (0..100).for_each(|number| push(&mut queue, number, &job));
+        queue.outdate_lanes();
+        for added in 100..200 {
+            push(&mut queue, added, &job);
+            let sorted = queue.pop_outdated().unwrap();
+            push(&mut queue, sorted, &job);
+        }
+        assert_eq!(queue.pop_outdated(), None);
+        assert_eq!(queue.lanes.values().map(VecDeque::len).sum::<usize>(), 2);
+        assert!(core::iter::from_fn(|| pop(&mut queue)).eq(0..200));
     }
 
     #[test]
@@ -207,7 +241,7 @@ mod tests {
         for (count, taken) in [(1, 0), (3, 0), (3, 1), (3, 2), (3, 3)] {
             let mut queue = Queue::default();
             for number in 0..count {
-                queue.push(number, &job(Priority::Normal, 9), false, &Index::default());
+                push(&mut queue, number, &job(Priority::Normal, 9));
             }
             assert_eq!(queue.take(taken), taken < count);
             let left = Vec::from_iter(core::iter::from_fn(|| pop(&mut queue)));
@@ -223,12 +257,12 @@ mod tests {
             limit in 1..9usize,
         ) {
             let jobs = Vec::from_iter(jobs.iter().map(|it| job(Priority::ALL[it.0], it.1)));
-            let (mut queue, index) = (Queue::default(), Index::default());
+            let mut queue = Queue::default();
             for (number, job) in (0..).zip(&jobs) {
-                queue.push(number, job, false, &index);
+                push(&mut queue, number, job);
             }
             for number in Vec::from_iter((0..returned).filter_map(|_| pop(&mut queue))) {
-                queue.push(number, &jobs[number as usize], false, &index);
+                push(&mut queue, number, &jobs[number as usize]);
             }
             let (date, mut expired) = (Time::from_secs(1), Vec::new());
             while queue.take_expired(date, expired.len() + limit, &mut expired) <= date {}
