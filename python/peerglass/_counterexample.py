@@ -3,14 +3,26 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from peerglass import _native, _saving
 from peerglass._native import PeerglassError
+from peerglass._story import shown
 
 FORMAT, VERSION = "peerglass-counterexample", 1
+
+NO_RECHECK = (
+    "`recheck` needs a Protocol class. The counterexample of a built-in protocol is a scenario: "
+    "use Scenario.from_file(file).but(builtin_laws=True).simulate()"
+)
+
+_INPUT_IN_STORY = re.compile(
+    r" *\d+  (?:p\d+'s timer (.*?) fires|p\d+ gets (?!the request )(.*?) from p\d+"
+    r"|(?!p\d+ )(.*?) from p\d+ (?:to p\d+ )?is lost|)"
+)
 
 
 class Counterexample(NamedTuple):
@@ -18,20 +30,75 @@ class Counterexample(NamedTuple):
     model: dict[str, bool]
     script: str
     """The events as JSON, which the engine reads."""
+    inputs: list[str | None]
+    """The text of each event's message, timer or command."""
+    sent: list[str]
+    """How the texts of all sent messages begin."""
+    invariant: str | None
+    replays: bool
+    """Whether peers were run again instead of copied, which draws other random numbers."""
+
+    def misfits(self, invariants: Sequence[str], asks: Iterable[tuple[int, Any]]) -> list[str]:
+        """Returns a gap for each difference from a scenario with these invariants and commands."""
+        reasons, left = [], list(asks)
+        if self.invariant is not None and self.invariant not in invariants:
+            reasons.append(f"the scenario has no invariant `{self.invariant}`")
+        for event, text in zip(json.loads(self.script), self.inputs, strict=True):
+            if event["what"] == "ask":
+                own = next((at for at, it in enumerate(left) if it[0] == event["peer"]), None)
+                if own is None or text not in (None, shown(left.pop(own)[1])):
+                    reasons.append(f"p{event['peer']} has other asks")
+                    break
+        remedy = "use the scenario in which it was found, or hunt again"
+        return [f"the counterexample no longer fits, because {it}: {remedy}" for it in reasons]
 
 
 def of_answer(answer: Mapping[str, Any]) -> Counterexample:
     """Returns the counterexample of a search."""
     request = answer["request"]
     model = {"fifo": request.fifo, "permanent_crashes": request.permanent_crashes}
-    return Counterexample(answer["peers"], model, answer["script"])
+    if "case" in answer:
+        raise PeerglassError(NO_RECHECK)
+    path, script = answer["path"], answer["script"]
+    texts = [
+        None if it["what"] in ("start", "crash", "unreachable") else shown(it["value"])
+        for it in path
+        if it["surprise"] != "partition"
+    ]
+    sent = _beginnings(shown(message) for it in path for _, message in it["sent"])
+    inputs, invariant = _by_event(json.loads(script), texts), _invariant(answer["says"])
+    return Counterexample(
+        answer["peers"], model, script, inputs, sent, invariant, answer["replays"]
+    )
+
+
+def _by_event(events: list[dict[str, Any]], texts: Iterable[str | None]) -> list[str | None]:
+    """Spreads `texts` over those events that happen to a peer."""
+    rest = iter(texts)
+    return [
+        None if it["what"] in ("partition", "heal", "wait") else next(rest, None) for it in events
+    ]
+
+
+def _beginnings(texts: Iterable[str]) -> list[str]:
+    """Cuts each text after two words, which name the kind of a message."""
+    return sorted({re.findall(r"^(?:[\W\d]*[^\W\d]+){0,2}", text)[0] for text in texts})
+
+
+def _invariant(says: str) -> str | None:
+    return next(iter(re.findall(r"^the invariant `(.*?)` is violated", says)), None)
 
 
 def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
     """Writes one event in each line. `story` is only for readers."""
     head = {"format": FORMAT, "version": VERSION, "peers": example.peers, "model": example.model}
+    head |= {"invariant": example.invariant, "replays": example.replays, "sent": example.sent}
+    events = [
+        event if text is None else event | {"input": text}
+        for event, text in zip(json.loads(example.script), example.inputs, strict=True)
+    ]
     members = [f"{json.dumps(name)}: {json.dumps(value)}" for name, value in head.items()]
-    for name, items in (("story", story), ("events", json.loads(example.script))):
+    for name, items in (("story", story), ("events", events)):
         members.append(f'"{name}": [\n  ' + ",\n  ".join(map(json.dumps, items)) + "\n ]")
     return _saving.write(file, "{\n " + ",\n ".join(members) + "\n}\n")
 
@@ -67,4 +134,26 @@ def _parse(text: str) -> Counterexample:
         raise ValueError("its `peers`, `model` or `events` are missing or damaged")
     script = json.dumps(events)
     _native.check_script(script)
-    return Counterexample(peers, dict(saved["model"]), script)
+    if "sent" in saved:
+        inputs = [event.get("input") for event in events]
+        sent, invariant = saved["sent"], saved.get("invariant")
+    else:
+        inputs, sent, invariant = _from_story(events, saved.get("story"))
+    texts = [invariant, *inputs]
+    if not _are_texts(sent) or not _are_texts([it for it in texts if it is not None]):
+        raise ValueError("its `invariant`, `sent` or an `input` is damaged")
+    replays = saved.get("replays") is True
+    return Counterexample(peers, dict(saved["model"]), script, inputs, sent, invariant, replays)
+
+
+def _are_texts(value: Any) -> bool:
+    return isinstance(value, list) and all(isinstance(it, str) for it in value)
+
+
+def _from_story(events: Any, story: Any) -> tuple[list[str | None], list[str], str | None]:
+    """Returns the inputs, `sent` and the invariant of a file of 0.1.3, which has only its story."""
+    lines: list[str] = story if _are_texts(story) else []
+    matches = (_INPUT_IN_STORY.match(it) for it in lines if not it.endswith("fault: partition"))
+    texts = [it[it.lastindex] if it.lastindex else None for it in matches if it]
+    sent = _beginnings(text for it in lines for text in re.findall(r"sends (.*?) to p\d", it))
+    return _by_event(events, texts), sent, _invariant("".join(lines[:1]))

@@ -104,9 +104,14 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
+def with_slots(protocols: Sequence[type[Protocol]]) -> type | None:
+    """Returns a class whose peers keep state where a copy does not look."""
+    return next((of for of in _own_classes(protocols) if vars(of).get("__slots__")), None)
+
+
 def refuse_slots(protocols: Sequence[type[Protocol]]) -> None:
-    """Raises if a peer would keep state where the checker does not look."""
-    if slotted := next((of for of in _own_classes(protocols) if vars(of).get("__slots__")), None):
+    """Raises if there is such a class."""
+    if slotted := with_slots(protocols):
         raise PeerglassError(
             f"cannot check {slotted.__name__}: the state of a peer is its `__dict__`, so remove "
             "`__slots__`"
@@ -122,7 +127,7 @@ def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
     own = _own_classes(protocols)
     modules = {of.__module__ for of in own}
     snapshot: dict[str, str] = {}
-    for owner in _used_by(own):
+    for owner in used_by(own):
         for name, value in _variables(owner).items():
             if not isinstance(value, type | FunctionType | ModuleType):
                 # The attributes of a library's objects, such as loggers, are its caches.
@@ -136,7 +141,7 @@ def _own_classes(protocols: Sequence[type[Protocol]]) -> list[type]:
     return [of for protocol in protocols for of in protocol.__mro__ if of not in Protocol.__mro__]
 
 
-def _used_by(classes: list[type]) -> list[type | FunctionType]:
+def used_by(classes: Sequence[type | FunctionType]) -> list[type | FunctionType]:
     """Returns `classes`, and the functions and classes of their modules that they use."""
     modules = {of.__module__ for of in classes}
     owners: list[type | FunctionType] = [*classes]
@@ -161,13 +166,13 @@ def _rng_state(value: Any) -> Any:
 def may_reach_numpy(protocols: Sequence[type[Protocol]]) -> bool:
     """Returns whether handlers import NumPy, or it is loaded and they name code that may use it.
 
-    That is any code outside the standard library and this package that `_used_by` does not read.
+    That is any code outside the standard library and this package that `used_by` does not read.
     """
-    owners, packages = _used_by(_own_classes(protocols)), set[str]()
+    owners, packages = used_by(_own_classes(protocols)), set[str]()
     read = set(map(id, owners))
     for owner in owners:
         if isinstance(owner, FunctionType):
-            packages.update(_names(owner.__code__, ("IMPORT_NAME",)))
+            packages.update(names(owner.__code__, ("IMPORT_NAME",)))
         packages.update(_module_of(it) for it in _variables(owner).values() if id(it) not in read)
     foreign = {it.partition(".")[0] for it in packages} - {"peerglass", *sys.stdlib_module_names}
     return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
@@ -184,14 +189,34 @@ def _module_of(value: Any) -> str:
     return str((value if isinstance(value, type | FunctionType) else type(value)).__module__)
 
 
-def outside_inputs(snapshot: Mapping[str, str], protocols: Sequence[type[Protocol]]) -> list[str]:
-    """Returns a gap for each variable that differs from an earlier `shared_state`."""
+def outside_inputs(
+    snapshot: Mapping[str, str], protocols: Sequence[type[Protocol]], replays: bool = False
+) -> list[str]:
+    """Returns a gap for each variable that differs from an earlier `shared_state`.
+
+    The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
+    again (`replays`), that tests whether they depend on more.
+    """
+    variables = {} if not replays else _all_variables(protocols)
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
         for name, value in shared_state(protocols).items()
-        if snapshot.get(name) != value
+        if snapshot.get(name) != value and not _is_present(variables.get(name))
     ]
+
+
+def _all_variables(protocols: Sequence[type[Protocol]]) -> dict[str, Any]:
+    owners = used_by(_own_classes(protocols))
+    return {name: value for owner in owners for name, value in _variables(owner).items()}
+
+
+def _is_present(value: Any) -> bool:
+    """Returns whether `value` is a time or a `cx`, or a container of just one."""
+    items = value.values() if isinstance(value, dict) else value
+    if not isinstance(value, dict | list):
+        items = getattr(value, "__dict__", {"": value}).values()
+    return len(items) == 1 and all(isinstance(it, float | Context) for it in items)
 
 
 @contextlib.contextmanager
@@ -204,9 +229,18 @@ def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
             request = vars(remote[0])["__peerglass_channel__"].request
             request("watch", remote)
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
-        owners = {owner: _variables(owner) for owner in _used_by(own)}
+        owners = {owner: _variables(owner) for owner in used_by(own)}
         stack.enter_context(_system_inputs.watching(owners, gaps))
         yield gaps
+
+
+def our_private_names(protocols: Sequence[type[Protocol]]) -> set[str]:
+    """Returns the private attributes that the classes of this package among `protocols` set."""
+    bases = {of for it in protocols for of in it.__mro__ if of.__module__.startswith("peerglass.")}
+    methods = [it for of in bases for it in vars(of).values() if isinstance(it, FunctionType)]
+    return {
+        name for it in methods for name in names(it.__code__, ("STORE_ATTR",)) if name[0] == "_"
+    }
 
 
 def stand_ins(protocols: Sequence[type[Protocol]]) -> list[type]:
@@ -223,7 +257,7 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
             if not name.startswith("__") or isinstance(value, FunctionType)
         }
     code, module = owner.__code__, owner.__globals__
-    variables = {name: module[name] for name in _names(code) if name in module}
+    variables = {name: module[name] for name in names(code) if name in module}
     for name, cell in zip(code.co_freevars, owner.__closure__ or (), strict=True):
         try:
             variables[name] = cell.cell_contents
@@ -242,11 +276,11 @@ def _function_of(member: Any) -> Any:
 
 # Every search asks several times for each function, and disassembling is slow.
 @functools.lru_cache(maxsize=1024)
-def _names(code: CodeType, operations: tuple[str, ...] = ("_GLOBAL", "_NAME")) -> tuple[str, ...]:
+def names(code: CodeType, operations: tuple[str, ...] = ("_GLOBAL", "_NAME")) -> tuple[str, ...]:
     """Returns what `operations` in `code` name: by default globals and modules, not attributes."""
     instructions = dis.get_instructions(code)
-    names = [it.argval for it in instructions if it.opname.endswith(operations)]
+    found = [it.argval for it in instructions if it.opname.endswith(operations)]
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            names += _names(constant, operations)
-    return tuple(names)
+            found += names(constant, operations)
+    return tuple(found)

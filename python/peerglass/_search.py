@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import json
 import math
 import operator
 import tomllib
@@ -12,16 +13,28 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _arguments, _native, _platform, _probes, units
+from peerglass import _arguments, _counterexample, _native, _platform, _probes, units
 from peerglass._global_rngs import SearchRngs
+from peerglass._invariant_probes import Memory, name_of
 from peerglass._native import PeerglassError
-from peerglass.found import in_lines, in_words
+from peerglass._outcome import Setup
+from peerglass._story import in_lines
+from peerglass.found import in_words, lasted
 from peerglass.progress import Progress, shown
-from peerglass.protocol import World
+from peerglass.protocol import Ask, LawBroken, World
 from peerglass.run import Run
 
 if TYPE_CHECKING:
     from peerglass.scenario import Scenario
+
+FAULTS = ("lost", "copied", "crash", "early", "partition", "healing-partition")
+"""The kinds of faults that every search has."""
+SIMULATED_FAULTS = ("freeze", "slow", "clock", "throttle", "disk", "byzantine")
+"""The further kinds of a hunt of a built-in protocol."""
+
+_DEFAULT_DURATION = "30 s"
+_LONG_RUN_EVENTS = {True: 200_000, False: 5_000}
+"""The most events of a run of the whole duration, by whether the user has chosen that duration."""
 
 
 @dataclass
@@ -37,11 +50,18 @@ class Request:
     seed: int | None = None
     runs: int | None = None
     seconds: float = math.inf
+    reach: str | None = None
     script: str | None = None
+    texts: tuple[list[str | None], list[str]] | None = None
+    duration: tuple[int, int] = (0, 0)
+    ask_times: Sequence[tuple[int, int]] = ()
+    replays: bool | None = None
+    reset: Callable[[], None] | None = None
     fifo: bool = False
     permanent_crashes: bool = False
     is_max_min: bool = False
     rngs: SearchRngs | None = None
+    _memory: Memory | None = None
     _start: float = 0
     _tell: Progress | None = None
     _told: float = 0
@@ -53,6 +73,8 @@ class Request:
         if self.rngs and elapsed >= self._told + 0.1:
             self._told = elapsed
             self.rngs.outside(self._tell, min(share, 1))
+        if self._memory and count.bit_count() == 1 and self._memory.changed():
+            return False
         # The engine enforces the limit on states, because it does not count all of them.
         return elapsed < self.seconds and count < (self.runs or math.inf)
 
@@ -62,8 +84,8 @@ def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
     for unknown in sorted(set(chosen) - set(known)):
         near = difflib.get_close_matches(unknown, known, 1)
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(known)}"
-        if unknown == "partition":
-            hint = "only `hunt` injects partitions"
+        if unknown in SIMULATED_FAULTS:
+            hint = "only a hunt of a built-in protocol injects it"
         raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
     return [kind for kind in known if kind in chosen]
 
@@ -107,71 +129,184 @@ def run(
 ) -> dict[str, Any]:
     """Makes a search, and returns what `Found` reads. `model` overrides the scenario's."""
     name = request.method
-    if scenario._protocol is None:
-        raise PeerglassError(f"`{name}` needs a user-defined Protocol: pass its class")
     if scenario._has_workloads:
         kind = "Kademlia" if scenario._shares_files else "Discovery"
         raise PeerglassError(f"`{name}` runs no workloads: use `simulate` for a {kind}")
+    if scenario._protocol is None and "duration" not in scenario._keys:
+        scenario = scenario.but(duration=_DEFAULT_DURATION)
     with scenario._naming_arguments():
         text, file, protocol = scenario._for_engine()
-        assert protocol is not None
-        protocol = protocol._replace(at_rest=list(scenario._at_rest))
+        protocol = protocol and protocol._replace(at_rest=list(scenario._at_rest))
         _native.check_scenario(text, file, protocol)
-    why = f"`{name}` chooses its own faults and measures nothing; `simulate` uses this key"
     keys = tomllib.loads(text)
-    network = keys.get("network", {})
-    # It decides which messages travel on streams.
-    request.is_max_min = network.get("bandwidth") == "max-min"
-    given, unused = dict(scenario._keys), [*_arguments.NOT_CHECKED]
-    if "bandwidth" in network:
-        others = {f"network.{key}": True for key in network if key != "bandwidth"}
-        given, unused = given | {"network": None} | others, [*unused, *others]
-    _arguments.warn_of_unused(given, unused, why, stacklevel=4)
     assumed = {"fifo": False, "permanent_crashes": False} | keys.get("model", {}) | {**model}
     request.fifo, request.permanent_crashes = assumed["fifo"], assumed["permanent_crashes"]
-    order = sorted(enumerate(scenario._asks), key=lambda ask: units.nanoseconds(ask[1].at))
-    asks = [(ask.peer, index) for index, ask in order]
-    holder = _platform.HeldFolder()
+    if protocol is not None:
+        _warn_of_unused(scenario, name, keys.get("network", {}))
+        _complete(request, scenario, protocol, keys)
     request._start = monotonic()
-    with (
-        shown("searching", progress) as request._tell,
-        _probes.system_inputs(protocol.classes) as inputs,
-        SearchRngs(protocol.classes) as rngs,
-    ):
-        searching = replace(request, rngs=rngs)
-        answer = _native.search(protocol, scenario["peers"], asks, searching, Path(holder.name))
+    with shown("searching", progress) as request._tell:
+        if protocol is None:
+            return _of_built_in(scenario, request, text, file)
+        answer = _of_class(scenario, request, protocol)
     protocol.outcome.warn_of_spared()
-    # The other searches never claim to have tried every value.
-    inputs |= rngs.gaps if name == "check" else set()
-    if "says" in answer:
-        answer["run"] = Run(Path(holder.name), _holder=holder)
-    else:
-        holder.cleanup()
     if raised := answer.get("raised"):
-        raise _with_events(raised, answer["path"])
-    if inputs:
-        answer |= {"gaps": [*answer["gaps"], *sorted(inputs)], "sampled": True}
+        raise _with_events(raised, answer, name)
     answer |= {
         "request": request,
         "peers": scenario["peers"],
         "again": _again(request, answer, model),
-        "has_laws": bool(scenario._laws or scenario._at_rest),
+        "invariants": [*map(name_of, (*scenario._laws, *scenario._at_rest))],
         "has_rest_laws": bool(scenario._at_rest),
     }
+    is_short = answer["lasted"] is not None and answer["lasted"] < request.duration[0]
+    if is_short and "says" not in answer and "duration" in scenario._keys and name == "hunt":
+        answer["gaps"].append(f"{lasted(answer)}, because of its many events: lower `duration`")
     if interrupt := answer.get("interrupt"):
         interrupt.add_note(in_words(answer))
         raise interrupt
     return answer
 
 
-def _with_events(raised: BaseException, path: list[dict[str, Any]]) -> BaseException:
+def recheck(scenario: Scenario, example: _counterexample.Counterexample) -> dict[str, Any]:
+    """Looks for the bug of `example` in `scenario`, and returns what `Found` reads."""
+    if example.peers != scenario["peers"]:
+        raise PeerglassError(
+            f"the counterexample has {example.peers} peers, and the scenario {scenario['peers']}: "
+            "use the scenario in which it was found"
+        )
+    texts, replays = (example.inputs, example.sent), example.replays or None
+    request = Request("recheck", script=example.script, texts=texts, replays=replays)
+    answer = run(scenario, request, example.model, False)
+    if "says" not in answer:
+        asks = [(ask.peer, ask.command) for _, ask in _asks_in_order(scenario)]
+        answer["gaps"] += example.misfits(answer["invariants"], asks)
+    return answer
+
+
+def _asks_in_order(scenario: Scenario) -> list[tuple[int, Ask]]:
+    return sorted(enumerate(scenario._asks), key=lambda ask: units.nanoseconds(ask[1].at))
+
+
+def _warn_of_unused(scenario: Scenario, name: str, network: Mapping[str, Any]) -> None:
+    why = f"`{name}` chooses its own faults and measures nothing; `simulate` uses this key"
+    given, unused = dict(scenario._keys), [*_arguments.NOT_CHECKED]
+    if "bandwidth" in network:
+        others = {f"network.{key}": True for key in network if key != "bandwidth"}
+        given, unused = given | {"network": None} | others, [*unused, *others]
+    _arguments.warn_of_unused(given, unused, why, stacklevel=6 if name == "recheck" else 5)
+
+
+def _complete(
+    request: Request, scenario: Scenario, protocol: Setup, keys: Mapping[str, Any]
+) -> None:
+    """Adds to `request` what follows from a scenario with these `keys`."""
+    # It decides which messages travel on streams.
+    request.is_max_min = keys.get("network", {}).get("bandwidth") == "max-min"
+    duration = min(units.nanoseconds(keys["duration"]), 2**63)
+    request.duration = duration, _LONG_RUN_EVENTS["duration" in scenario._keys]
+    request.ask_times = [(units.nanoseconds(it.at), it.peer) for _, it in _asks_in_order(scenario)]
+    # The grader gives advice on a state that cannot be copied.
+    if request.method == "check" or _probes.stand_ins(protocol.classes):
+        request.replays = False
+        _probes.refuse_slots(protocol.classes)
+    elif _probes.with_slots(protocol.classes):
+        request.replays = True
+
+
+def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str, Any]:
+    """Searches, and starts over if an invariant turns out to have a memory."""
+    memory = Memory([*scenario._laws, *scenario._at_rest, *filter(None, [request.goal])])
+    is_check = request.method == "check"
+    answer = _attempt(scenario, replace(request, _memory=None if is_check else memory), protocol)
+    names = memory.changed()
+    if not names or answer.get("interrupt"):
+        return answer
+    request, gaps = replace(request, reset=memory.restore), answer.get("gaps", [])
+    if not is_check:
+        answer = _attempt(scenario, request, protocol)
+    else:
+        gaps = gaps + [
+            f"the invariant `{name}` remembers earlier states, and the model checker visits each "
+            "only once: use `hunt`, or emit events and state it with `peer.events`"
+            for name in names
+        ]
+        if "says" in answer:
+            again = _attempt(scenario, replace(request, script=answer["script"]), protocol)
+            if again.get("says") != answer["says"] or len(again["path"]) != len(answer["path"]):
+                found = ("says", "path", "reached", "cycle")
+                answer = {key: it for key, it in answer.items() if key not in found}
+    memory.restore()
+    return _with_gaps(answer, gaps)
+
+
+def _attempt(scenario: Scenario, request: Request, protocol: Setup) -> dict[str, Any]:
+    asks = [(ask.peer, index) for index, ask in _asks_in_order(scenario)]
+    holder = _platform.HeldFolder()
+    with _probes.system_inputs(protocol.classes) as inputs, SearchRngs(protocol.classes) as rngs:
+        searching = replace(request, rngs=rngs)
+        answer = _native.search(protocol, scenario["peers"], asks, searching, Path(holder.name))
+    if "says" in answer:
+        answer["run"] = Run(Path(holder.name), _holder=holder)
+    else:
+        holder.cleanup()
+    answer["interludes"] = json.loads(answer["interludes"])
+    hidden = _probes.our_private_names(protocol.classes) if answer.get("path") else set[str]()
+    for event in answer.get("path", ()):
+        event["changed"] = [it for it in event["changed"] if it[0] not in hidden]
+    # The other searches never claim to have tried every value.
+    return _with_gaps(answer, sorted(inputs | (rngs.gaps if request.method == "check" else set())))
+
+
+def _with_gaps(answer: dict[str, Any], gaps: Sequence[str]) -> dict[str, Any]:
+    together = [*dict.fromkeys([*answer.get("gaps", ()), *gaps])]
+    return answer | {"gaps": together, "sampled": True} if gaps else answer
+
+
+def _of_built_in(scenario: Scenario, request: Request, text: str, file: Path) -> dict[str, Any]:
+    if request.method == "recheck":
+        raise PeerglassError(_counterexample.NO_RECHECK)
+    if scenario._laws or (request.goal and not request.reach):
+        raise PeerglassError(
+            f"`{request.method}` evaluates only the own invariants of a built-in protocol, and no "
+            "Python function: leave that out, or use `simulate`"
+        )
+    rngs = SearchRngs(())
+    found = _native.search_built_in(text, file, replace(request, rngs=rngs), request.reach)
+    empty = {"states": 0, "runs": 0, "gaps": [], "complete": False, "injected": {}}
+    answer = empty | found | {"request": request, "rested": False, "has_rest_laws": False}
+    if (case := found["case"]) is None:
+        return answer
+
+    def simulate() -> Run:
+        try:
+            return scenario.from_text(case, file).but(builtin_laws=True).simulate(progress=False)
+        except LawBroken as broken:
+            return broken.run
+
+    tables = tomllib.loads(case)
+    path = tables.get("order") or [*tables.get("fault", ()), *tables.get("crash", ())]
+    faults = [f"     fault    {json.dumps(it)}" for it in path]
+    return answer | {
+        "path": path,
+        "lines": found["story"].splitlines()[1:] if "story" in found else faults,
+        "again": None,
+        "simulate": simulate,
+        "file": file,
+    }
+
+
+def _with_events(raised: BaseException, answer: Mapping[str, Any], method: str) -> BaseException:
     """Adds to an exception of a handler or an invariant the events that led there."""
+    path = answer["path"]
     if isinstance(raised, Exception) and path:  # not Ctrl-C
-        raised.add_note("\n".join(["after", *in_lines(path)]))
+        raised.add_note("\n".join(["after", *in_lines(path, answer["interludes"])]))
     has_crashed = any(event["what"] == "crash" for event in path)
     is_of_law = not any(note.startswith("raised in") for note in getattr(raised, "__notes__", ()))
     if has_crashed and is_of_law and isinstance(raised, AttributeError):
         raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the invariant")
+    if answer["lacks_copies"] and method == "check":
+        raised.add_note("`hunt` needs no copy of a state")
     return raised
 
 

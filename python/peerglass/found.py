@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import warnings
-from collections import deque
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from peerglass import _counterexample, pictures
-from peerglass._native import Peer, PeerglassError
+from peerglass import _counterexample, _native, _saving, pictures
+from peerglass._native import PeerglassError
+from peerglass._story import in_lines, links
 from peerglass.replay import Replay
 from peerglass.run import Run
+
+_INDEPENDENT_CLOCKS = "independent: one may be slow, or stop while others run"
+_EQUAL_CLOCKS = "all run at the same rate, except under a fault"
 
 
 class IncompleteSearchWarning(UserWarning):
@@ -44,15 +47,21 @@ class Found:
         self.runs: int = answer["runs"]
         """The number of random runs."""
         self.faults: dict[str, int] = _faults(answer)
-        """How many faults of each chosen kind the search has injected, in all of its runs."""
+        """How many faults of each chosen kind the search has injected, in all of its runs. Those
+        of a built-in protocol are not counted."""
         self.gaps: tuple[str, ...] = tuple(answer["gaps"])
         """Why runs within the fault budget were skipped, one sentence per reason."""
         self.assumed: str = answer["assumed"]
         """What the search assumed about links and crashes."""
+        self.clocks: str = _clocks(answer)
+        """What it assumed about the peers' clocks."""
+        self.invariants: tuple[str, ...] = tuple(answer.get("invariants", ()))
+        """The names of the invariants, including those `at_rest`."""
         self.complete: bool = answer["complete"] and not self.gaps
         """Whether every state was visited, with any number of faults of the chosen kinds."""
         self.path: list[dict[str, Any]] = answer.get("path", [])
-        """The counterexample, one item per event."""
+        """The counterexample, one item per event. That of a built-in protocol has the tables of
+        its scenario file: the `order` of `check`, or the faults of `hunt`."""
         self.cycle: int | None = answer.get("cycle")
         """For a livelock, the index in `path` from which the events repeat for ever."""
         if self.gaps and "says" not in answer:
@@ -76,12 +85,22 @@ class Found:
     def run(self) -> Run:
         """The records of the counterexample. Its events are a millisecond apart."""
         self._require_path()
+        if "run" not in self._answer:
+            self._answer["run"] = self._answer["simulate"]()
         run: Run = self._answer["run"]
         return run
 
     def save(self, path: str | Path) -> Path:
-        """Writes the counterexample as JSON, for `Scenario.recheck`, and returns the path."""
+        """Writes the counterexample as JSON, for `Scenario.recheck`, and returns the path.
+
+        That of a built-in protocol is a scenario file, which `peerglass sim --check` replays.
+        """
+        if case := self._answer.get("case"):
+            return _saving.write(path, _native.move_case(case, self._answer["file"], Path(path)))
         return _counterexample.write(path, self._example(), _story(self._answer))
+
+    def _lines(self) -> list[str]:
+        return _events(self._answer)
 
     def _example(self) -> _counterexample.Counterexample:
         self._require_path()
@@ -111,15 +130,17 @@ def in_words(answer: Mapping[str, Any]) -> str:
     """Returns the report of a search."""
     request, gaps = answer["request"], answer["gaps"]
     faults = ", ".join(f"{count:,} {kind}" for kind, count in _faults(answer).items()) or "none"
-    numbers = f"{answer['states']:,} states, {answer['calls']:,} handler calls"
     covered = _covered(answer)
-    if request.method != "recheck":
+    if request.method != "recheck" and "case" not in answer:
+        numbers = f"{answer['states']:,} states, {answer['calls']:,} handler calls"
         covered += f" (faults injected: {faults}; {numbers})"
+    names = ", ".join(answer["invariants"])
     if "says" in answer:
         notes = {"again": answer["again"], "covered": covered, "assumed": answer["assumed"]}
-        if request.method == "check" and not answer["shortest"]:
+        notes["clocks"] = _clocks(answer)
+        if request.method == "check" and not answer.get("shortest", True):
             notes["length"] = "a random run found it, so a shorter one may exist"
-        if request.method == "check" and answer["cycle"] is not None:
+        if request.method == "check" and answer.get("cycle") is not None:
             notes["timing"] = "unlike in `hunt`, timers may be late and choices repeat for ever"
         rest = [f"     {name:<8} {note}" for name, note in notes.items() if note]
         return "\n".join([*_story(answer), *rest])
@@ -129,13 +150,29 @@ def in_words(answer: Mapping[str, Any]) -> str:
         goal = "the goal is not reached, and " if request.goal else ""
         verdict = "no violation found; searched only" if gaps else "no invariant is violated in"
         lines = [f"{goal}{verdict} {covered}"]
-    lines += [f"assumed: {answer['assumed']}"]
+    lines += [f"invariants: {names}"] if names else []
+    if answer.get("lasted") is not None:
+        lines.append(f"duration: {lasted(answer)}")
+    lines += [f"clocks: {_clocks(answer)}", f"assumed: {answer['assumed']}"]
     lines += [f"the search is incomplete: {gap}" for gap in gaps]
-    if not answer["has_laws"] and not request.goal:
+    if not names and not request.goal:
         lines.append("no invariants were given: the search looked only for exceptions")
     if _is_untried(answer):
         lines.append("the `at_rest` invariants were never evaluated: no run becomes quiescent")
     return "\n".join(lines)
+
+
+def lasted(answer: Mapping[str, Any]) -> str:
+    """Says how much of the scenario's duration the longest run has covered."""
+    part, whole = answer["lasted"] / 1e9, answer["request"].duration[0] / 1e9
+    if part < whole:
+        return f"no run has lasted for more than {part:g} s of the scenario's {whole:g} s"
+    return f"further runs have lasted for the scenario's {whole:g} s, with all clocks in step"
+
+
+def _clocks(answer: Mapping[str, Any]) -> str:
+    is_simulated = "case" in answer and answer["request"].method == "hunt"
+    return _EQUAL_CLOCKS if is_simulated else _INDEPENDENT_CLOCKS
 
 
 def _is_untried(answer: Mapping[str, Any]) -> bool:
@@ -143,7 +180,8 @@ def _is_untried(answer: Mapping[str, Any]) -> bool:
 
 
 def _faults(answer: Mapping[str, Any]) -> dict[str, int]:
-    return {kind: answer["injected"][kind] for kind in answer["request"].kinds}
+    counts = answer["injected"]
+    return {kind: counts[kind] for kind in answer["request"].kinds if kind in counts}
 
 
 def _covered(answer: Mapping[str, Any]) -> str:
@@ -151,10 +189,13 @@ def _covered(answer: Mapping[str, Any]) -> str:
     if request.method == "recheck":
         count = len(json.loads(request.script))
         skipped = f", {len(answer['skipped'])} of which cannot happen" if answer["skipped"] else ""
-        return f"the {count} events of the counterexample{skipped}"
+        others = f", and {answer['runs'] - 1:,} runs like it" if answer["runs"] > 1 else ""
+        return f"the {count} events of the counterexample{skipped}{others}"
     if request.method == "hunt":
         runs = f"{answer['runs']:,} random run{'s' * (answer['runs'] != 1)}"
         return f"{runs} with {_at_most(request.max_faults)}"
+    if "bounds" in answer:
+        return answer["bounds"]
     if answer["complete"] and not answer["gaps"]:
         return "every reachable state"
     if answer["covered"] is None:
@@ -171,83 +212,24 @@ def _at_most(faults: int) -> str:
 
 def _story(answer: Mapping[str, Any]) -> list[str]:
     """Returns the violation, its events, and how the run goes on."""
-    lines = [answer["says"], *in_lines(answer["path"])]
-    if answer["cycle"] is not None:
-        repeated = f"events {answer['cycle'] + 1} to {len(answer['path'])} repeat for ever"
-        lines.append(f"     livelock {repeated}")
-    changes = [it for it in json.loads(answer["script"]) if it["what"] in ("partition", "heal")]
+    lines, last = [answer["says"], *_events(answer)], len(answer["path"])
+    if answer.get("cycle") is not None:
+        lines.append(f"     livelock events {answer['cycle'] + 1} to {last} repeat for ever")
+    elif (stall := answer.get("stall")) is not None and stall < last:
+        lines.append(
+            f"     livelock events {stall + 1} to {last} make no progress, nor do later ones"
+        )
+    changes = [act for _, act in answer.get("interludes", ()) if act["what"] != "wait"]
     if changes and changes[-1].get("lasting"):
-        last = changes[-1]
-        one, other = (_shown({Peer(peer) for peer in last[side]}) for side in ("from", "to"))
-        links = f"from {one} to {other}" if last["one_way"] else f"between {one} and {other}"
-        lines.append(f"     lasting  all messages {links} are lost for ever")
-        lines.append("              if progress needs every peer, leave `partition` out of `kinds`")
+        lines.append(f"     lasting  all messages {links(changes[-1])} are lost for ever")
+        lines.append(
+            "              if progress needs every peer, use `healing-partition` in `kinds`"
+        )
     return lines
 
 
-def in_lines(path: list[dict[str, Any]]) -> list[str]:
-    """Formats a counterexample, one line per event."""
-    lines = []
-    is_down: dict[int, bool] = {}
-    for number, event in enumerate(path, 1):
-        if event["what"] in ("start", "crash"):
-            is_down[event["peer"]] = event["what"] == "crash"
-        what, does = _what(event, is_down.get(event["peer"], False)), _does(event)
-        fault = f"   fault: {event['surprise']}" if event["surprise"] else ""
-        lines.append(f"{number:3}  {what:<40} {does}{fault}".rstrip())
-    return lines
-
-
-def _what(event: dict[str, Any], is_down: bool) -> str:
-    peer, value = f"p{event['peer']}", _shown(event["value"])
-    match event["what"]:
-        case "start":
-            return f"{peer} comes up"
-        case "crash":
-            return f"{peer} crashes"
-        case "ask" if is_down:
-            return f"{peer} misses the request {value}: it is down"
-        case "ask":
-            return f"{peer} gets the request {value}"
-        case "timer":
-            return f"{peer}'s timer {value} fires"
-        case "unreachable" if is_down:
-            return f"{peer} misses that p{event['from']} is unreachable: it is down"
-        case "unreachable":
-            return f"{peer} learns that p{event['from']} is unreachable"
-        case "cut_off":
-            return f"{value} from p{event['from']} to {peer} is lost with its sender"
-        case _ if event["surprise"] in ("lost", "partition"):
-            return f"{value} from p{event['from']} to {peer} is lost"
-        case _ if is_down:
-            return f"{value} from p{event['from']} is lost: {peer} is down"
-        case _:
-            return f"{peer} gets {value} from p{event['from']}"
-
-
-def _does(event: dict[str, Any]) -> str:
-    sent = [f"sends {_shown(message)} to p{to}" for to, message in event["sent"]]
-    told = [f"reports {_shown(event)}" for event in event["told"]]
-    changed = [f"{name} {_shown(old)} -> {_shown(new)}" for name, old, new in event["changed"]]
-    return ", ".join(sent + told + changed)
-
-
-def _shown(value: Any, depth: int = 16) -> str:
-    """Returns `repr(value)` with its sets sorted, whose order differs between processes."""
-    text = repr(value)
-    if "{" not in text or depth == 0:
-        return text
-    if type(value) in (set, frozenset):
-        # Shorter first, so that p2 comes before p10.
-        members = ", ".join(sorted(sorted(_shown(it, depth - 1) for it in value), key=len))
-        return f"{{{members}}}" if type(value) is set else f"frozenset({{{members}}})"
-    if isinstance(value, dict):
-        value = [*value, *value.values()]
-    is_sequence = isinstance(value, list | tuple | deque)
-    parts = value if is_sequence else getattr(value, "__dict__", {}).values()
-    # The text of one part may contain that of a shorter one.
-    for part in sorted(parts, key=lambda it: -len(repr(it))):
-        # Following references that are not printed, as in a cycle, would take exponential time.
-        if (printed := repr(part)) in text:
-            text = text.replace(printed, _shown(part, depth - 1))
-    return text
+def _events(answer: Mapping[str, Any]) -> list[str]:
+    if "case" in answer:
+        return answer["lines"]
+    loop = answer["stall"] if answer["cycle"] is None else answer["cycle"]
+    return in_lines(answer["path"], answer["interludes"], loop)

@@ -27,6 +27,7 @@ from peerglass import (
     slips,
 )
 from peerglass._global_rngs import GlobalRngs
+from peerglass._invariant_probes import refuse_without_asserts
 from peerglass._iterables import in_order, listed_within
 from peerglass._native import Peer, PeerglassError
 from peerglass._on_demand import OnDemandRun
@@ -44,7 +45,7 @@ from peerglass.swarm import Swarm
 from peerglass.units import Duration, as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
-"""The faults that the model checker can inject."""
+"""The faults that the model checker injects by default."""
 
 PYTHON_KEYS = (
     "parameters",
@@ -166,6 +167,8 @@ class Scenario:
     def from_file(cls, file: str | Path) -> Self:
         """Loads a scenario file. Paths in it are relative to its folder."""
         file = Path(file)
+        if file.suffix.lower() == ".py":
+            raise PeerglassError(f"{file} is Python, and no scenario file: import it instead")
         try:
             data = file.read_bytes()
         except OSError as why:
@@ -500,7 +503,8 @@ class Scenario:
         `max_faults` is the fault budget of a run, by default 2. It can also be passed first, or by
         its older name `surprises`. `kinds` selects the faults: a `lost` or `copied`
         (duplicated) message, a `crash`, or a timer that fires `early`, while messages are in
-        flight. The counterexample has the fewest faults, and then the fewest events, unless the
+        flight. On request there is also a `healing-partition`, or a `partition`, which may last for
+        ever. The counterexample has the fewest faults, and then the fewest events, unless the
         search had to stop: after `states` states, or after `seconds`. If it skips runs,
         `Found.gaps` lists the reasons, and `assert not found` fails. It suits few peers; use `hunt`
         for larger systems.
@@ -515,10 +519,11 @@ class Scenario:
         request = _search.Request(
             "check",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(_several(kinds, str), KINDS),
+            _search.kinds(_several(kinds, str), _search.FAULTS),
             states=_search.count("states", states, 0, bits=64),
             events=None if events is None else _search.count("events", events, 1),
             goal=_search.goal(reach),
+            reach=reach if isinstance(reach, str) else None,
             seconds=_search.time_limit(seconds),
         )
         model = _arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
@@ -538,13 +543,18 @@ class Scenario:
 
         It stops after `seconds` or `runs`, whichever comes first, and without either after 60 s.
         With `runs` alone, the result is the same on every machine. A run has up to `max_faults`
-        faults of these `kinds`: those of `check`, and a `partition`, which may be one-way or last
-        for ever. A search that finds nothing proves nothing (docs/hunting.md).
+        faults of these `kinds`, which are those of `check`. Further runs last for the scenario's
+        `duration`. A state that cannot be copied is reached by running its handlers again. A search
+        that finds nothing proves nothing (docs/hunting.md).
+
+        A built-in protocol is simulated with one seed for each run, from `seed` on. It also takes
+        the kinds `freeze`, `slow`, `clock`, `throttle`, `disk` and `byzantine`.
         """
+        known = _search.FAULTS + (() if self._protocol else _search.SIMULATED_FAULTS)
         request = _search.Request(
             "hunt",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(_several(kinds, str), _HUNTED),
+            _search.kinds(_several(kinds, str), known),
             seed=_search.count("seed", seed, 0, bits=64),
             runs=None if runs is None else _search.count("runs", runs, 1),
             seconds=_search.time_limit(60 if seconds is None and runs is None else seconds),
@@ -554,20 +564,15 @@ class Scenario:
     def recheck(self, counterexample: Found | str | Path) -> Found:
         """Repeats the events of a counterexample, or of a file from `Found.save`, in this scenario.
 
-        `assert not corrected.recheck("bug.json")` is a regression test. Events that cannot happen
-        any more, such as the arrival of a message that is not sent, are left out and counted.
+        `assert not corrected.recheck("bug.json")` is a regression test. If the protocol acts
+        differently now, it also tries runs like the saved one. A counterexample that no longer fits
+        is a gap, so the test fails.
         """
         if isinstance(counterexample, Found):
             example = counterexample._example()
         else:
             example = _counterexample.read(Path(counterexample))
-        if example.peers != self["peers"]:
-            raise PeerglassError(
-                f"the counterexample has {example.peers} peers, and the scenario {self['peers']}: "
-                "use the scenario in which it was found"
-            )
-        request = _search.Request("recheck", script=example.script)
-        return Found(_search.run(self, request, example.model, False))
+        return Found(_search.recheck(self, example))
 
     @property
     def protocol(self) -> type[Protocol] | None:
@@ -588,6 +593,7 @@ class Scenario:
         `seed` decides who is in a random group; the default is the scenario's own.
         """
         text = self.to_toml()
+        refuse_without_asserts(self._laws + self._at_rest)
         return text, self._file, self._protocol and self._setup(self._protocol, text, seed)
 
     def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:

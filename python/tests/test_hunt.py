@@ -5,7 +5,6 @@ from __future__ import annotations
 import doctest
 import importlib
 import json
-import warnings
 from pathlib import Path
 from typing import Any
 
@@ -324,9 +323,9 @@ def test_an_invariant_that_changes_or_times_the_world_misleads_no_hunt() -> None
 
 def test_events_that_cannot_happen_are_counted() -> None:
     found = bank().hunt(runs=500)
-    with warnings.catch_warnings(action="error"):
+    with pytest.warns(pg.IncompleteSearchWarning, match="no longer fits"):
         again = bank(asks=[]).recheck(found)
-    assert not again and "5 events of the counterexample, 3 of which cannot" in str(again)
+    assert again and "5 events of the counterexample, 3 of which cannot" in str(again)
     with pytest.raises(pg.PeerglassError, match="has 2 peers"):
         bank(peers=3).recheck(found)
 

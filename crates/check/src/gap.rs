@@ -3,6 +3,8 @@
 use core::fmt;
 use std::collections::BTreeSet;
 
+use crate::partition::MAX_PEERS;
+
 /// The gaps of a search. Without any, it covered every run within its limits.
 pub type Gaps = BTreeSet<Gap>;
 
@@ -42,6 +44,12 @@ pub enum Gap {
     Panic,
     /// A run never comes to rest, and the search cannot decide the at-rest laws for it.
     Livelock,
+    /// There are too many peers to try every partition, so none was tried.
+    Partitions,
+    /// No random run has lasted for [`Hunt::duration`](crate::hunt::Hunt::duration).
+    Duration,
+    /// A recorded counterexample does not fit the protocol any more.
+    Misfit,
 }
 
 impl Gap {
@@ -87,6 +95,15 @@ impl fmt::Display for Gap {
             Gap::Panic => f.write_str("a handler panics, and that peer was not restarted"),
             Gap::Livelock => f.write_str(
                 "a run never comes to rest, and the at-rest laws could not be decided for it",
+            ),
+            Gap::Partitions => write!(
+                f,
+                "partitions of more than {MAX_PEERS} peers were not tried: use fewer peers, or hunt"
+            ),
+            Gap::Duration => f.write_str("no run has lasted for the scenario's duration"),
+            Gap::Misfit => f.write_str(
+                "the counterexample no longer fits, because the protocol sends other messages: \
+                 hunt again, and save a new one",
             ),
         }
     }

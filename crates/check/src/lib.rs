@@ -41,6 +41,7 @@
 //! | [`search`] | [`explore`], [`Limits`] and the [`Report`]; livelocks |
 //! | [`hunt`] | the random search |
 //! | `script` | a run in a form that other runs can repeat |
+//! | `partition` | the partitions that both searches inject |
 //! | `model` | [`Model`]: FIFO links and permanent crashes |
 //! | [`gap`] | [`Gap`], the reason why a search is incomplete |
 //! | [`path`] | [`Moment`], one event of a counterexample |
@@ -54,6 +55,7 @@ pub mod hunt;
 mod local;
 mod model;
 pub mod native;
+mod partition;
 pub mod path;
 mod quick;
 mod row;
@@ -67,6 +69,7 @@ mod world;
 pub use gap::{Gap, Gaps};
 pub use model::Model;
 pub use native::Native;
+pub use partition::Partitions;
 pub use path::Moment;
 pub use search::{Broken, Failed, Limits, Report, check, explore, explore_under};
 pub use system::{Event, Outcome, Surprise, System, View};

@@ -2,6 +2,8 @@
 
 use core::fmt;
 
+use crate::partition::Partitions;
+
 /// The assumptions of a system model. By default, links reorder messages and crashed peers restart.
 ///
 /// ```
@@ -19,6 +21,9 @@ pub struct Model {
     /// between correct peers: whichever handler sent them, any of a crashed peer's messages in flight
     /// can be lost without a further surprise, or with `fifo` the last ones of each link.
     pub permanent_crashes: bool,
+    /// Which partitions a search injects. Each counts as one fault, however many messages it drops.
+    /// A scenario file does not store this.
+    pub partitions: Partitions,
 }
 
 impl fmt::Display for Model {

@@ -1,9 +1,43 @@
 //! [`Moment`]: one event of a run that the checker found.
 
+use crate::script::Act;
 use crate::system::{Surprise, System};
 
-/// The events of a run, and their details.
-pub(crate) type Trace<S> = (Vec<Moment<S>>, Vec<Detail>);
+/// What happens between the events of a run: a change of the partition, or a wait. Each has the
+/// number of events before it.
+#[doc(hidden)]
+pub type Interludes = Vec<(usize, Act)>;
+
+/// The events of a run.
+pub(crate) struct Trace<S: System> {
+    pub(crate) path: Vec<Moment<S>>,
+    /// One for each event.
+    pub(crate) details: Vec<Detail>,
+    pub(crate) interludes: Interludes,
+}
+
+impl<S: System> Default for Trace<S> {
+    fn default() -> Self {
+        Self {
+            path: Vec::new(),
+            details: Vec::new(),
+            interludes: Vec::new(),
+        }
+    }
+}
+
+impl<S: System> Trace<S> {
+    pub(crate) fn interlude(&mut self, act: Act) {
+        self.interludes.push((self.path.len(), act));
+    }
+
+    /// Keeps the first `events`.
+    pub(crate) fn truncate(&mut self, events: usize) {
+        self.path.truncate(events);
+        self.details.truncate(events);
+        self.interludes.retain(|(before, _)| *before <= events);
+    }
+}
 
 /// One event of a run: what happened, to whom, and what that peer did.
 #[derive(Debug)]

@@ -5,6 +5,8 @@ pub(crate) struct Row {
     pub(crate) peers: Vec<u32>,
     /// Sorted.
     pub(crate) packets: Vec<u32>,
+    /// The number of the present partition, or 0.
+    pub(crate) partition: u32,
     /// The sum of a scattered number for each peer and message: a step changes it by a few terms.
     sum: u128,
 }
@@ -13,7 +15,7 @@ pub(crate) struct Row {
 /// mostly waits for the table of these, which would be twice as large with all 128 bits.
 pub(crate) type Key = [u32; 3];
 
-/// A row that is kept, in as little memory as it takes: peers first.
+/// A row that is kept, in as little memory as it takes: the partition, the peers, the packets.
 pub(crate) struct Packed {
     numbers: Box<[u32]>,
     sum: u128,
@@ -30,6 +32,7 @@ impl Clone for Row {
         Self {
             peers: self.peers.clone(),
             packets: self.packets.clone(),
+            partition: self.partition,
             sum: self.sum,
         }
     }
@@ -37,6 +40,7 @@ impl Clone for Row {
     fn clone_from(&mut self, other: &Self) {
         self.peers.clone_from(&other.peers);
         self.packets.clone_from(&other.packets);
+        self.partition = other.partition;
         self.sum = other.sum;
     }
 }
@@ -48,6 +52,7 @@ impl Row {
             sum: of_peers(&peers),
             peers,
             packets: Vec::new(),
+            partition: 0,
         }
     }
 
@@ -57,14 +62,17 @@ impl Row {
 
     pub(crate) fn pack(&self) -> Packed {
         Packed {
-            numbers: [&self.peers[..], &self.packets].concat().into(),
+            numbers: [&[self.partition], &self.peers[..], &self.packets]
+                .concat()
+                .into(),
             sum: self.sum,
         }
     }
 
     /// Becomes a row that was kept, of so many peers.
     pub(crate) fn unpack(&mut self, row: &Packed, peers: usize) {
-        let (peers, packets) = row.numbers.split_at(peers);
+        let (peers, packets) = row.numbers[1..].split_at(peers);
+        self.partition = row.numbers[0];
         self.peers.clear();
         self.peers.extend_from_slice(peers);
         self.packets.clear();
@@ -78,6 +86,11 @@ impl Row {
             .sum
             .wrapping_sub(of_peer(peer, old))
             .wrapping_add(of_peer(peer, local));
+    }
+
+    pub(crate) fn split(&mut self, partition: u32) {
+        let old = core::mem::replace(&mut self.partition, partition);
+        self.sum = (self.sum.wrapping_sub(of_partition(old))).wrapping_add(of_partition(partition));
     }
 
     pub(crate) fn remove(&mut self, packet: u32) {
@@ -120,6 +133,13 @@ fn of_peer(peer: u32, local: u32) -> u128 {
 
 fn of_packet(packet: u32) -> u128 {
     scatter(u64::from(u32::MAX) << 32 | u64::from(packet))
+}
+
+fn of_partition(partition: u32) -> u128 {
+    match partition {
+        0 => 0,
+        _ => scatter(u64::from(u32::MAX - 1) << 32 | u64::from(partition)),
+    }
 }
 
 /// A number among 2^128 for each of 2^64: sums of them are as good as random, whatever the order.

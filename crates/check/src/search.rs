@@ -1,8 +1,9 @@
 //! [`explore`] and [`check`]: the search itself.
 
+mod cues;
 mod graph;
 mod livelock;
-mod report;
+pub(crate) mod report;
 mod trace;
 
 use std::collections::hash_map::Entry;
@@ -11,9 +12,10 @@ use std::collections::{HashMap, HashSet};
 use crate::gap::Gap;
 use crate::hunt;
 use crate::model::Model;
+use crate::path::Trace;
 use crate::quick::Quick;
 use crate::row::{Key, Packed, Row};
-use crate::script;
+pub use crate::system::Law;
 use crate::system::{Surprise, System, View};
 use crate::world::{Happening, World};
 use graph::Edge;
@@ -37,12 +39,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             surprises: 2,
-            kinds: vec![
-                Surprise::Lost,
-                Surprise::Copied,
-                Surprise::Crash,
-                Surprise::Early,
-            ],
+            kinds: Surprise::ALL.into(),
             states: 2_000_000,
             events: u32::MAX,
         }
@@ -63,11 +60,6 @@ pub struct Laws<'a, S: System, E> {
     #[allow(clippy::type_complexity, reason = "the same")]
     pub at_rest: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
 }
-
-/// An invariant: a function of the peers that describes a violation, or returns `None`.
-#[doc(alias = "invariant")]
-pub type Law<'a, S> =
-    &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, <S as System>::Error>;
 
 /// How a state was reached.
 struct Node {
@@ -145,7 +137,7 @@ pub fn explore_under<'l, S: System>(
     go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut search = Search {
-        world: World::new(system, model),
+        world: World::new(system, model).with_partitions(),
         limits: limits.clone(),
         seen: HashMap::default(),
         nodes: Vec::new(),
@@ -165,9 +157,7 @@ pub fn explore_under<'l, S: System>(
     };
     let explored = search.run(go_on).map_err(|why| {
         // What led there has gone well once, so it does again.
-        let (path, details) = search.trace(search.at, &[]).unwrap_or_default();
-        let failed = Failed { why, path };
-        Aborted { failed, details }
+        Aborted::after(search.trace(search.at, &[]).unwrap_or_default(), why)
     })?;
     search.with_probe(explored)
 }
@@ -227,7 +217,7 @@ impl<S: System> Search<'_, '_, S> {
         let mut first = self.begin()?;
         let mut looked = Vec::new();
         let (mut covered, mut events, mut is_closed) = (None, None, false);
-        let (mut broken, mut details, mut cycle) = (None, Vec::new(), None);
+        let (mut violation, mut trace, mut cycle) = (None, Trace::default(), None);
         for surprises in 0..=most {
             self.has_later_rounds = surprises < most;
             let end = self.round(core::mem::take(&mut first), &mut looked, go_on);
@@ -242,14 +232,9 @@ impl<S: System> Search<'_, '_, S> {
                     break;
                 }
                 End::Broken(found) => {
-                    let path;
-                    (path, details) = self.trace(found.state, &found.cycle)?;
-                    cycle = (!found.cycle.is_empty()).then(|| path.len() - found.cycle.len());
-                    broken = Some(Broken {
-                        says: found.says,
-                        surprises,
-                        path,
-                    });
+                    trace = self.trace(found.state, &found.cycle)?;
+                    cycle = (!found.cycle.is_empty()).then(|| trace.path.len() - found.cycle.len());
+                    violation = Some((found.says, surprises));
                     break;
                 }
             }
@@ -258,9 +243,14 @@ impl<S: System> Search<'_, '_, S> {
             }
         }
         let gaps = core::mem::take(&mut self.world.gaps);
+        let script = cues::of_trace(self.world.system, &trace);
         let report = Report {
             is_complete: is_closed && !self.is_cut && gaps.is_empty(),
-            broken,
+            broken: violation.map(|(says, surprises)| Broken {
+                says,
+                surprises,
+                path: trace.path,
+            }),
             states: self.nodes.len() - self.again,
             steps: self.steps,
             calls: self.world.calls(),
@@ -268,13 +258,15 @@ impl<S: System> Search<'_, '_, S> {
             events,
             is_capped: gaps.contains(&Gap::EqualMessages),
         };
-        let path = report.broken.as_ref().map_or(&[][..], |it| &it.path);
         Ok(Exploration {
-            script: script::of_path(self.world.system, path, &details),
+            script,
             report,
             gaps,
-            details,
+            details: trace.details,
+            interludes: trace.interludes,
             cycle,
+            stall: None,
+            lasted: None,
             has_rested: self.has_rested,
             injected: self.injected,
             runs: 0,
@@ -305,6 +297,7 @@ impl<S: System> Search<'_, '_, S> {
         if let Some(broken) = probed.report.broken.filter(is_short) {
             explored.report.broken = Some(broken);
             (explored.details, explored.script) = (probed.details, probed.script);
+            explored.interludes = probed.interludes;
         }
         Ok(explored)
     }
@@ -380,7 +373,7 @@ impl<S: System> Search<'_, '_, S> {
                     self.world.gaps.insert(gap);
                     return Ok(End::Stopped { depth });
                 }
-                self.injected.count(node.what.surprise());
+                self.injected.count(node.what);
                 self.nodes.push(node);
                 self.at = number;
                 row.unpack(&packed, self.world.system.peers());
@@ -508,6 +501,7 @@ impl<S: System> Search<'_, '_, S> {
         }
         let mut all = self.world.happenings(row, &self.limits.kinds);
         all.retain(|what| what.surprise().is_some());
+        all.extend(self.world.splits(row));
         all
     }
 

@@ -137,6 +137,33 @@ pub trait System {
     #[doc(hidden)]
     fn forget(&self) {}
 
+    /// Returns whether equal states compare as equal. Otherwise a state stands for the events that
+    /// led to it, and only the random search applies. It then calls no handler just to see what
+    /// would happen.
+    #[doc(hidden)]
+    fn has_comparable_states(&self) -> bool {
+        true
+    }
+
+    /// Clears the memory of the invariants before a random run, and returns whether they have any.
+    /// If so, they see every state of the run, and in order.
+    #[doc(hidden)]
+    fn reset_invariants(&self) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
+    /// Returns the text by which a saved counterexample names a message.
+    #[doc(hidden)]
+    fn message_text(&self, message: &Self::Message) -> String {
+        format!("{message:?}")
+    }
+
+    /// Returns the text by which a saved counterexample names a timer.
+    #[doc(hidden)]
+    fn timer_text(&self, timer: &Self::Timer) -> String {
+        format!("{timer:?}")
+    }
+
     /// What is left of `state` after a crash.
     fn survivor(
         &self,
@@ -187,6 +214,11 @@ pub struct View<'a, S: System + ?Sized> {
     pub told: &'a [S::Told],
 }
 
+/// An invariant: a function of the peers that describes a violation, or returns `None`.
+#[doc(alias = "invariant")]
+pub type Law<'a, S> =
+    &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, <S as System>::Error>;
+
 /// A fault that the model checker injects into the network or a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[doc(alias = "fault")]
@@ -202,6 +234,8 @@ pub enum Surprise {
 }
 
 impl Surprise {
+    pub(crate) const ALL: [Self; 4] = [Self::Lost, Self::Copied, Self::Crash, Self::Early];
+
     /// Its name: `lost`.
     #[must_use]
     pub const fn name(self) -> &'static str {

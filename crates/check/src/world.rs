@@ -2,6 +2,7 @@
 
 mod fifo;
 mod moments;
+mod partitions;
 mod streams;
 
 use core::hash::Hash;
@@ -12,10 +13,10 @@ use std::rc::Rc;
 use crate::gap::{Gap, Gaps, MAX_EMITTED, MAX_EQUAL_MESSAGES, MAX_TIMERS};
 use crate::local::Local;
 use crate::model::Model;
+use crate::partition::{MAX_PEERS, Partition, Partitions};
 use crate::quick::Quick;
 use crate::row::Row;
-use crate::search::Law;
-use crate::system::{Event, Outcome, Surprise, System, View};
+use crate::system::{Event, Law, Outcome, Surprise, System, View};
 use crate::timers::Timers;
 
 /// Things that are equal have the same number.
@@ -93,6 +94,16 @@ pub(crate) enum Happening {
     Crash {
         peer: u32,
     },
+    /// The partition with this number replaces the present one.
+    Split {
+        number: u32,
+        is_lasting: bool,
+    },
+    Heal,
+    /// A partition drops a message.
+    Drop {
+        packet: u32,
+    },
 }
 
 impl Happening {
@@ -143,6 +154,8 @@ pub(crate) struct Step {
     /// Whose handler was called, and what came of it for each throw of the dice.
     peer: u32,
     effects: Option<Rc<[Effect]>>,
+    /// The number of the partition afterwards, if that changes.
+    partition: Option<u32>,
 }
 
 impl Step {
@@ -174,6 +187,9 @@ impl Step {
         if let Some(packet) = self.gone {
             next.remove(packet);
         }
+        if let Some(partition) = self.partition {
+            next.split(partition);
+        }
         for (before, after) in &self.moved {
             next.remove(*before);
             next.add(*after);
@@ -189,6 +205,8 @@ impl Step {
 pub(crate) struct World<'s, S: System> {
     pub(crate) system: &'s S,
     model: Model,
+    /// Those that the exhaustive search tries.
+    partitions: Vec<Partition>,
     locals: Numbers<Local<S>>,
     packets: Numbers<Packet<S::Message>>,
     /// For FIFO links: the number of a packet at another place, and the way back to place 0.
@@ -218,6 +236,7 @@ impl<'s, S: System> World<'s, S> {
         Self {
             system,
             model,
+            partitions: Vec::new(),
             locals: Numbers::new(),
             packets: Numbers::new(),
             places: HashMap::default(),
@@ -226,6 +245,15 @@ impl<'s, S: System> World<'s, S> {
             calls: HashMap::default(),
             gaps: clock.into_iter().collect(),
         }
+    }
+
+    /// Adds the partitions of the model to what may happen.
+    pub(crate) fn with_partitions(mut self) -> Self {
+        let (peers, allowed) = (self.system.peers(), self.model.partitions);
+        self.partitions = Partition::all(peers, allowed);
+        let has_gap = allowed != Partitions::None && peers > MAX_PEERS;
+        self.gaps.extend(has_gap.then_some(Gap::Partitions));
+        self
     }
 
     /// How many times a handler was called.
@@ -314,8 +342,12 @@ impl<'s, S: System> World<'s, S> {
     /// Returns the events that a fair run cannot postpone for ever. A peer's oldest timer stands
     /// for all its timers, because each becomes the oldest in turn.
     pub(crate) fn pending(&self, row: &Row) -> Vec<Happening> {
-        let mut all = self.happenings(row, &[]);
-        all.retain(|what| !matches!(what, Happening::Fire { .. } | Happening::CutOff { .. }));
+        let mut all = self.options(row, &[]);
+        all.retain(|what| match what {
+            Happening::Fire { .. } | Happening::CutOff { .. } => false,
+            Happening::Deliver { packet, .. } => self.doomed(row).all(|it| it != *packet),
+            _ => true,
+        });
         for (peer, number) in (0..).zip(&row.peers) {
             if self.local(*number).timers.len() > 0 {
                 let (timer, early) = (0, false);
@@ -327,6 +359,14 @@ impl<'s, S: System> World<'s, S> {
 
     /// Everything that may happen to the system: first what is ordinary.
     pub(crate) fn happenings(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
+        match self.doomed(row).next() {
+            Some(packet) => vec![Happening::Drop { packet }],
+            None => self.options(row, surprises),
+        }
+    }
+
+    /// Returns what could happen if the partition had nothing to drop.
+    fn options(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
         let mut all = Vec::with_capacity(3 * (row.packets.len() + row.peers.len()));
         let may = |surprise| surprises.contains(&surprise);
         let mut last = None;
@@ -335,7 +375,7 @@ impl<'s, S: System> World<'s, S> {
             if last.replace(packet) == Some(packet) {
                 continue;
             }
-            if self.can_be_cut_off(row, packet) {
+            if self.is_orphaned(row, packet) && self.is_last(row, packet) {
                 all.push(Happening::CutOff { packet });
             }
             // To lose a packet further back is the same as to lose it once it is first.
@@ -380,16 +420,17 @@ impl<'s, S: System> World<'s, S> {
                 all.push(Happening::Crash { peer });
             }
         }
+        let partition = self.partition(row.partition);
+        all.extend((partition.filter(|it| self.must_heal(row, it))).map(|_| Happening::Heal));
         all
     }
 
-    /// Returns whether a packet may be lost with its sender, which is down.
-    fn can_be_cut_off(&self, row: &Row, number: u32) -> bool {
+    /// Returns whether a packet may be lost with its crashed sender, after those behind it.
+    pub(crate) fn is_orphaned(&self, row: &Row, number: u32) -> bool {
         (self.model.permanent_crashes || self.has_streams) && {
             let packet = self.packet(number);
             (self.model.permanent_crashes || packet.is_streamed)
                 && !(packet.is_returned || self.local(row.peers[packet.from]).up)
-                && self.is_last(row, number)
         }
     }
 
@@ -428,9 +469,18 @@ impl<'s, S: System> World<'s, S> {
             moved: Vec::new(),
             peer: 0,
             effects: None,
+            partition: None,
+        };
+        let split = |number| Step {
+            partition: Some(number),
+            ..only(None)
         };
         let (peer, call, gone) = match what {
-            Happening::Lose { packet } | Happening::CutOff { packet } => {
+            Happening::Split { number, .. } => return Ok(split(number)),
+            Happening::Heal => return Ok(split(0)),
+            Happening::Lose { packet }
+            | Happening::CutOff { packet }
+            | Happening::Drop { packet } => {
                 return Ok(Step {
                     peer: self.packet(packet).to as u32,
                     effects: self.close_stream(row, packet),
@@ -465,10 +515,9 @@ impl<'s, S: System> World<'s, S> {
             effects = self.cached(peer, (local, call, salt))?;
         }
         Ok(Step {
-            gone,
-            moved: Vec::new(),
             peer,
             effects: Some(effects),
+            ..only(gone)
         })
     }
 

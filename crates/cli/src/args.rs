@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum, value_parser};
 use peerglass_files::internal::check_address;
 use peerglass_lab::experiment::Shard;
+use peerglass_lab::hunt::FaultKind;
 use peerglass_lab::laws::Laws;
 use peerglass_lab::units::Span;
 use peerglass_net::chat::Invitation;
@@ -318,15 +319,26 @@ pub(crate) struct CompareArgs {
     pub(crate) threads: Option<u16>,
 }
 
+pub(crate) const DEFAULT_SEEDS: &str = "0..100";
+
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
-    /// The scenario file
-    #[arg(value_name = "SCENARIO.toml")]
+    /// The scenario file, or FILE.py[:NAME] with a Python scenario or protocol
+    #[arg(value_name = "SCENARIO")]
     pub(crate) scenario: PathBuf,
-    /// Range of seeds to run, from A up to but not including B
-    #[arg(long, value_name = "A..B", default_value = "0..100")]
+    /// Range of seeds to run, from A up to but not including B. A Python protocol gets B - A runs
+    /// from the seed A, and by default 60 seconds instead
+    #[arg(long, value_name = "A..B", default_value = DEFAULT_SEEDS)]
     pub(crate) seeds: Seeds,
+    /// Stop after this many seconds, instead of after the default seeds
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
+    pub(crate) seconds: Option<u32>,
+    /// Kinds of faults, separated by commas: lost, copied, crash, early, partition and
+    /// healing-partition; for a scenario file also freeze, slow, clock, throttle and disk
+    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    pub(crate) kinds: Option<Vec<FaultKind>>,
     /// Maximum number of random faults in each run, in addition to the scenario's
+    #[arg(visible_alias = "max-faults")]
     #[arg(long, value_name = "MAX", default_value_t = 8, value_parser = value_parser!(u16).range(0..=1000))]
     pub(crate) faults: u16,
     /// Also inject Byzantine faults: peers that stay silent, delay, lie and so on, and attackers

@@ -2,4 +2,5 @@
 //!
 //! **Unstable.** Anything here can change in any release.
 
+pub use crate::hunt::invariant_names;
 pub use crate::network::{set_link_latencies, stream_threshold};

@@ -1,9 +1,11 @@
 //! Model checking of protocols written in Python.
 
+pub(crate) mod built_in;
 mod global_rngs;
 mod handlers;
 mod order;
 mod probes;
+mod replays;
 pub(crate) mod request;
 mod sent;
 
@@ -12,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use peerglass_check::hunt::{follow, hunt};
+use peerglass_check::hunt::{follow, hunt, recheck};
 use peerglass_check::path::{Detail, What};
 use peerglass_check::search::{Aborted, Exploration, Law};
 use peerglass_check::{Gap, Model, Moment, Surprise, View, explore_under};
@@ -26,6 +28,7 @@ use crate::error::PeerglassError;
 use crate::laws::{judge, seen, world};
 use crate::protocol::Told;
 use global_rngs::GlobalRngs;
+use replays::Replays;
 use request::{Method, Request};
 pub(crate) use sent::Sent;
 
@@ -51,6 +54,12 @@ pub(crate) struct Students {
     reads_clock: bool,
     /// Whether a handler has read the clock although `reads_clock` is false.
     lacks_clock: Cell<bool>,
+    /// The living peers, if states are not copied.
+    replays: Option<Replays>,
+    /// Whether a state or a timer could not be copied.
+    lacks_copies: Cell<bool>,
+    /// Clears the memory of the invariants, if they have one.
+    reset: Option<Py<PyAny>>,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
     /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
@@ -98,7 +107,6 @@ pub(crate) fn search(
     }
     let class = Class::new(protocol)?;
     class.ledger.set_peers(peers as u32);
-    probes::module(py)?.call_method1("refuse_slots", (class.classes(py),))?;
     let snapshot = probes::module(py)?.call_method1("shared_state", (class.classes(py),))?;
     let base = py.import("peerglass.protocol")?.getattr("Protocol")?;
     let inherited = base.getattr("on_unreachable")?;
@@ -108,7 +116,10 @@ pub(crate) fn search(
     };
     let method = request.method(class.progress_within)?;
     let mut system = Students {
-        model: request.model(),
+        model: request.limits()?.1,
+        replays: None,
+        lacks_copies: Cell::new(false),
+        reset: request.reset.as_ref().map(|it| it.clone_ref(py)),
         stream_threshold: request.stream_threshold(),
         fault_of_packets: request.fault_of_packets(),
         global_rngs: GlobalRngs::new(request.rngs.clone_ref(py)),
@@ -130,26 +141,85 @@ pub(crate) fn search(
         has_changed_views: Cell::new(false),
         interrupt: RefCell::default(),
     };
-    match system.search(py, &request, &method) {
-        Ok(explored) => {
+    if request.replays == Some(true) {
+        system.use_replays();
+    }
+    let (found, interludes) = match system.search(py, &request, &method) {
+        Ok(mut explored) => {
             system.check_shared(&snapshot)?;
-            system.answer(py, explored, &method, &folder)
+            let interludes = core::mem::take(&mut explored.interludes);
+            (system.answer(py, explored, &method, &folder)?, interludes)
         }
         Err(Aborted {
             mut failed,
             details,
+            interludes,
             ..
         }) => {
-            order::hide(&mut failed.path);
+            hide_internals(&mut failed.path);
             let found = PyDict::new(py);
             found.set_item("raised", failed.why.into_value(py))?;
-            found.set_item("path", system.path(py, &failed.path, &details)?)?;
-            Ok(found)
+            found.set_item("lacks_copies", system.lacks_copies.get())?;
+            // A peer that cannot repeat its calls has no states to show.
+            let path = system.path(py, &failed.path, &details);
+            found.set_item("path", path.unwrap_or_default())?;
+            (found, interludes)
+        }
+    };
+    found.set_item("interludes", to_json(&interludes))?;
+    found.set_item("replays", system.replays.is_some())?;
+    Ok(found)
+}
+
+fn to_json(value: &impl serde::Serialize) -> String {
+    serde_json::to_string(value).expect("numbers and names are valid JSON")
+}
+
+/// Removes from a run what only the search needs.
+fn hide_internals(path: &mut [Moment<Students>]) {
+    order::hide(path);
+    for moment in path {
+        if let What::Timer(timer) = &mut moment.what {
+            *timer = replays::shown_timer(timer).clone();
         }
     }
 }
 
 impl Students {
+    fn use_replays(&mut self) {
+        self.replays = Some(Replays::default());
+        // Living objects change, and cannot be shown twice.
+        *self.shown.get_mut() = None;
+        // The search tests in its states that an ask which ends has been made.
+        (1..=self.class.asks.len() as u32).for_each(|ask| self.class.note_issued(ask));
+    }
+
+    /// Returns the object of `peer` in `state`.
+    pub(crate) fn object<'py>(
+        &self,
+        py: Python<'py>,
+        peer: usize,
+        state: Option<&Data>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        match self.replays.as_ref().zip(state.and_then(replays::node_of)) {
+            Some((replays, node)) => replays.object(py, self, (peer, node), None),
+            None => self.class.object(py, peer as u32, state),
+        }
+    }
+
+    /// Returns the attributes of `peer` in `state` that a report can show.
+    fn attributes(
+        &self,
+        py: Python<'_>,
+        peer: usize,
+        state: Option<&Data>,
+    ) -> PyResult<Option<Data>> {
+        if state.and_then(replays::node_of).is_none() {
+            return Ok(state.cloned());
+        }
+        replays::plain_attributes(&self.object(py, peer, state)?).map(Some)
+    }
+
     /// Searches, and starts over if the search shows that one of its shortcuts does not apply.
     fn search(
         &mut self,
@@ -162,6 +232,11 @@ impl Students {
             match &explored {
                 Err(end) if probes::is_interrupt(&end.failed.why) => return explored,
                 _ if self.interrupt.get_mut().is_some() => return explored,
+                _ if self.lacks_copies.get() && request.replays.is_none() => {
+                    self.lacks_copies.set(false);
+                    self.gaps.take();
+                    self.use_replays();
+                }
                 _ if self.lacks_history.take() => self.histories = Some(RefCell::default()),
                 _ if self.are_views_changed(py) => *self.shown.get_mut() = None,
                 // What was found holds only where time stands still.
@@ -202,7 +277,7 @@ impl Students {
         let always: Law<'_, Self> = &mut |views| self.hold(py, &class.laws, goal, views);
         let resting: Law<'_, Self> = &mut |views| self.hold(py, &class.at_rest, None, views);
         let at_rest = (!class.at_rest.is_empty()).then_some(resting);
-        let go_on = |count: u64| request.go_on.call1(py, (count,))?.is_truthy(py);
+        let go_on = |count: u64| request.goes_on(py, count);
         // A search that has to start over stops at once, while there is still time.
         match method {
             Method::Check(limits) => {
@@ -216,6 +291,7 @@ impl Students {
                 Ok(goes_on)
             }),
             Method::Follow(options, cues) => follow(self, options, cues, always, at_rest),
+            Method::Recheck(options, recorded) => recheck(self, options, recorded, always, at_rest),
         }
     }
 
@@ -270,6 +346,8 @@ impl Students {
         let gaps = explored.gaps.iter().filter_map(|gap| match gap {
             // The other searches never claim to have tried every value.
             Gap::Random | Gap::Clock if !is_exhaustive => None,
+            // The package knows whether the user has chosen the duration.
+            Gap::Duration => None,
             Gap::Random => Some(format!(
                 "{gap}: cx.choose with at most 8 options is tried in full"
             )),
@@ -285,12 +363,16 @@ impl Students {
         found.set_item("interrupt", interrupt.map(|why| why.into_value(py)))?;
         found.set_item("assumed", self.model.to_string())?;
         let (report, all) = (explored.report, explored.injected);
-        let injected = [all.lost, all.copied, all.crash, all.early, all.partition];
-        let kinds = ["lost", "copied", "crash", "early", "partition"];
-        found.set_item(
-            "injected",
-            BTreeMap::from_iter(kinds.into_iter().zip(injected)),
-        )?;
+        let injected = [
+            ("lost", all.lost),
+            ("copied", all.copied),
+            ("crash", all.crash),
+            ("early", all.early),
+            ("partition", all.partition),
+            ("healing-partition", all.partition - all.lasting),
+        ];
+        found.set_item("injected", BTreeMap::from(injected))?;
+        found.set_item("lasted", explored.lasted.map(|time| time.as_nanos()))?;
         found.set_item("states", report.states)?;
         found.set_item("calls", report.calls)?;
         found.set_item("runs", explored.runs)?;
@@ -300,7 +382,7 @@ impl Students {
         found.set_item("complete", report.is_complete)?;
         found.set_item("rested", explored.has_rested)?;
         if let Some(mut broken) = report.broken {
-            order::hide(&mut broken.path);
+            hide_internals(&mut broken.path);
             crate::found::record(self, &broken.path, &explored.details, &broken.says, folder)?;
             let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
             found.set_item("shortest", is_exhaustive && !has_stopped)?;
@@ -309,7 +391,8 @@ impl Students {
             found.set_item("surprises", broken.surprises)?;
             found.set_item("path", self.path(py, &broken.path, &explored.details)?)?;
             found.set_item("cycle", explored.cycle)?;
-            found.set_item("script", request::to_json(&explored.script))?;
+            found.set_item("script", to_json(&explored.script))?;
+            found.set_item("stall", explored.stall)?;
         }
         Ok(found)
     }
@@ -330,7 +413,7 @@ impl Students {
             }
             let state = view
                 .state
-                .map(|state| self.class.object(py, peer, Some(state)))
+                .map(|state| self.object(py, peer as usize, Some(state)))
                 .transpose()?;
             let told = view
                 .told
@@ -405,10 +488,9 @@ impl Students {
             .iter()
             .map(|(name, fields)| Told::of(name, fields.clone()).to_python(py));
         dict.set_item("told", told.collect::<PyResult<Vec<_>>>()?)?;
-        dict.set_item(
-            "changed",
-            changed(py, moment.before.as_ref(), moment.after.as_ref())?,
-        )?;
+        let before = self.attributes(py, moment.peer, moment.before.as_ref())?;
+        let after = self.attributes(py, moment.peer, moment.after.as_ref())?;
+        dict.set_item("changed", changed(py, before.as_ref(), after.as_ref())?)?;
         Ok(dict)
     }
 }

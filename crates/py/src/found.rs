@@ -14,7 +14,6 @@ use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
 use pyo3::prelude::*;
 
 use crate::check::{Sent, Students};
-use crate::class::Class;
 use crate::data::Data;
 use crate::error::raise;
 use crate::protocol::{Asked, Said, Told};
@@ -52,7 +51,7 @@ pub(crate) fn record(
         }
         run.effects(moment, cause);
         if is_handled {
-            run.state(&system.class, moment, cause)?;
+            run.state(system, moment, cause)?;
         }
     }
     let last = Peer(path.last().map_or(0, |moment| moment.peer as u32));
@@ -179,14 +178,19 @@ impl Run {
     }
 
     /// Records the fields that the event changed.
-    fn state(&mut self, class: &Class, moment: &Moment<Students>, cause: Cause) -> PyResult<()> {
+    fn state(
+        &mut self,
+        system: &Students,
+        moment: &Moment<Students>,
+        cause: Cause,
+    ) -> PyResult<()> {
         let (now, me, mut listed) = (self.now, Peer(moment.peer as u32), Ok(()));
         let peers = self.shown.len();
         let fields = |show: &mut Show<'_>| {
             show.set_peers(peers);
             listed = Python::attach(|py| {
-                let object = class.object(py, me.0, moment.after.as_ref())?;
-                show::list(class, &object, &mut Attributes::default(), show)
+                let object = system.object(py, moment.peer, moment.after.as_ref())?;
+                show::list(&system.class, &object, &mut Attributes::default(), show)
             });
         };
         let record = |mut told| self.journal.note_step(now, me, cause, &mut told);

@@ -79,7 +79,11 @@ mod _native {
     #[pymodule_export]
     use super::call::completions::Completions;
     #[pymodule_export]
-    use super::check::{request::check_script, search};
+    use super::check::{
+        built_in::{move_case, search_built_in},
+        request::check_script,
+        search,
+    };
     #[cfg(feature = "command")]
     #[pymodule_export]
     use super::command::run_command;

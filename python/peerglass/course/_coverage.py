@@ -16,6 +16,7 @@ _FAULTS = {
     "crash": "crashes",
     "early": "early timers",
     "partition": "partitions",
+    "healing-partition": "partitions that heal",
     "freeze": "pauses",
     "clock": "wrong clocks",
     "sybil": "a Sybil attack",

@@ -17,7 +17,7 @@ from peerglass._outcome import UnrestWarning
 from peerglass.course import _coverage, _statements
 from peerglass.course._build import Build, build, roles
 from peerglass.course._report import WIDTH, Report, cut_short
-from peerglass.found import Found, IncompleteSearchWarning, in_lines
+from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.protocol import LawBroken, World
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -255,7 +255,7 @@ def _report(scenario: Scenario, found: Found, covered: str) -> Report:
 
 
 def _counterexample(found: Found) -> str:
-    lines = [*str(found.broken).splitlines(), *in_lines(found.path)]
+    lines = [*str(found.broken).splitlines(), *found._lines()]
     if found.cycle is not None:
         lines.append(f"The events from {found.cycle + 1} on repeat for ever.")
     return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)

@@ -37,7 +37,6 @@ const SMALL: usize = 8;
 const CYCLES: &[(&str, usize)] = &[
     ("crates/archive/src/computed.rs", 18),
     ("crates/chat/src/roster.rs", 19),
-    ("crates/check/src/hunt.rs", 9),
     ("crates/core/src/show.rs", 11),
     ("crates/files/src/web/mod.rs", 29),
     ("crates/history/src/transactions/mod.rs", 22),

@@ -3,6 +3,8 @@
 //! A deep bug needs several unlikely steps. A run that starts after one of them has to find only
 //! the next. What counts is a pair: the state of a peer, with a message that it has in flight.
 //! A message that has outlived its sender's memory of it, for example, makes a new pair.
+//!
+//! Where nearly every state is new, a pair is what a peer sends, with what another has sent last.
 
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
@@ -23,8 +25,16 @@ const MAX_ENTRIES: usize = 256;
 const MAX_CUES: usize = 200;
 const MAX_PAIRS: usize = 1 << 20;
 
-/// The number of a peer's state, and that of a message.
-type Pair = (u32, u32);
+/// What the pairs of a corpus are.
+#[derive(Clone, Copy)]
+pub(super) enum Novelty {
+    States,
+    Messages,
+}
+
+/// The number of a peer's state or of a message, and that of a message. A pair of messages also has
+/// the number of faults so far: with fewer, a run can go further from there.
+type Pair = (u32, u32, u32);
 type Counts = HashMap<Pair, u32, Quick>;
 /// The asks and the faults that a run has had.
 type Stage = (usize, u64);
@@ -32,26 +42,37 @@ type Stage = (usize, u64);
 struct Entry {
     cues: Rc<[Cue]>,
     pair: Pair,
+    /// Grows with the number of its cues.
+    weight: u64,
 }
 
 impl Entry {
     /// Lower is better. Most pairs of long runs are rare, so those of short runs mean more.
     fn cost(&self, counts: &Counts) -> u64 {
-        u64::from(counts[&self.pair]) * (self.cues.len() as u64).pow(3)
+        u64::from(counts[&self.pair]) * self.weight
     }
 }
 
-#[derive(Default)]
 pub(super) struct Corpus {
+    novelty: Novelty,
     /// How often each pair has been seen, or chosen.
     counts: Counts,
     /// Late stages have the most states and the fewest options, and would displace the others.
     stages: BTreeMap<Stage, Vec<Entry>>,
-    /// The new pairs of the present run, each with the number of cues that lead there.
-    found: Vec<(Pair, Stage, usize)>,
+    /// The new pairs of the present run, each with its number of cues and their weight.
+    found: Vec<(Pair, Stage, usize, u64)>,
 }
 
 impl Corpus {
+    pub(super) fn new(novelty: Novelty) -> Self {
+        Self {
+            novelty,
+            counts: Counts::default(),
+            stages: BTreeMap::new(),
+            found: Vec::new(),
+        }
+    }
+
     /// Returns the cues with which the next run begins.
     pub(super) fn choose(&mut self, rng: &mut Rng) -> Rc<[Cue]> {
         if self.stages.is_empty() || rng.chance(FRESH) {
@@ -72,27 +93,44 @@ impl Corpus {
     /// Counts the pairs of `peer`, to which the latest event has happened.
     pub(super) fn see<S: System>(&mut self, runner: &Runner<'_, '_, S>, peer: u32) {
         let run = &runner.run;
-        if run.cues.len() > MAX_CUES || self.counts.len() >= MAX_PAIRS {
+        // Pairs of states multiply much faster with the length of a run.
+        let (length, exponent) = match self.novelty {
+            Novelty::States => (run.cues.len(), 3),
+            Novelty::Messages => (run.cues.len() - run.ticks, 1),
+        };
+        if length > MAX_CUES || self.counts.len() >= MAX_PAIRS {
             return;
         }
-        let own = (run.flights.iter()).filter(|it| it.from == peer);
         let mut new = None;
-        for packet in [u32::MAX].into_iter().chain(own.map(|it| it.packet)) {
-            let pair = (run.row.peers[peer as usize], packet);
+        let mut count = |pair| {
             let count = self.counts.entry(pair).or_default();
             new = new.or((*count == 0).then_some(pair));
             *count = count.saturating_add(1);
+        };
+        match (self.novelty, run.last_sent[peer as usize]) {
+            (Novelty::States, _) => {
+                let own = (run.flights.iter()).filter(|it| it.from == peer);
+                for packet in [u32::MAX].into_iter().chain(own.map(|it| it.packet)) {
+                    count((run.row.peers[peer as usize], packet, 0));
+                }
+            }
+            (Novelty::Messages, Some(sent)) if run.has_sent => {
+                let faults = run.faults.total() as u32;
+                (run.last_sent.iter().flatten()).for_each(|other| count((sent, *other, faults)));
+            }
+            (Novelty::Messages, _) => {}
         }
         if let Some(pair) = new {
             let asked = (0..runner.peers()).map(|it| runner.local(it).asked).sum();
-            self.found
-                .push((pair, (asked, run.faults.total()), run.cues.len()));
+            let stage = (asked, run.faults.total());
+            let weight = (length as u64).pow(exponent);
+            self.found.push((pair, stage, run.cues.len(), weight));
         }
     }
 
     /// Adds what the run with these `cues` has found.
     pub(super) fn keep(&mut self, cues: &[Cue], rng: &mut Rng) {
-        for (pair, stage, length) in self.found.drain(..) {
+        for (pair, stage, length, weight) in self.found.drain(..) {
             let entries = self.stages.entry(stage).or_default();
             if entries.len() >= MAX_ENTRIES {
                 let drawn = (0..CONTESTANTS).map(|_| rng.index(entries.len()));
@@ -100,7 +138,7 @@ impl Corpus {
                 entries.swap_remove(worst.unwrap_or_default());
             }
             let cues = cues[..length].into();
-            entries.push(Entry { cues, pair });
+            entries.push(Entry { cues, pair, weight });
         }
     }
 }

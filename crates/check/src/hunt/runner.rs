@@ -1,12 +1,11 @@
 //! [`Runner`]: executes cues one by one, and evaluates the invariants after each.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use peerglass_core::Rng;
 
-use super::Hunt;
+use super::options::Hunt;
 use super::settle::Stuck;
 use crate::gap::Gap;
 use crate::local::Local;
@@ -14,8 +13,8 @@ use crate::path::Trace;
 use crate::quick::Quick;
 use crate::row::{Key, Row};
 use crate::script::{Act, Cue, Origin, Partition};
-use crate::search::{Injected, Law};
-use crate::system::System;
+use crate::search::report::Injected;
+use crate::system::{Law, System};
 use crate::world::{Happening, World};
 
 /// Why a run ends early.
@@ -31,6 +30,11 @@ pub(super) enum Stop<E> {
 }
 
 impl<E> Stop<E> {
+    /// Returns whether it also ends the search.
+    pub(super) const fn is_final(&self) -> bool {
+        !matches!(self, Stop::Cut(_))
+    }
+
     pub(super) fn is_interrupt(&self, system: &impl System<Error = E>) -> bool {
         matches!(self, Stop::Failed(why) if system.is_interrupt(why))
     }
@@ -45,8 +49,6 @@ pub(super) struct Flight {
     pub(super) origin: Origin,
     /// Whether it is a packet on a link: not streamed, to oneself, or an unreachable notice.
     pub(super) can_fail: bool,
-    is_streamed: bool,
-    is_returned: bool,
 }
 
 /// The present run.
@@ -56,13 +58,23 @@ pub(super) struct Run {
     pub(super) flights: Vec<Flight>,
     /// How long each pending timer of each peer has left.
     pub(super) timers: Vec<Vec<Duration>>,
-    pub(super) partition: Option<Arc<Partition>>,
+    pub(super) partition: Option<Box<Partition>>,
+    /// The time that its timers and waits have taken.
+    pub(super) now: Duration,
     pub(super) cues: Vec<Cue>,
     /// The number of events. A cue can cause several, if a partition drops what it sends.
     pub(super) events: usize,
     pub(super) faults: Injected,
     /// Whether a handler could have had another outcome. Its reader resets it.
     pub(super) has_choice: bool,
+    /// The last message that each peer has sent.
+    pub(super) last_sent: Vec<Option<u32>>,
+    /// Whether the last cue has sent a message.
+    pub(super) has_sent: bool,
+    /// Whether the last cue was a *tick*: a timer that has set another, and sent nothing.
+    pub(super) has_ticked: bool,
+    /// The number of ticks.
+    pub(super) ticks: usize,
 }
 
 /// The sums over all runs.
@@ -75,6 +87,10 @@ pub(super) struct Totals {
     pub(super) calls: usize,
     pub(super) injected: Injected,
     pub(super) has_rested: bool,
+    pub(super) has_timers: bool,
+    pub(super) has_ticks: bool,
+    /// The most of [`Hunt::duration`] that a run has covered.
+    pub(super) lasted: Option<Duration>,
     /// The runs that were cut, by their reason.
     pub(super) cut: BTreeMap<Gap, u64>,
 }
@@ -85,10 +101,16 @@ pub(super) struct Runner<'s, 'l, S: System> {
     pub(super) options: &'s Hunt,
     pub(super) run: Run,
     pub(super) totals: Totals,
+    /// The time before which a run does not end when it settles.
+    pub(super) until: Duration,
     pub(super) at_rest: Option<Law<'l, S>>,
     always: Law<'l, S>,
     /// The states in which `always` holds.
     judged: HashSet<Key, Quick>,
+    /// The verdicts of `at_rest`.
+    judged_at_rest: HashMap<Key, Option<String>, Quick>,
+    /// Whether the invariants have a memory, so that no verdict can be used twice.
+    has_memory: bool,
     /// The state before the latest event.
     before: Row,
     trace: Option<Trace<S>>,
@@ -110,7 +132,10 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             totals: Totals::default(),
             at_rest,
             always,
+            until: Duration::ZERO,
             judged: HashSet::default(),
+            judged_at_rest: HashMap::default(),
+            has_memory: false,
             trace: None,
         }
     }
@@ -128,6 +153,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.totals.calls += old.calls();
         self.world.gaps = old.gaps;
         self.judged.clear();
+        self.judged_at_rest.clear();
     }
 
     pub(super) fn count_run(&mut self) {
@@ -165,14 +191,38 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         let flight = &self.run.flights[index];
         let later = self.run.flights[index + 1..].iter();
         let later = later.filter(|it| self.world.takes_along(flight.packet, it.packet));
-        (self.options.model.permanent_crashes || flight.is_streamed)
-            && !(flight.is_returned || self.local(flight.from).up)
-            && self.is_clear(flight, later)
+        self.world.is_orphaned(&self.run.row, flight.packet) && self.is_clear(flight, later)
     }
 
     fn is_clear<'f>(&self, flight: &Flight, mut others: impl Iterator<Item = &'f Flight>) -> bool {
         let own = self.world.queue_of(flight.packet);
         own.is_none() || others.all(|it| self.world.queue_of(it.packet) != own)
+    }
+
+    /// Begins a new run.
+    pub(super) fn begin(&mut self) -> Result<(), Stop<S::Error>> {
+        self.run = Run::new(&mut self.world);
+        self.has_memory = self.world.system.reset_invariants().map_err(Stop::Failed)?;
+        Ok(())
+    }
+
+    /// Makes a whole run with `cues`.
+    pub(super) fn repeat(
+        &mut self,
+        cues: &[Cue],
+        skipped: &mut Vec<usize>,
+    ) -> Result<(), Stop<S::Error>> {
+        self.until = self.options.duration;
+        self.follow(cues.iter().map(Some), skipped)?;
+        self.finish()
+    }
+
+    /// Ends a repeated run. One that is too long for the whole duration has still had its events.
+    pub(super) fn finish(&mut self) -> Result<(), Stop<S::Error>> {
+        match self.at_rest.is_some().then(|| self.settle()) {
+            None | Some(Err(Stop::Cut(Some(Gap::Duration)))) => Ok(()),
+            Some(ended) => ended,
+        }
     }
 
     /// Begins a new run with `cues`, and adds to `skipped` the indices of those that cannot happen.
@@ -181,7 +231,17 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         cues: impl Iterator<Item = Option<&'c Cue>>,
         skipped: &mut Vec<usize>,
     ) -> Result<(), Stop<S::Error>> {
-        self.run = Run::new(&mut self.world);
+        self.follow_with(cues, skipped, &mut |_, _, _| Ok(()))
+    }
+
+    /// Does the same, and lets `adapt` change each cue, which it gets with its index.
+    pub(super) fn follow_with<'c>(
+        &mut self,
+        cues: impl Iterator<Item = Option<&'c Cue>>,
+        skipped: &mut Vec<usize>,
+        adapt: &mut impl FnMut(&mut Self, usize, &mut Cue) -> Result<(), Stop<S::Error>>,
+    ) -> Result<(), Stop<S::Error>> {
+        self.begin()?;
         // The index that each cue has in this run.
         let mut indices = Vec::<u32>::new();
         for cue in cues {
@@ -191,10 +251,14 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             {
                 self.deliver_all(&mut Rng::new(0))?;
             }
-            let (index, mut cue) = (self.run.cues.len() as u32, cue.cloned());
+            let mut cue = cue.cloned();
             if let Some(origin) = cue.as_mut().and_then(|cue| cue.act.origin_mut()) {
                 origin.cue = *indices.get(origin.cue as usize).unwrap_or(&u32::MAX);
             }
+            if let Some(cue) = &mut cue {
+                adapt(self, indices.len(), cue)?;
+            }
+            let index = self.run.cues.len() as u32;
             if cue.map_or(Ok(false), |cue| self.perform(cue))? {
                 indices.push(index);
             } else {
@@ -225,15 +289,9 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
 
     /// Performs `cue` if it can happen, and returns whether it did.
     pub(super) fn perform(&mut self, mut cue: Cue) -> Result<bool, Stop<S::Error>> {
-        if let Act::Partition(partition) = &cue.act {
-            self.run.faults.partition += u64::from(partition.is_some());
-            self.run.partition.clone_from(partition);
-            self.run.cues.push(Cue {
-                outcome: 0,
-                salt: 0,
-                ..cue
-            });
-            return self.drop_across(0).map(|()| true);
+        (self.run.has_sent, self.run.has_ticked) = (false, false);
+        if matches!(cue.act, Act::Partition(_) | Act::Heal | Act::Wait { .. }) {
+            return self.interlude(cue.act).map(|()| true);
         }
         let Some((what, flight)) = self.happening(&mut cue) else {
             return Ok(false);
@@ -243,7 +301,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         // Before the handler, so that the script of one that fails includes it.
         self.run.cues.push(cue);
         match what {
-            Happening::Fire { timer, .. } => self.pass_time(peer, timer as usize, is_timely),
+            Happening::Fire { timer, .. } => self.fire(peer, timer as usize, is_timely),
             Happening::Crash { .. } => self.run.timers[peer].clear(),
             Happening::Deliver { copy: true, .. } => {}
             _ => _ = flight.map(|index| self.run.flights.remove(index)),
@@ -253,9 +311,29 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         if let Some(cue) = self.run.cues.last_mut() {
             (cue.outcome, cue.salt) = drawn;
         }
-        self.run.faults.count(what.surprise());
+        self.run.faults.count(what);
         self.judge()?;
         self.drop_across(old).map(|()| true)
+    }
+
+    fn interlude(&mut self, act: Act) -> Result<(), Stop<S::Error>> {
+        match &act {
+            Act::Partition(partition) => {
+                self.run.faults.count_partition(partition.is_lasting);
+                self.run.partition = Some(partition.clone());
+            }
+            Act::Wait { nanos } => {
+                let time = Duration::from_nanos(*nanos);
+                self.run.now = self.run.now.saturating_add(time);
+                (0..self.run.timers.len()).for_each(|peer| self.wait(peer, time));
+            }
+            _ => self.run.partition = None,
+        }
+        if let Some(trace) = &mut self.trace {
+            trace.interlude(act.clone());
+        }
+        self.run.cues.push(Cue::new(0, act, 0, 0));
+        self.drop_across(0)
     }
 
     /// Returns what `cue` means in the present state, and the index of its message.
@@ -297,22 +375,24 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         Some((what, None))
     }
 
-    /// Removes a timer that fires. No other peer's clock passes one of its own timers.
-    fn pass_time(&mut self, peer: usize, timer: usize, is_timely: bool) {
+    /// Removes a timer that fires, and lets its time pass.
+    fn fire(&mut self, peer: usize, timer: usize, is_timely: bool) {
         let elapsed = self.run.timers[peer].remove(timer);
-        for (other, timers) in self.run.timers.iter_mut().enumerate() {
-            let mut elapsed = elapsed;
-            if other != peer {
-                if !is_timely {
-                    continue;
-                }
-                elapsed = timers.iter().copied().fold(elapsed, Duration::min);
-                self.world.wait(&mut self.run.row, other as u32, elapsed);
-            }
-            for left in timers {
-                *left = left.saturating_sub(elapsed);
-            }
+        self.run.now = self.run.now.saturating_add(elapsed);
+        for left in &mut self.run.timers[peer] {
+            *left = left.saturating_sub(elapsed);
         }
+        for other in (0..self.run.timers.len()).filter(|it| is_timely && *it != peer) {
+            self.wait(other, elapsed);
+        }
+    }
+
+    /// Lets `time` pass at `peer`, but not beyond one of its timers.
+    fn wait(&mut self, peer: usize, time: Duration) {
+        let timers = &mut self.run.timers[peer];
+        let time = timers.iter().copied().fold(time, Duration::min);
+        timers.iter_mut().for_each(|left| *left -= time);
+        self.world.wait(&mut self.run.row, peer as u32, time);
     }
 
     /// Lets `what` happen to `peer`, and returns the outcome and the salt in their simplest form.
@@ -333,6 +413,14 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         core::mem::swap(&mut self.before, &mut run.row);
         step.take(&self.before, outcome, &mut run.row);
         run.timers[peer].extend(step.delays(outcome));
+        let (sets_timer, last_sent) = (!step.delays(outcome).is_empty(), step.sent(outcome).last());
+        if let Some(packet) = last_sent {
+            (run.last_sent[peer], run.has_sent) = (Some(*packet), true);
+        } else if sets_timer && matches!(what, Happening::Fire { .. }) {
+            (run.has_ticked, self.totals.has_ticks) = (true, true);
+            run.ticks += 1;
+        }
+        self.totals.has_timers |= sets_timer;
         let cue = run.cues.len() as u32 - 1;
         for number in step.sent(outcome) {
             let packet = self.world.packet(*number);
@@ -347,15 +435,13 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
                 to,
                 origin: Origin { cue, nth },
                 can_fail: packet.can_fail(),
-                is_streamed: packet.is_streamed,
-                is_returned: packet.is_returned,
             });
         }
         run.events += 1;
         self.totals.steps += 1;
         if let Some(trace) = &mut self.trace {
             (self.world).note(trace, [&self.before, &run.row], what, &step, outcome);
-            if let Some(detail) = trace.1.last_mut() {
+            if let Some(detail) = trace.details.last_mut() {
                 detail.salt = salt;
             }
         }
@@ -364,29 +450,36 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
 
     /// Drops the messages from the index `first` on that cross the partition.
     fn drop_across(&mut self, mut first: usize) -> Result<(), Stop<S::Error>> {
-        let Some(partition) = self.run.partition.clone() else {
-            return Ok(());
-        };
-        let crosses = |it: &Flight| match it.is_streamed {
-            // A stream also needs the way back, for its acknowledgements.
-            true => partition.cuts(it.from, it.to) || partition.cuts(it.to, it.from),
-            false => it.can_fail && partition.cuts(it.from, it.to),
-        };
-        while let Some(offset) = self.run.flights[first..].iter().position(crosses) {
+        while let Some(partition) = &self.run.partition
+            && let Some(offset) = (self.run.flights[first..].iter())
+                .position(|it| self.world.crosses(partition, it.packet))
+        {
             first += offset;
             let Flight { packet, to, .. } = self.run.flights.remove(first);
-            self.step(Happening::Lose { packet }, to as usize, (0, 0))?;
-            if let Some(detail) = self.trace.as_mut().and_then(|trace| trace.1.last_mut()) {
-                detail.is_partitioned = true;
-            }
+            self.step(Happening::Drop { packet }, to as usize, (0, 0))?;
         }
         Ok(())
     }
 
+    /// Returns how the present state violates the at-rest invariants, if it does.
+    pub(super) fn judge_at_rest(&mut self) -> Result<Option<String>, S::Error> {
+        let (Some(law), key) = (&mut self.at_rest, self.run.row.peers_key()) else {
+            return Ok(None);
+        };
+        self.totals.has_rested = true;
+        if let Some(known) = self.judged_at_rest.get(&key).filter(|_| !self.has_memory) {
+            return Ok(known.clone());
+        }
+        let says = law(&self.world.views(&self.run.row))?;
+        self.judged_at_rest.insert(key, says.clone());
+        Ok(says)
+    }
+
     fn judge(&mut self) -> Result<(), Stop<S::Error>> {
         let (row, key) = (&self.run.row, self.run.row.peers_key());
-        if self.run.events >= row.peers.len() && !self.judged.contains(&key) {
-            self.totals.states += 1;
+        let is_new = !self.judged.contains(&key);
+        if self.run.events >= row.peers.len() && (is_new || self.has_memory) {
+            self.totals.states += usize::from(is_new);
             if let Some(says) = self.world.judge(row, self.always).map_err(Stop::Failed)? {
                 return Err(Stop::Unsafe(says));
             }
@@ -403,10 +496,15 @@ impl Run {
             flights: Vec::new(),
             timers: vec![Vec::new(); world.system.peers()],
             partition: None,
+            now: Duration::ZERO,
             cues: Vec::new(),
             events: 0,
             faults: Injected::default(),
             has_choice: false,
+            last_sent: vec![None; world.system.peers()],
+            has_sent: false,
+            has_ticked: false,
+            ticks: 0,
         }
     }
 }

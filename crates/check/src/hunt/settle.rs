@@ -6,6 +6,8 @@
 //! - it repeats a state, and they have not held since, and nothing was left to chance; or
 //! - they have not held for [a long time](Streak::is_long). This covers heartbeats that are
 //!   numbered or read the clock.
+//!
+//! While they hold, a run goes on up to [`Runner::until`], unless it repeats a state.
 
 use core::time::Duration;
 use std::collections::HashMap;
@@ -23,6 +25,8 @@ const FIRINGS: u32 = 100;
 const LONGEST: u32 = 10;
 /// The timers a peer for which it must hold, before the run ends without having come to rest.
 const CONFIRMING: u32 = 3;
+/// The most timers a peer that a counterexample shows of a run without progress.
+const SHOWN: u32 = 20;
 /// The most messages in a row, and the most events. A run that needs more stays undecided.
 const MAX_MESSAGES: usize = 2000;
 const MAX_EVENTS: usize = 50_000;
@@ -35,14 +39,21 @@ pub(super) struct Stuck {
     /// The number of events that show the violation, and the first that repeats for ever.
     pub(super) events: usize,
     pub(super) cycle: Option<usize>,
+    /// The first of those that make no progress, if they repeat no state.
+    pub(super) stall: Option<usize>,
 }
 
 /// The time for which an invariant has been violated, or has held.
 #[derive(Default)]
 struct Streak {
     is_violated: bool,
-    /// The events up to its first few timers, which show what goes on.
+    /// The events before it.
+    start: usize,
+    /// The events up to its first few timers that send something, which show what goes on.
     events: usize,
+    /// The number of those timers, and whether the last timer is one of them.
+    sending: u32,
+    is_shown: bool,
     patience: Duration,
     firings: u32,
     time: Duration,
@@ -59,54 +70,52 @@ impl Streak {
 }
 
 impl<S: System> Runner<'_, '_, S> {
-    /// Lets the run settle, if there are at-rest invariants.
+    /// Lets the run settle, if there are at-rest invariants or it has to last longer.
     pub(super) fn settle(&mut self) -> Result<(), Stop<S::Error>> {
-        if self.at_rest.is_none() {
+        if self.at_rest.is_none() && self.until.is_zero() {
             return Ok(());
         }
         // The script alone must decide how the run ends.
         let (rng, mut streak) = (&mut Rng::new(0), Streak::default());
-        let (cues, end) = (self.run.cues.len(), self.run.events + MAX_EVENTS);
+        let (cues, mut end) = (self.run.cues.len(), self.run.events + MAX_EVENTS);
         self.recover(rng)?;
         if self.world.has_missed_ask(&self.run.row) {
             return Ok(());
         }
         while self.run.events < end && self.deliver_all(rng)? {
-            let views = self.world.views(&self.run.row);
-            let says = self.at_rest.as_mut().map(|law| law(&views)).transpose();
-            let says = says.map_err(Stop::Failed)?.flatten();
-            self.totals.has_rested = true;
+            let says = self.judge_at_rest().map_err(Stop::Failed)?;
             if says.is_some() != streak.is_violated {
                 streak = self.streak(says.is_some());
             }
-            if let Some(mut says) = says
-                && let Some((events, cycle)) = self.verdict(&mut streak).map_err(Stop::Failed)?
-            {
-                if streak.is_long(self.peers()) && cycle.is_none() {
-                    let seconds = streak.time.as_secs_f64();
-                    says = format!(
-                        "{says}; it is still violated after {seconds:.0} s, which `progress_within` can extend"
-                    );
+            if let Some(says) = says {
+                let stuck = self.verdict(says, cues, &mut streak);
+                if let Some(stuck) = stuck.map_err(Stop::Failed)? {
+                    return Err(Stop::Stuck(stuck));
                 }
-                return Err(Stop::Stuck(Stuck {
-                    says,
-                    cues,
-                    events,
-                    cycle,
-                }));
             }
-            let is_confirmed = !streak.is_violated && streak.firings >= CONFIRMING * self.peers();
-            let Some((left, peer, timer)) = self.next_timer().filter(|_| !is_confirmed) else {
+            let Some((left, peer, timer)) = self.next_timer() else {
                 return Ok(());
             };
+            let is_confirmed = !streak.is_violated
+                && (self.at_rest.is_none() || streak.firings >= CONFIRMING * self.peers());
+            if is_confirmed {
+                let is_over =
+                    self.until.is_zero() || self.run.now.saturating_add(left) > self.until;
+                if is_over || self.repetition(&mut streak).is_some() {
+                    return Ok(());
+                }
+                if self.run.events >= self.options.max_events {
+                    return Err(Stop::Cut(Some(Gap::Duration)));
+                }
+                end = self.run.events + MAX_EVENTS;
+            }
             streak.time = streak.time.saturating_add(left);
             streak.firings += 1;
-            let act = Act::Fire {
-                timer,
-                is_timely: true,
-                is_early: false,
-            };
-            self.perform(Cue::drawn(peer, act, rng))?;
+            self.perform(Cue::drawn(peer, Act::timely(timer, false), rng))?;
+            if self.run.has_sent && streak.firings <= SHOWN * self.peers() {
+                streak.sending += 1;
+                streak.is_shown = streak.sending <= self.peers();
+            }
         }
         Err(Stop::Cut(Some(Gap::Livelock)))
     }
@@ -116,6 +125,7 @@ impl<S: System> Runner<'_, '_, S> {
         let patience = longest.unwrap_or_default().saturating_mul(LONGEST);
         Streak {
             is_violated,
+            start: self.run.events,
             patience: patience.max(self.options.patience),
             ..Streak::default()
         }
@@ -124,13 +134,9 @@ impl<S: System> Runner<'_, '_, S> {
     /// Restarts the peers, heals the partition unless it may last, and makes the remaining asks.
     fn recover(&mut self, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
         let peers = self.peers();
-        let is_gone = |peer: &u32| !(self.local(*peer).up || self.can_start(*peer));
-        let gone = (0..peers).filter(is_gone).count();
-        let must_heal = self.run.partition.as_ref().is_some_and(|it| {
-            !it.is_lasting || 2 * (it.from.len().min(it.to.len()) + gone) >= peers as usize
-        });
-        if must_heal {
-            self.perform(Cue::drawn(0, Act::Partition(None), rng))?;
+        let partition = self.run.partition.as_ref();
+        if partition.is_some_and(|it| self.world.must_heal(&self.run.row, it)) {
+            self.perform(Cue::drawn(0, Act::Heal, rng))?;
         }
         for peer in 0..peers {
             self.perform(Cue::drawn(peer, Act::Start, rng))?;
@@ -159,29 +165,55 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(false)
     }
 
-    /// If a violation is final, returns the number of events that show it, and where they repeat.
-    fn verdict(&mut self, streak: &mut Streak) -> Result<Option<(usize, Option<usize>)>, S::Error> {
-        if streak.firings <= CONFIRMING * self.peers() {
-            streak.events = self.run.events;
+    /// Returns the violation, if it is final. `cues` came before the run began to settle.
+    fn verdict(
+        &mut self,
+        mut says: String,
+        cues: usize,
+        streak: &mut Streak,
+    ) -> Result<Option<Stuck>, S::Error> {
+        let mut events = self.run.events;
+        if streak.firings <= CONFIRMING * self.peers() || core::mem::take(&mut streak.is_shown) {
+            streak.events = events;
         }
+        let (mut cycle, mut stall) = (None, None);
+        if !self.is_at_rest()? {
+            cycle = self.repetition(streak);
+            if cycle.is_none() {
+                if !streak.is_long(self.peers()) {
+                    return Ok(None);
+                }
+                let seconds = streak.time.as_secs_f64();
+                says = format!(
+                    "{says}; it is still violated after {seconds:.0} s, which `progress_within` can extend"
+                );
+                (events, stall) = (streak.events, Some(streak.start));
+            }
+        }
+        Ok(Some(Stuck {
+            says,
+            cues,
+            events,
+            cycle,
+            stall,
+        }))
+    }
+
+    /// Returns the number of events after which the run was in its present state before, if nothing
+    /// was left to chance since.
+    fn repetition(&mut self, streak: &mut Streak) -> Option<usize> {
         if core::mem::take(&mut self.run.has_choice) {
             streak.seen.clear();
         }
-        let (events, state) = (
-            self.run.events,
-            (self.run.row.key(), self.run.timers.clone()),
-        );
-        Ok(if self.is_at_rest()? {
-            Some((events, None))
-        } else if let Some(first) = streak.seen.insert(state, events) {
-            Some((events, Some(first)))
-        } else {
-            (streak.is_long(self.peers())).then_some((streak.events, None))
-        })
+        let state = (self.run.row.key(), self.run.timers.clone());
+        streak.seen.insert(state, self.run.events)
     }
 
     /// Returns whether no timer can change anything.
     fn is_at_rest(&mut self) -> Result<bool, S::Error> {
+        if !self.world.system.has_comparable_states() {
+            return Ok(self.next_timer().is_none());
+        }
         let (row, mut next) = (&self.run.row, self.run.row.clone());
         for what in self.world.happenings(row, &[]) {
             let step = self.world.unordered_step(row, what, 0)?;

@@ -4,12 +4,11 @@
 //! shortest counterexample.
 
 use core::mem::discriminant;
-use std::sync::Arc;
 
 use super::runner::{Runner, Stop};
 use crate::gap::Gap;
 use crate::script::{Act, Cue, Partition};
-use crate::search::Injected;
+use crate::search::report::Injected;
 use crate::system::System;
 
 /// The most events, and the most handler calls, that shrinking takes.
@@ -80,12 +79,10 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
         for at in (0..self.cues.len()).rev() {
             let act = match self.cues.get(at).map(|cue| &cue.act) {
                 Some(Act::Copy(origin) | Act::Lose(origin)) => Act::Deliver(*origin),
-                Some(Act::Partition(Some(it))) if it.is_lasting => {
-                    Act::Partition(Some(Arc::new(Partition {
-                        is_lasting: false,
-                        ..Partition::clone(it)
-                    })))
-                }
+                Some(Act::Partition(it)) if it.is_lasting => Act::Partition(Box::new(Partition {
+                    is_lasting: false,
+                    ..Partition::clone(it)
+                })),
                 _ => continue,
             };
             let mut cues = self.cues.clone();
@@ -95,7 +92,7 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
         self.size() < before
     }
 
-    fn size(&self) -> (u64, usize, usize) {
+    fn size(&self) -> (u64, usize, u64) {
         size(self.faults, &self.cues)
     }
 
@@ -129,8 +126,6 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
     }
 }
 
-fn size(faults: Injected, cues: &[Cue]) -> (u64, usize, usize) {
-    let is_lasting = |cue: &&Cue| matches!(&cue.act, Act::Partition(Some(it)) if it.is_lasting);
-    let lasting = cues.iter().filter(is_lasting).count();
-    (faults.total(), cues.len(), lasting)
+fn size(faults: Injected, cues: &[Cue]) -> (u64, usize, u64) {
+    (faults.total(), cues.len(), faults.lasting)
 }

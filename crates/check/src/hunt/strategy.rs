@@ -7,19 +7,25 @@
 //! | how often an ask, timer or fault interrupts the prompt messages | with many interruptions, the run is a random walk |
 //! | how often an interruption stays at the peer of the last | a bug often needs several events at one peer |
 //! | priorities of the peers, which change a few times | one peer gets far ahead (Burckhardt et al., *PCT*, 2010) |
+//!
+//! A run that skips ticks is for bugs of timeouts, which need several partitions at just the right
+//! moments. So it is short, often cuts off a peer that has just sent something, heals soon, and
+//! ends with a partition that may last.
 
 use core::ops::Range;
 use core::time::Duration;
-use std::sync::Arc;
 
 use peerglass_core::Rng;
 
 use super::runner::{Flight, Runner};
-use crate::script::{Act, Cue, Partition};
+use crate::partition::{Partition, Partitions};
+use crate::script::{Act, Cue};
 use crate::system::{Surprise, System};
 
 /// Longer timers do not fire, or one that backs off without a bound would overflow.
 const LONGEST_TIMER: Duration = Duration::from_secs(1 << 30);
+/// The most ticks in a row that count as one event.
+const MAX_TICKS: u32 = 100;
 
 pub(super) struct Strategy {
     /// The number of events that are left.
@@ -45,10 +51,15 @@ pub(super) struct Strategy {
     /// The probability that the peer whose turn it is drops to the lowest priority.
     demoting: f64,
     is_timely: bool,
+    /// Whether a peer's timers go on firing until one sends something, and how many have so far.
+    skips_ticks: bool,
+    ticks: u32,
+    /// Whether the last event is a partition that may last.
+    ends_split: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Of(Surprise),
     Partition,
 }
@@ -83,23 +94,35 @@ fn one_of<T: Copy, const N: usize>(options: [T; N], rng: &mut Rng) -> T {
 }
 
 /// Returns one of `options`, each with the same probability.
-fn any<T>(mut options: impl Iterator<Item = T> + Clone, rng: &mut Rng) -> Option<T> {
+pub(super) fn any<T>(mut options: impl Iterator<Item = T> + Clone, rng: &mut Rng) -> Option<T> {
     let count = Some(options.clone().count()).filter(|count| *count > 0)?;
     options.nth(rng.index(count))
 }
 
+/// Returns some of the kinds of faults that the search may inject.
+pub(super) fn draw_kinds<S: System>(runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Vec<Kind> {
+    let mut kinds = Vec::from_iter(runner.options.kinds.iter().copied().map(Kind::Of));
+    let has_partitions = runner.options.partitions() != Partitions::None;
+    kinds.extend((has_partitions && runner.peers() > 1).then_some(Kind::Partition));
+    rng.shuffle(&mut kinds);
+    kinds.truncate(1 + rng.index(kinds.len().max(1)));
+    kinds
+}
+
 impl Strategy {
     /// Draws a strategy with which the present run of `runner` goes on.
-    pub(super) fn draw<S: System>(runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Self {
+    pub(super) fn draw<S: System>(
+        runner: &Runner<'_, '_, S>,
+        skips_ticks: bool,
+        rng: &mut Rng,
+    ) -> Self {
         let (options, peers) = (runner.options, runner.peers());
-        let mut kinds = Vec::from_iter(options.kinds.iter().copied().map(Kind::Of));
-        kinds.extend((options.has_partitions && peers > 1).then_some(Kind::Partition));
-        rng.shuffle(&mut kinds);
-        kinds.truncate(1 + rng.index(kinds.len().max(1)));
+        let kinds = draw_kinds(runner, rng);
         let mut priorities = Vec::from_iter(0..peers * u32::from(rng.chance(0.15)));
         rng.shuffle(&mut priorities);
         let steps = match runner.run.cues.is_empty() {
             true => peers * one_of([5, 10, 20, 60], rng),
+            false if skips_ticks => peers * one_of([1, 1, 2, 4, 8], rng),
             false => peers * one_of([2, 4, 6, 8, 16], rng),
         };
         let most = u64::from(options.max_faults);
@@ -123,11 +146,17 @@ impl Strategy {
                 one_of([1, 4, 16], rng),
                 one_of([4, 100, 100], rng),
                 one_of([2, 4, 8], rng),
-                one_of([0, 1, 2], rng),
+                one_of([0, 1, 2], rng) * if skips_ticks { 4 } else { 1 },
             ],
             priorities,
             demoting: f64::from(one_of([1, 2, 4], rng)) / f64::from(steps).min(40.0),
             is_timely: !options.is_replayable && rng.chance(0.5),
+            skips_ticks,
+            ticks: 0,
+            ends_split: skips_ticks
+                && options.partitions() == Partitions::Any
+                && peers > 2
+                && runner.at_rest.is_some(),
         }
     }
 
@@ -140,8 +169,16 @@ impl Strategy {
         let started = runner.run.cues.len() as u32;
         let (peer, act) = if started < runner.peers() {
             (started, Act::Start)
+        } else if let Some(tick) = self.next_tick(runner, rng) {
+            tick
+        } else if self.steps == 0 {
+            let can_fail = runner.run.faults.total() < u64::from(runner.options.max_faults);
+            (core::mem::take(&mut self.ends_split) && can_fail).then_some(())?;
+            let mut partition = self.partition(runner, rng);
+            partition.is_lasting = true;
+            (0, Act::Partition(partition.into()))
         } else {
-            self.steps = self.steps.checked_sub(1)?;
+            self.steps -= 1;
             let first = (rng.chance(self.interrupting)).then(|| self.interrupt(runner, rng));
             (first.flatten())
                 .or_else(|| self.prompt(runner, rng))
@@ -152,6 +189,23 @@ impl Strategy {
             cue.salt = 0;
         }
         Some(cue)
+    }
+
+    /// Returns the next timer of a peer that has just ticked.
+    fn next_tick<S: System>(
+        &mut self,
+        runner: &Runner<'_, '_, S>,
+        rng: &mut Rng,
+    ) -> Option<(u32, Act)> {
+        let run = &runner.run;
+        let ticks = core::mem::take(&mut self.ticks);
+        // With messages in flight, each further timer would be a fault.
+        if !(self.skips_ticks && run.has_ticked && run.flights.is_empty()) || ticks == MAX_TICKS {
+            return None;
+        }
+        self.ticks = ticks + 1;
+        let peer = run.cues.last()?.peer;
+        self.timer(peer..peer + 1, runner, rng)
     }
 
     fn is_held(&self, flight: &Flight) -> bool {
@@ -261,7 +315,7 @@ impl Strategy {
                 any((0..runner.peers()).filter(|it| runner.can_start(*it)), rng)?,
                 Act::Start,
             )),
-            Choice::Heal => run.partition.as_ref().map(|_| (0, Act::Partition(None))),
+            Choice::Heal => run.partition.as_ref().map(|_| (0, Act::Heal)),
             Choice::Fault if run.faults.total() < self.max_faults => {
                 let fail = |act: fn(_) -> Act, rng: &mut Rng| {
                     let at = any(arriving.clone().filter(|at| run.flights[*at].can_fail), rng)?;
@@ -272,11 +326,27 @@ impl Strategy {
                     Kind::Of(Surprise::Copied) => fail(Act::Copy, rng),
                     Kind::Of(Surprise::Crash) => Some((any(up, rng)?, Act::Crash)),
                     Kind::Of(Surprise::Early) => self.timer(peers.clone(), runner, rng),
-                    Kind::Partition => Some((0, partition(runner.peers(), rng))),
+                    Kind::Partition => {
+                        Some((0, Act::Partition(self.partition(runner, rng).into())))
+                    }
                 }
             }
             Choice::Timer | Choice::Fault => None,
         }
+    }
+
+    fn partition<S: System>(&self, runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Partition {
+        let (peers, flights) = (runner.peers(), &runner.run.flights);
+        if self.skips_ticks && rng.chance(0.6) {
+            let sender = rng.pick(flights).map(|flight| flight.from);
+            let peer = sender.unwrap_or_else(|| rng.below(u64::from(peers)) as u32);
+            return Partition::isolating(
+                peer,
+                peers,
+                runner.options.partitions() == Partitions::Any,
+            );
+        }
+        Partition::draw(peers, runner.options.partitions(), rng)
     }
 
     fn timer<S: System>(
@@ -314,25 +384,4 @@ fn deliver<S: System>(runner: &Runner<'_, '_, S>, at: usize, rng: &mut Rng) -> (
         true => (flight.to, Act::Lose(flight.origin)),
         false => (flight.to, Act::Deliver(flight.origin)),
     }
-}
-
-/// Separates up to half of the peers from the others, or from some of them.
-fn partition(peers: u32, rng: &mut Rng) -> Act {
-    let mut from = Vec::from_iter(0..peers);
-    rng.shuffle(&mut from);
-    let mut to = from.split_off(1 + rng.index(peers as usize / 2));
-    if rng.chance(0.3) {
-        to.truncate(1 + rng.index(to.len()));
-    }
-    if rng.chance(0.5) {
-        core::mem::swap(&mut from, &mut to);
-    }
-    from.sort_unstable();
-    to.sort_unstable();
-    Act::Partition(Some(Arc::new(Partition {
-        from,
-        to,
-        is_one_way: rng.chance(0.5),
-        is_lasting: rng.chance(0.5),
-    })))
 }

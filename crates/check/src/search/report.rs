@@ -1,11 +1,13 @@
 //! The results of a search.
 
 use core::fmt::{self, Debug};
+use core::time::Duration;
 
 use crate::gap::Gaps;
-use crate::path::{Detail, Moment};
+use crate::path::{Detail, Interludes, Moment, Trace};
 use crate::script::Cue;
 use crate::system::{Surprise, System};
+use crate::world::Happening;
 
 /// The result of [`explore`](super::explore).
 #[derive(Debug)]
@@ -20,12 +22,21 @@ pub struct Exploration<S: System> {
     pub details: Vec<Detail>,
     /// For a livelock, the index in the counterexample from which its events repeat for ever.
     pub cycle: Option<usize>,
+    /// For a run that makes no progress but repeats no state, the index in the counterexample from
+    /// which its events go on in the same way.
+    pub stall: Option<usize>,
     /// Whether some run came to rest.
     pub has_rested: bool,
     /// The faults that the search has injected, in all of its runs.
     pub injected: Injected,
     /// The number of random runs.
     pub runs: u64,
+    /// How much of [`Hunt::duration`](crate::hunt::Hunt::duration) a run has covered, if time
+    /// matters to the system.
+    pub lasted: Option<Duration>,
+    /// What happens between the events of the counterexample.
+    #[doc(hidden)]
+    pub interludes: Interludes,
     /// The counterexample, for [`follow`](crate::hunt::follow).
     #[doc(hidden)]
     pub script: Vec<Cue>,
@@ -48,11 +59,16 @@ pub struct Injected {
     pub early: u64,
     /// Partitions.
     pub partition: u64,
+    /// Those of the partitions that may last for ever.
+    pub lasting: u64,
 }
 
 impl Injected {
-    pub(crate) fn count(&mut self, fault: Option<Surprise>) {
-        match fault {
+    pub(crate) fn count(&mut self, what: Happening) {
+        if let Happening::Split { is_lasting, .. } = what {
+            self.count_partition(is_lasting);
+        }
+        match what.surprise() {
             Some(Surprise::Lost) => self.lost += 1,
             Some(Surprise::Copied) => self.copied += 1,
             Some(Surprise::Crash) => self.crash += 1,
@@ -61,12 +77,18 @@ impl Injected {
         }
     }
 
+    pub(crate) fn count_partition(&mut self, is_lasting: bool) {
+        self.partition += 1;
+        self.lasting += u64::from(is_lasting);
+    }
+
     pub(crate) fn add(&mut self, other: Self) {
         self.lost += other.lost;
         self.copied += other.copied;
         self.crash += other.crash;
         self.early += other.early;
         self.partition += other.partition;
+        self.lasting += other.lasting;
     }
 
     pub(crate) fn total(self) -> u64 {
@@ -89,6 +111,20 @@ pub struct Aborted<S: System> {
     pub failed: Failed<S>,
     /// The details of that run, one for each of its events.
     pub details: Vec<Detail>,
+    /// What happens between those events.
+    #[doc(hidden)]
+    pub interludes: Interludes,
+}
+
+impl<S: System> Aborted<S> {
+    pub(crate) fn after(trace: Trace<S>, why: S::Error) -> Self {
+        let path = trace.path;
+        Self {
+            failed: Failed { why, path },
+            details: trace.details,
+            interludes: trace.interludes,
+        }
+    }
 }
 
 impl<S: System<Error: Debug> + Debug> Debug for Aborted<S> {

@@ -3,6 +3,7 @@
 use super::{Happening, Step, World};
 use crate::path::{Detail, Moment, Trace, What};
 use crate::row::Row;
+use crate::script::Act;
 use crate::system::{Surprise, System};
 
 impl<S: System> World<'_, S> {
@@ -15,15 +16,29 @@ impl<S: System> World<'_, S> {
         step: &Step,
         outcome: usize,
     ) {
-        trace
-            .0
-            .push(self.moment(row, next, what, step.sent(outcome)));
-        trace.1.push(self.detail(what, outcome));
+        match self.moment(row, next, what, step.sent(outcome)) {
+            Some(moment) => {
+                trace.path.push(moment);
+                trace.details.push(self.detail(what, outcome));
+            }
+            None => trace.interlude(match self.partition(next.partition) {
+                Some(partition) => Act::Partition(partition.clone().into()),
+                None => Act::Heal,
+            }),
+        }
     }
 
-    fn moment(&self, row: &Row, next: &Row, happening: Happening, sent: &[u32]) -> Moment<S> {
+    /// Returns `None` for a change of the partition, which happens to no peer.
+    fn moment(
+        &self,
+        row: &Row,
+        next: &Row,
+        happening: Happening,
+        sent: &[u32],
+    ) -> Option<Moment<S>> {
         let local = |peer: u32| self.local(row.peers[peer as usize]);
         let (peer, what) = match happening {
+            Happening::Split { .. } | Happening::Heal => return None,
             Happening::Start { peer } => (peer as usize, What::Start),
             Happening::Crash { peer } => (peer as usize, What::Crash),
             Happening::Ask { peer } => (peer as usize, What::Ask(local(peer).asked)),
@@ -33,6 +48,7 @@ impl<S: System> World<'_, S> {
             }
             Happening::Deliver { packet, .. }
             | Happening::Lose { packet }
+            | Happening::Drop { packet }
             | Happening::CutOff { packet } => {
                 let packet = self.packet(packet);
                 let (from, message) = (packet.from, packet.message.clone());
@@ -43,18 +59,18 @@ impl<S: System> World<'_, S> {
         let sent = sent.iter().map(|number| self.packet(*number));
         let sent = sent.filter(|packet| !packet.is_returned);
         let sent = sent.map(|packet| (packet.to, packet.message.clone()));
-        Moment {
+        Some(Moment {
             peer,
             what,
             surprise: match happening {
-                Happening::CutOff { .. } => Some(Surprise::Lost),
+                Happening::CutOff { .. } | Happening::Drop { .. } => Some(Surprise::Lost),
                 other => other.surprise(),
             },
             before: before.state.clone(),
             after: after.state.clone(),
             sent: sent.collect(),
             told: after.told[before.told.len()..].to_vec(),
-        }
+        })
     }
 
     fn detail(&self, happening: Happening, outcome: usize) -> Detail {
@@ -68,7 +84,7 @@ impl<S: System> World<'_, S> {
             timer,
             is_unreachable,
             is_cut_off: matches!(happening, Happening::CutOff { .. }),
-            is_partitioned: false,
+            is_partitioned: matches!(happening, Happening::Drop { .. }),
             salt: 0,
         }
     }

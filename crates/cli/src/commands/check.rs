@@ -9,21 +9,29 @@ use std::sync::atomic::Ordering;
 use clap::{Args, value_parser};
 use peerglass_core::plain::one_line;
 use peerglass_lab::Scenario;
+use peerglass_lab::hunt::FaultKind;
+use peerglass_lab::internal::invariant_names;
 use peerglass_lab::laws::{Laws, Replay};
 use peerglass_lab::scenario::Model;
 use peerglass_lab::search::{Found, Limits, Options, Searched};
 use serde::Serialize;
+use serde_json::json;
 
-use crate::commands::hunt::{on_interrupt, write_new};
+use crate::commands::hunt::{names, on_interrupt, write_new};
+use crate::commands::python;
 use crate::commands::sim::{load, resize};
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, Units, count, name};
 
+/// What the model checker assumes.
+const CLOCKS: &str = "clocks are independent: one may be slow or stop while others run";
+
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The scenario file: its peers, workload and model. Its network and faults are ignored
-    #[arg(value_name = "SCENARIO.toml")]
+    /// The scenario file: its peers, workload and model. Its network and faults are ignored. Or
+    /// FILE.py[:NAME] with a Python scenario or protocol
+    #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
     /// Invariants to check: a comma-separated list of those of the protocol, and panic
     #[arg(long = "invariants", visible_alias = "laws")]
@@ -33,11 +41,14 @@ pub(crate) struct CheckArgs {
     /// Search for the shortest run in which a peer emits this event, instead of a violation
     #[arg(long, value_name = "EVENT", conflicts_with = "laws")]
     reach: Option<String>,
-    /// Fault budget: the maximum number of lost or duplicated messages, crashes, and timers that
-    /// fire while messages are in flight, per run
+    /// Fault budget: the maximum number of faults in a run
     #[arg(long = "max-faults", visible_alias = "surprises")]
     #[arg(value_name = "N", default_value_t = 2)]
     surprises: u32,
+    /// Kinds of faults, separated by commas: lost, copied, crash and early, which are the default,
+    /// and partition and healing-partition
+    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    kinds: Option<Vec<FaultKind>>,
     /// Maximum number of events in a run (the depth bound). Most protocols never terminate, so only
     /// short runs can be searched exhaustively
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
@@ -62,6 +73,9 @@ pub(crate) struct CheckArgs {
 
 /// Runs the command.
 pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
+    if python::is_python(&args.scenario) {
+        return in_python(args, output);
+    }
     let scenario = resize(load(&args.scenario)?, args.peers)?;
     let mut model = scenario.model();
     model.fifo |= args.fifo;
@@ -73,6 +87,10 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
         ..Limits::default()
     };
     limits.events = args.events.unwrap_or(limits.events);
+    if let Some(kinds) = &args.kinds {
+        FaultKind::select(kinds, &mut limits, &mut model)
+            .blaming_input(|| "use --kinds".to_owned())?;
+    }
     let options = Options {
         laws: args.laws.clone(),
         reach: args.reach.clone(),
@@ -80,7 +98,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     };
     let over = on_interrupt();
     let bar = output.bar("searching", Units::States, args.states as u64);
-    let searched = scenario
+    let searched = (scenario.clone().with_model(model))
         .search(&options, &mut |states| {
             bar.set(states as u64, args.states as u64);
             !over.load(Ordering::Relaxed)
@@ -91,6 +109,10 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     let case = found.map(|found| keep(args, &scenario, found, output));
     let report = Report {
         laws: args.reach.is_none().then(|| args.laws.to_string()),
+        invariants: match args.reach {
+            Some(_) => Vec::new(),
+            None => invariant_names(&scenario, &args.laws, false),
+        },
         case: case.transpose()?,
         searched: &searched,
         model,
@@ -105,6 +127,25 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
         (None, Some(_)) => Code::NotFound.into(),
         _ => ExitCode::SUCCESS,
     })
+}
+
+fn in_python(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
+    let options = json!({
+        "method": "check",
+        "json": output.json,
+        "peers": args.peers,
+        "arguments": {
+            "max_faults": args.surprises,
+            "kinds": args.kinds.as_deref().map(names),
+            "states": args.states,
+            "events": args.events,
+            "reach": args.reach,
+            "fifo": args.fifo.then_some(true),
+            "permanent_crashes": args.permanent_crashes.then_some(true),
+        },
+    });
+    let unsupported = [("--invariants", args.laws != Laws::all())];
+    python::search(&args.scenario, args.out.as_deref(), &options, &unsupported)
 }
 
 /// Writes the run as a scenario.
@@ -153,6 +194,7 @@ struct Case {
 /// What came of a search.
 struct Report<'a> {
     laws: Option<String>,
+    invariants: Vec<&'static str>,
     case: Option<Case>,
     searched: &'a Searched,
     model: Model,
@@ -163,6 +205,7 @@ impl Serialize for Report<'_> {
         #[derive(Serialize)]
         struct Flat<'a> {
             laws: Option<&'a str>,
+            invariants: &'a [&'static str],
             covered: &'a str,
             complete: bool,
             fifo: bool,
@@ -182,6 +225,7 @@ impl Serialize for Report<'_> {
         let events = found.into_iter().flat_map(|found| &found.order);
         Flat {
             laws: self.laws.as_deref(),
+            invariants: &self.invariants,
             covered: &searched.covered,
             complete: searched.is_complete,
             fifo: self.model.fifo,
@@ -209,12 +253,13 @@ impl fmt::Display for Report<'_> {
         };
         match (&searched.found, &self.laws) {
             (Some(found), _) => writeln!(f, "{found}")?,
-            (None, Some(laws)) => {
+            (None, Some(_)) => {
+                let laws = self.invariants.join(", ");
                 writeln!(f, "no violation was found{verdict}\n  invariants {laws}")?
             }
             (None, None) => writeln!(f, "the event was not reached{verdict}")?,
         }
-        writeln!(f, "  assumed    {}", self.model)?;
+        writeln!(f, "  assumed    {}\n             {CLOCKS}", self.model)?;
         writeln!(f, "  covered    {}", searched.bounds())?;
         if searched.gaps().next().is_some() {
             writeln!(

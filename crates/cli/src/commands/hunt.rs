@@ -8,23 +8,36 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
+use std::time::{Duration, Instant};
 
 use peerglass_archive::WholeFile;
 use peerglass_core::plain::one_line;
-use peerglass_lab::hunt::{Case, Drawing, Found, Hunt, HuntError, Outcome, Shrunk, Tally, Watcher};
+use peerglass_lab::hunt::{
+    Case, Drawing, FaultKind, Found, Hunt, HuntError, Outcome, Shrunk, Tally, Watcher,
+};
+use peerglass_lab::internal::invariant_names;
+use peerglass_lab::laws::Laws;
 use peerglass_lab::memory;
 use peerglass_runs::Broken;
 use serde::Serialize;
+use serde_json::json;
 
-use crate::args::HuntArgs;
+use crate::args::{DEFAULT_SEEDS, HuntArgs};
+use crate::commands::python;
 use crate::commands::sim::{in_words, load, resize};
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Bar, Output, Units, count, name};
 use crate::signals::when_interrupted;
 
+/// What a hunt of a scenario file assumes.
+const CLOCKS: &str = "clocks run at the same rate, except under a fault";
+
 /// Runs the command.
 pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
+    if python::is_python(&args.scenario) {
+        return in_python(args, output);
+    }
     let scenario = resize(load(&args.scenario)?, args.peers)?;
     let threads = args.threads.map_or_else(
         || available_parallelism().map_or(1, usize::from),
@@ -42,66 +55,109 @@ pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> 
         most: args.faults.into(),
         byzantine: args.byzantine,
     };
-    let hunt = Hunt::new(scenario, args.check.clone(), drawing)
+    let invariants = invariant_names(&scenario, &args.check, true);
+    let mut hunt = Hunt::new(scenario, args.check.clone(), drawing)
         .blaming_input(|| format!("use the scenario {}", args.scenario.display()))?;
+    if let Some(kinds) = &args.kinds {
+        hunt = hunt.with_kinds(kinds);
+    }
     let over = on_interrupt();
-    let seeds = args.seeds.0.clone();
-    let total = seeds.end - seeds.start;
-    output.say(format_args!(
-        "trying random faults with {} on {} (invariants: {})",
-        count(total, "seed"),
-        count(threads as u64, "thread"),
-        args.check
-    ));
-    let bar = output.bar("hunting", Units::Runs, total);
-    let outcome = hunt
-        .run(
-            seeds,
-            threads,
-            args.keep_going,
-            &Watch {
-                over: &over,
-                bar: &bar,
-                total,
-            },
-        )
-        .map_err(failure)?;
-    drop(bar);
+    let outcome = search(args, &hunt, threads, &over, output)?;
+    let report = Report {
+        laws: args.check.to_string(),
+        invariants,
+        tally: outcome.tally,
+        found: Vec::new(),
+        case: None,
+    };
     match outcome.found.first() {
         Some(first) => {
             let bar = output.bar("shrinking", Units::Runs, args.shrink.into());
-            let shrunk = hunt
-                .shrink(
-                    first,
-                    args.shrink as usize,
-                    &Watch {
-                        over: &over,
-                        bar: &bar,
-                        total: args.shrink.into(),
-                    },
-                )
-                .map_err(failure)?;
+            let watch = Watch {
+                over: &over,
+                deadline: None,
+                bar: &bar,
+                total: args.shrink.into(),
+            };
+            let shrunk = hunt.shrink(first, args.shrink as usize, &watch);
             drop(bar);
-            report(args, &outcome, first, &shrunk, output)
+            keep(args, report, &outcome, &shrunk.map_err(failure)?, output)
         }
-        None if outcome.interrupted => {
+        None if over.load(Ordering::Relaxed) => {
             let so_far = format!(
                 "interrupted after {}, in which no invariant was violated",
                 count(outcome.tally.seeds, "run")
             );
             Err(Failure::new(Code::Interrupted, "finish the hunt", so_far))
         }
+        None if outcome.tally.seeds == 0 => {
+            let why = "no run has ended in time: raise --seconds";
+            Err(Failure::new(Code::Failed, "finish the hunt", why))
+        }
         None => {
-            let report = Report {
-                laws: args.check.to_string(),
-                tally: outcome.tally,
-                found: Vec::new(),
-                case: None,
-            };
             output.result(&report, &report)?;
             Ok(ExitCode::SUCCESS)
         }
     }
+}
+
+fn in_python(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
+    let seeds = &args.seeds.0;
+    let options = json!({
+        "method": "hunt",
+        "json": output.json,
+        "peers": args.peers,
+        "arguments": {
+            "seed": seeds.start,
+            "runs": has_own_seeds(args).then(|| seeds.end - seeds.start),
+            "seconds": args.seconds,
+            "max_faults": args.faults,
+            "kinds": args.kinds.as_deref().map(names),
+        },
+    });
+    let unsupported = [
+        ("--byzantine", args.byzantine),
+        ("--check", args.check != Laws::all()),
+        ("--keep-going", args.keep_going),
+        ("--threads", args.threads.is_some_and(|it| it > 1)),
+    ];
+    python::search(&args.scenario, args.out.as_deref(), &options, &unsupported)
+}
+
+pub(crate) fn names(kinds: &[FaultKind]) -> Vec<&'static str> {
+    kinds.iter().map(|kind| kind.name()).collect()
+}
+
+fn has_own_seeds(args: &HuntArgs) -> bool {
+    DEFAULT_SEEDS.parse().as_ref() != Ok(&args.seeds)
+}
+
+/// Runs the seeds.
+fn search(
+    args: &HuntArgs,
+    hunt: &Hunt,
+    threads: usize,
+    over: &AtomicBool,
+    output: Output,
+) -> Result<Outcome, Failure> {
+    let mut seeds = args.seeds.0.clone();
+    let mut total = seeds.end - seeds.start;
+    let mut extent = format!("with {}", count(total, "seed"));
+    if let Some(seconds) = args.seconds.filter(|_| !has_own_seeds(args)) {
+        (seeds.end, total, extent) = (u64::MAX, 0, format!("for {seconds} s"));
+    }
+    output.say(format_args!(
+        "trying random faults {extent} on {} (invariants: {})",
+        count(threads as u64, "thread"),
+        args.check
+    ));
+    let watch = Watch {
+        over,
+        deadline: (args.seconds).map(|it| Instant::now() + Duration::from_secs(it.into())),
+        bar: &output.bar("hunting", Units::Runs, total),
+        total,
+    };
+    (hunt.run(seeds, threads, args.keep_going, &watch)).map_err(failure)
 }
 
 fn failure(error: HuntError) -> Failure {
@@ -112,9 +168,10 @@ fn failure(error: HuntError) -> Failure {
     Failure::new(code, "continue the hunt", error)
 }
 
-/// A bar, and a flag that Ctrl-C sets.
+/// A bar, a time limit, and a flag that Ctrl-C sets.
 struct Watch<'a> {
     over: &'a AtomicBool,
+    deadline: Option<Instant>,
     bar: &'a Bar,
     total: u64,
 }
@@ -125,7 +182,7 @@ impl Watcher for Watch<'_> {
     }
 
     fn is_over(&self) -> bool {
-        self.over.load(Ordering::Relaxed)
+        self.over.load(Ordering::Relaxed) || self.deadline.is_some_and(|it| Instant::now() >= it)
     }
 }
 
@@ -142,17 +199,17 @@ pub(crate) fn on_interrupt() -> Arc<AtomicBool> {
 }
 
 /// Writes the case, and says what was found.
-fn report(
+fn keep(
     args: &HuntArgs,
+    report: Report,
     outcome: &Outcome,
-    first: &Found,
     shrunk: &Shrunk,
     output: Output,
 ) -> Result<ExitCode, Failure> {
     let file = args
         .out
         .clone()
-        .unwrap_or_else(|| name_of_case(&args.scenario, first.violation.seed));
+        .unwrap_or_else(|| name_of_case(&args.scenario, shrunk.violation.seed));
     let case = Case {
         shrunk,
         scenario: &args.scenario,
@@ -196,10 +253,9 @@ fn report(
         },
     };
     let report = Report {
-        laws: args.check.to_string(),
-        tally: outcome.tally,
         found,
         case: Some(small),
+        ..report
     };
     output.result(&report, &report)?;
     Ok(Code::Broken.into())
@@ -214,6 +270,9 @@ fn original(args: &HuntArgs, found: &Found) -> String {
         .flag("--faults", args.faults.to_string());
     if args.byzantine {
         hunt = hunt.switch("--byzantine");
+    }
+    if let Some(kinds) = &args.kinds {
+        hunt = hunt.flag("--kinds", names(kinds).join(","));
     }
     if let Some(peers) = args.peers {
         hunt = hunt.flag("--peers", peers.to_string());
@@ -240,6 +299,7 @@ pub(crate) fn write_new(path: &Path, text: &str) -> io::Result<()> {
 #[derive(Serialize)]
 struct Report {
     laws: String,
+    invariants: Vec<&'static str>,
     #[serde(flatten)]
     tally: Tally,
     found: Vec<Broken>,
@@ -275,9 +335,9 @@ impl fmt::Display for Report {
         let Some(case) = &self.case else {
             return write!(
                 f,
-                "no invariant is violated in {ran}\n  invariants {}\n  note       other seeds may \
-                 still violate one",
-                self.laws
+                "no invariant is violated in {ran}\n  invariants {}\n  assumed    {CLOCKS}\n  \
+                 note       other seeds may still violate one",
+                self.invariants.join(", ")
             );
         };
         for broken in &self.found {

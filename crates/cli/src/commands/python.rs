@@ -1,5 +1,4 @@
-//! `peerglass course` and `assignment`: hand over to the Python package, in which students'
-//! protocols run.
+//! Hands `course`, `assignment` and the searches of a `.py` file over to the Python package.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -9,6 +8,7 @@ use clap::Args;
 
 use crate::failure::{Code, Failure, While};
 use crate::invocation;
+use crate::output::name;
 
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
@@ -16,6 +16,37 @@ pub(crate) struct PythonArgs {
     /// Passed to the Python package, whose --help lists them
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<OsString>,
+}
+
+/// Returns whether `scenario` is `FILE.py` or `FILE.py:NAME`.
+pub(crate) fn is_python(scenario: &Path) -> bool {
+    let name = scenario.file_name().unwrap_or_default().to_string_lossy();
+    let file = name.rsplit_once(':').map_or(&*name, |(file, _)| file);
+    Path::new(file)
+        .extension()
+        .is_some_and(|it| it.eq_ignore_ascii_case("py"))
+}
+
+/// Runs a search of a Python file. `options` are those that `peerglass._search_command` reads, and
+/// `unsupported` names each flag that needs a scenario file, with whether it is set.
+pub(crate) fn search(
+    scenario: &Path,
+    out: Option<&Path>,
+    options: &serde_json::Value,
+    unsupported: &[(&str, bool)],
+) -> Result<ExitCode, Failure> {
+    let doing = format!("search {}", name(scenario));
+    if let Some((flag, _)) = unsupported.iter().find(|(_, is_set)| *is_set) {
+        let why = format!("{flag} does not apply to a Python file: leave it out");
+        return Err(Failure::new(Code::Usage, doing, why));
+    }
+    let mut words = vec![options.to_string().into(), scenario.into()];
+    words.extend(out.map(OsString::from));
+    run(
+        &["peerglass._search_command"],
+        &PythonArgs { words },
+        &doing,
+    )
 }
 
 /// Runs a `module` of the package, with its first arguments.

@@ -157,6 +157,12 @@ fn heading(title: &str, written_for: u32, peers: Option<u32>) -> String {
 
 /// Reads the scenario in a file.
 pub(crate) fn load(file: &Path) -> Result<Scenario, Failure> {
+    if super::python::is_python(file) {
+        let why = "this command reads TOML, and only `check` and `hunt` take a Python file: call \
+                   `scenario.simulate()` in it, and run it with Python";
+        let doing = format!("use the scenario {}", name(file));
+        return Err(Failure::new(Code::Usage, doing, why));
+    }
     Scenario::load_about(file, peerglass_catalog::protocols())
         .blaming_input(|| format!("use the scenario {}", name(file)))
 }

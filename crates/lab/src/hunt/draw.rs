@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Rng};
 
+use super::kinds::FaultKind;
 use crate::files::value;
 use crate::scenario::{
     Behaviour, ContentSpec, DiskState, Fault, FaultSpec, Lie, LinkTrouble, Near, Operation,
@@ -38,9 +39,28 @@ impl Drawing {
     /// Returns a copy of `scenario` with `seed`, and with that seed's random faults appended.
     #[must_use]
     pub fn draw(self, scenario: &Scenario, seed: u64) -> Scenario {
+        self.draw_among(None, scenario, seed)
+    }
+
+    /// Does the same with only some `kinds` of faults.
+    pub(super) fn draw_among(
+        self,
+        kinds: Option<&[FaultKind]>,
+        scenario: &Scenario,
+        seed: u64,
+    ) -> Scenario {
+        let honest = match kinds {
+            None => Vec::from(HONEST),
+            Some(kinds) => kinds
+                .iter()
+                .flat_map(|kind| Draw::of(*kind))
+                .copied()
+                .collect(),
+        };
         let mut drawn = scenario.clone();
         drawn.seed = seed;
-        if scenario.peers == 0 || self.most == 0 || scenario.duration.is_zero() {
+        let has_kinds = self.byzantine || !honest.is_empty();
+        if !has_kinds || scenario.peers == 0 || self.most == 0 || scenario.duration.is_zero() {
             return drawn;
         }
         let mut rng = Rng::for_step(seed ^ DICE, Peer(0), 0);
@@ -52,7 +72,7 @@ impl Drawing {
                     own,
                     rng: &mut rng,
                 }
-                .fault(self.byzantine);
+                .fault(&honest, self.byzantine);
                 drawn.fault.push(fault);
                 if super::makes_sense(&drawn) {
                     break;
@@ -75,11 +95,32 @@ enum Draw {
     Throttle,
     Disk,
     Partition,
+    HealingPartition,
     Loss,
     Delay,
     Duplicate,
     Byzantine,
     Sybils,
+}
+
+impl Draw {
+    /// Returns the draws of a kind, unless that is Byzantine.
+    const fn of(kind: FaultKind) -> &'static [Self] {
+        match kind {
+            FaultKind::Lost => &[Self::Loss],
+            FaultKind::Copied => &[Self::Duplicate],
+            FaultKind::Crash => &[Self::Crash, Self::Restart],
+            FaultKind::Early => &[Self::Delay],
+            FaultKind::Partition => &[Self::Partition],
+            FaultKind::HealingPartition => &[Self::HealingPartition],
+            FaultKind::Freeze => &[Self::Freeze],
+            FaultKind::Slow => &[Self::Slow],
+            FaultKind::Clock => &[Self::Clock],
+            FaultKind::Throttle => &[Self::Throttle],
+            FaultKind::Disk => &[Self::Disk],
+            FaultKind::Byzantine => &[],
+        }
+    }
 }
 
 const HONEST: [Draw; 12] = [
@@ -105,7 +146,7 @@ struct Dice<'a> {
 }
 
 impl Dice<'_> {
-    fn fault(&mut self, byzantine: bool) -> FaultSpec {
+    fn fault(&mut self, honest: &[Draw], byzantine: bool) -> FaultSpec {
         // With Byzantine peers every third fault is malice, and every fourth of those is an
         // attacker that joins.
         let malice = [
@@ -114,10 +155,10 @@ impl Dice<'_> {
             Draw::Byzantine,
             Draw::Sybils,
         ];
-        let kind = if byzantine && self.rng.below(3) == 0 {
+        let kind = if honest.is_empty() || (byzantine && self.rng.below(3) == 0) {
             self.pick(&malice)
         } else {
-            self.pick(&HONEST)
+            self.pick(honest)
         };
         let what = match kind {
             Draw::Crash => PeerTrouble::Crash {
@@ -152,6 +193,12 @@ impl Dice<'_> {
             },
             Draw::Sybils => return self.sybils(),
             Draw::Partition => return self.partition(),
+            Draw::HealingPartition => {
+                let mut fault = self.partition();
+                // It begins within the first nine tenths.
+                fault.lasting = fault.lasting.or_else(|| Some(self.part(1, 9)));
+                return fault;
+            }
             Draw::Loss => return self.links(|dice| LinkTrouble::Loss(dice.share())),
             Draw::Delay => {
                 return self

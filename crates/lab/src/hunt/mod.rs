@@ -17,6 +17,7 @@
 
 mod case;
 mod draw;
+mod kinds;
 mod shrink;
 mod simpler;
 
@@ -36,13 +37,14 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::content::ContentError;
-use crate::laws::Laws;
+use crate::laws::{GENERAL, Laws};
 use crate::run::RunError;
 use crate::runner::Prepared;
 use crate::scenario::Scenario;
 
 pub use case::Case;
 pub use draw::Drawing;
+pub use kinds::{FaultKind, FaultKindError};
 pub use shrink::Shrunk;
 
 /// The reason why a hunt was aborted.
@@ -76,6 +78,8 @@ pub struct Hunt {
     scenario: Scenario,
     laws: Laws,
     drawing: Drawing,
+    /// `None` stands for all but the Byzantine ones.
+    kinds: Option<Vec<FaultKind>>,
     prepared: Arc<dyn Prepared>,
 }
 
@@ -153,14 +157,23 @@ impl Hunt {
             scenario,
             laws,
             drawing,
+            kinds: None,
             prepared,
         })
+    }
+
+    /// Injects only faults of these `kinds`, and Byzantine ones if [`Drawing::byzantine`] is set.
+    #[must_use]
+    pub fn with_kinds(mut self, kinds: &[FaultKind]) -> Self {
+        self.drawing.byzantine |= kinds.contains(&FaultKind::Byzantine);
+        self.kinds = Some(kinds.to_vec());
+        self
     }
 
     /// Returns the scenario with the random faults that `seed` generates.
     #[must_use]
     pub fn scenario(&self, seed: u64) -> Scenario {
-        self.drawing.draw(&self.scenario, seed)
+        (self.drawing).draw_among(self.kinds.as_deref(), &self.scenario, seed)
     }
 
     /// Runs `seeds` on `threads` threads. Stops at the first seed that violates an invariant,
@@ -185,9 +198,11 @@ impl Hunt {
         };
         let ended: Mutex<BTreeMap<u64, Result<Trial, HuntError>>> = Mutex::default();
         std::thread::scope(|scope| {
-            for _ in 0..threads.max(1) {
+            for _ in 1..threads {
                 scope.spawn(|| chase.work(&ended));
             }
+            // A browser has no other thread.
+            chase.work(&ended);
         });
         let limit = chase.limit.load(Ordering::Relaxed);
         let mut outcome = Outcome {
@@ -223,6 +238,15 @@ impl Hunt {
     ) -> Result<Shrunk, HuntError> {
         shrink::shrink(found, budget, &self.prepared, watcher)
     }
+}
+
+/// Returns the names of those of `laws` that a hunt of `scenario` evaluates, or else a model check.
+#[doc(hidden)]
+#[must_use]
+pub fn invariant_names(scenario: &Scenario, laws: &Laws, is_hunt: bool) -> Vec<&'static str> {
+    let general = GENERAL.iter().filter(|name| is_hunt || **name == "panic");
+    let all = scenario.about().laws().iter().chain(general).copied();
+    all.filter(|name| laws.wants(name)).collect()
 }
 
 /// What the threads of a hunt share.

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use peerglass_check::native::{Life, dice};
-use peerglass_check::path::{Detail, What};
+use peerglass_check::path::{Detail, Interludes, What};
+use peerglass_check::script::Act;
 use peerglass_check::{Event, Moment, Surprise};
 use peerglass_core::{Describe, Fields, Peer, Protocol};
 use peerglass_trace::Off;
@@ -19,13 +20,16 @@ use crate::subject::Subject;
 /// Ends the description of a loss that is part of a crash, and no fault of its own.
 pub(super) const CUT_OFF: &str = "is lost with its sender";
 
+/// Precedes the links of the partition that has dropped a message, which is no fault of its own.
+pub(super) const PARTITIONED: &str = "is lost in a partition";
+
 /// The run as an order that can be carried out, with words for readers.
 pub(super) fn written_down<S>(
     study: &Arc<Plain<S>>,
     scenario: &Scenario,
     system: &Small<S>,
     path: &[Moment<Small<S>>],
-    details: &[Detail],
+    (details, interludes): (&[Detail], &Interludes),
 ) -> Result<Vec<Turn>, PlanError>
 where
     S: Subject,
@@ -39,8 +43,14 @@ where
 {
     let seed = scenario.seed;
     let mut stage = Stage::new(Arc::clone(study), scenario.clone(), seed, Box::new(Off))?;
-    let mut order = Vec::new();
+    let (mut order, mut interludes) = (Vec::new(), interludes.iter().peekable());
+    let mut links = String::new();
     for (moment, detail) in path.iter().zip(details) {
+        while let Some((_, act)) = interludes.next_if(|(before, _)| *before == order.len()) {
+            if let Act::Partition(partition) = act {
+                links = partition.to_string();
+            }
+        }
         let (me, mut nth, mut from) = (moment.peer as u32, None, None);
         let (what, event) = match &moment.what {
             What::Start => {
@@ -76,7 +86,7 @@ where
             from,
             nth: nth.unwrap_or_default(),
             dice: event.map_or(0, thrown),
-            says: told::<S>(moment, detail, stage.is_up(me), system),
+            says: told::<S>(moment, detail, stage.is_up(me), &links, system),
         };
         let taken = stage.take(&turn);
         debug_assert_eq!(taken, Ok(()), "{turn:?}");
@@ -90,6 +100,7 @@ fn told<S: Subject>(
     moment: &Moment<Small<S>>,
     detail: &Detail,
     is_up: bool,
+    links: &str,
     system: &Small<S>,
 ) -> String
 where
@@ -120,6 +131,9 @@ where
             let (from, message) = (Peer(*from as u32), in_words(message));
             match moment.surprise {
                 _ if detail.is_cut_off => format!("{message} from {from} to {me} {CUT_OFF}"),
+                _ if detail.is_partitioned => {
+                    format!("{message} from {from} to {me} {PARTITIONED} {links}")
+                }
                 Some(Surprise::Lost) => format!("{message} from {from} to {me} is lost"),
                 _ if !is_up => format!("{message} from {from} is lost: {me} is down"),
                 Some(Surprise::Copied) => {

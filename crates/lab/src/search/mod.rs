@@ -38,7 +38,7 @@ use crate::scenario::Scenario;
 use crate::study::{Study, course};
 use crate::subject::{Command, Heard, Subject};
 
-use counterexample::{CUT_OFF, in_words, written_down};
+use counterexample::{CUT_OFF, PARTITIONED, in_words, written_down};
 pub use order::{Happens, Turn};
 pub use peerglass_check::Limits;
 pub(crate) use replay::Replay;
@@ -257,7 +257,13 @@ where
             law: broken,
             says: run.says.clone(),
             surprises: run.surprises,
-            order: written_down(&study, scenario, &system, &run.path, &explored.details)?,
+            order: written_down(
+                &study,
+                scenario,
+                &system,
+                &run.path,
+                (&explored.details, &explored.interludes),
+            )?,
         }),
         None => None,
     };
@@ -375,7 +381,7 @@ impl fmt::Display for Found {
             write!(f, "\n{number:4}  {}", turn.says)?;
             let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
             // `Turn` is released and has no field for a cut-off, so its sentence has to tell.
-            if is_fault && !turn.says.ends_with(CUT_OFF) {
+            if is_fault && !turn.says.ends_with(CUT_OFF) && !turn.says.contains(PARTITIONED) {
                 f.write_str("   (a fault)")?;
             }
         }

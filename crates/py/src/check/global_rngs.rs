@@ -37,7 +37,19 @@ impl GlobalRngs {
             }
             self.is_seeding.set(true);
         }
+        self.seeded(py, seed, call)
+    }
+
+    /// Does the same for a `call` that cannot run twice.
+    pub(super) fn seeded<T>(
+        &self,
+        py: Python<'_>,
+        seed: u64,
+        call: impl FnOnce() -> PyResult<T>,
+    ) -> PyResult<(T, bool)> {
         self.rngs.call_method1(py, intern!(py, "seed"), (seed,))?;
-        Ok((call()?, ask(intern!(py, "note_draws"))?))
+        let result = call()?;
+        let has_drawn = self.rngs.call_method0(py, intern!(py, "note_draws"))?;
+        Ok((result, has_drawn.is_truthy(py)?))
     }
 }

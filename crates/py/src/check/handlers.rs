@@ -11,7 +11,7 @@ use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use super::{Sent, Shown, Students, order, probes};
+use super::{Sent, Shown, Students, order, probes, replays};
 use crate::context::{Context, Deed, Dice, not_issued};
 use crate::data::Data;
 use crate::error::PeerglassError;
@@ -20,18 +20,42 @@ use crate::protocol::done_event;
 
 /// The arguments of a handler call.
 pub(super) struct Call<'a> {
-    peer: usize,
-    state: Option<&'a Data>,
-    now: Duration,
-    input: Input<'a>,
-    salt: u32,
+    pub(super) peer: usize,
+    pub(super) state: Option<&'a Data>,
+    pub(super) now: Duration,
+    pub(super) input: Input<'a>,
+    pub(super) salt: u32,
     /// The gaps that the call causes.
     gaps: RefCell<&'a mut Gaps>,
     /// Collects the steps of each outcome, if they are wanted. They are no part of a state.
-    steps: Option<RefCell<Vec<Vec<Step>>>>,
+    pub(super) steps: Option<RefCell<Vec<Vec<Step>>>>,
 }
 
-enum Input<'a> {
+impl<'a> Call<'a> {
+    pub(super) const fn new(
+        peer: usize,
+        state: Option<&'a Data>,
+        now: Duration,
+        input: Input<'a>,
+        gaps: &'a mut Gaps,
+    ) -> Self {
+        Self {
+            peer,
+            state,
+            now,
+            input,
+            salt: 0,
+            gaps: RefCell::new(gaps),
+            steps: None,
+        }
+    }
+
+    pub(super) fn note(&self, gap: Gap) {
+        self.gaps.borrow_mut().insert(gap);
+    }
+}
+
+pub(super) enum Input<'a> {
     Event(Event<'a, Students>),
     Unreachable(usize),
 }
@@ -42,6 +66,9 @@ pub(super) type Said = (String, Vec<(String, Data)>);
 impl Students {
     /// Returns the outcomes of a call, after testing that they depend on nothing else.
     fn call(&self, call: &Call<'_>) -> PyResult<Vec<Outcome<Self>>> {
+        if let Some(replays) = &self.replays {
+            return Ok(vec![replays.call(self, call)?]);
+        }
         let outcomes = self.outcomes(call, false)?;
         if let Some(left) = self.probes.get().checked_sub(1) {
             self.probes.set(left);
@@ -53,6 +80,14 @@ impl Students {
     /// Returns the steps of an event of a counterexample, by calling its handler again. Returns
     /// none if the call cannot be repeated, because it depends on a clock that the path lacks.
     pub(crate) fn steps(&self, moment: &Moment<Self>, detail: &Detail) -> Vec<Step> {
+        if let Some(replays) = &self.replays {
+            let mut steps = Vec::new();
+            if let Some(node) = moment.after.as_ref().and_then(replays::node_of) {
+                let place = (moment.peer, node);
+                Python::attach(|py| _ = replays.object(py, self, place, Some(&mut steps)));
+            }
+            return steps;
+        }
         let input = match &moment.what {
             What::Crash => return Vec::new(),
             What::Start => Input::Event(Event::Start),
@@ -66,13 +101,15 @@ impl Students {
         };
         let mut gaps = Gaps::new();
         let call = Call {
-            peer: moment.peer,
-            state: moment.before.as_ref(),
-            now: Duration::ZERO,
-            input,
             salt: detail.salt,
-            gaps: RefCell::new(&mut gaps),
             steps: Some(RefCell::default()),
+            ..Call::new(
+                moment.peer,
+                moment.before.as_ref(),
+                Duration::ZERO,
+                input,
+                &mut gaps,
+            )
         };
         let is_repeated =
             self.outcomes(&call, false).is_ok() && !call.gaps.borrow().contains(&Gap::Clock);
@@ -132,38 +169,63 @@ impl Students {
             rest: Rng::new(seed),
             has_thrown: false,
         };
-        let mut context = Context::new(&self.class, me, call.now, dice);
+        if reverses_sets {
+            probes::module(py)?.call_method1("reverse_sets", (&object,))?;
+        }
+        let (deeds, dice) = self.run_handler(&object, call, None, dice)?;
+        if reverses_sets {
+            probes::module(py)?.call_method1("restore_sets", (&object,))?;
+        }
+        let lacks_copy = |_: &PyErr| self.lacks_copies.set(true);
+        let state = state_of(&object, call.peer).inspect_err(lacks_copy)?;
+        // A timer never leaves its peer, so it may hold whatever a state may.
+        let copy_timer = &mut |timer: &Bound<'_, PyAny>| {
+            let data = Data::of_state(timer, "a timer").inspect_err(lacks_copy)?;
+            if !data.is_fixed() {
+                self.check_timer(&object, timer)?;
+            }
+            Ok(data)
+        };
+        let (outcome, steps) = self.outcome(py, state, call, deeds, copy_timer)?;
+        let Dice::Tried {
+            among, has_thrown, ..
+        } = dice
+        else {
+            return Ok((outcome, steps, Vec::new()));
+        };
+        (call.gaps.borrow_mut()).extend(has_thrown.then_some(Gap::Random));
+        Ok((outcome, steps, among))
+    }
+
+    /// Calls a handler of `object`, and returns what it wants done and what is left of `dice`.
+    /// `timer` replaces the value of a timer.
+    pub(super) fn run_handler(
+        &self,
+        object: &Bound<'_, PyAny>,
+        call: &Call<'_>,
+        timer: Option<&Bound<'_, PyAny>>,
+        dice: Dice,
+    ) -> PyResult<(Vec<Deed>, Dice)> {
+        let py = object.py();
+        let mut context = Context::new(&self.class, call.peer as u32, call.now, dice);
         context.is_watched = call.steps.is_some();
         if let Input::Event(Event::Ask(nth)) = call.input {
             context.ask = Some(self.asks[call.peer][nth] as u32 + 1);
         }
-        let context = Bound::new(py, context)?;
-        if reverses_sets {
-            probes::module(py)?.call_method1("reverse_sets", (&object,))?;
-        }
-        self.invoke(&object, call, &context)
-            .map_err(|why| noted(py, why, call))?;
-        if reverses_sets {
-            probes::module(py)?.call_method1("restore_sets", (&object,))?;
-        }
-        context.borrow_mut().is_over = true;
-        // No borrow may last while the state is read, because the state may hold the context.
-        let deeds = std::mem::take(&mut context.borrow_mut().deeds);
-        let (outcome, steps) = self.outcome(&object, call, deeds)?;
-        let mut context = context.borrow_mut();
-        let mut gaps = call.gaps.borrow_mut();
-        gaps.extend(context.has_read_clock.then_some(Gap::Clock));
-        (self.lacks_clock).update(|it| it || (context.has_read_clock && !self.reads_clock));
-        let among = match &mut context.dice {
-            Dice::Tried {
-                among, has_thrown, ..
-            } => {
-                gaps.extend(has_thrown.then_some(Gap::Random));
-                std::mem::take(among)
-            }
-            Dice::Thrown(_) => Vec::new(),
+        let cx = Bound::new(py, context)?;
+        let invoked = match timer {
+            Some(timer) => object.call_method1("on_timer", (timer, &cx)).map(drop),
+            None => self.invoke(object, call, &cx),
         };
-        Ok((outcome, steps, among))
+        invoked.map_err(|why| noted(py, why, call))?;
+        let mut context = cx.borrow_mut();
+        context.is_over = true;
+        if context.has_read_clock {
+            call.note(Gap::Clock);
+            self.lacks_clock.update(|it| it || !self.reads_clock);
+        }
+        let dice = std::mem::replace(&mut context.dice, Dice::Thrown(Rng::new(0)));
+        Ok((std::mem::take(&mut context.deeds), dice))
     }
 
     fn invoke(
@@ -209,16 +271,18 @@ impl Students {
         .map(drop)
     }
 
-    /// Returns the state of `object` after a call, with what the call wants done, and its steps.
-    fn outcome(
+    /// Returns the outcome of a call that has led to `state`, and its steps. `form_of_timer` turns
+    /// the value of a timer into data.
+    pub(super) fn outcome(
         &self,
-        object: &Bound<'_, PyAny>,
+        py: Python<'_>,
+        state: Data,
         call: &Call<'_>,
         deeds: Vec<Deed>,
+        form_of_timer: &mut dyn FnMut(&Bound<'_, PyAny>) -> PyResult<Data>,
     ) -> PyResult<(Outcome<Self>, Vec<Step>)> {
-        let py = object.py();
         let mut outcome = Outcome {
-            state: state_of(object, call.peer)?,
+            state,
             sent: Vec::new(),
             timers: Vec::new(),
             told: Vec::new(),
@@ -239,12 +303,7 @@ impl Students {
                     return Err(noted(py, PeerglassError::new_err(why), call));
                 }
                 Deed::Wake(delay, timer) => {
-                    // A timer never leaves its peer, so it may hold whatever a state may.
-                    let data = Data::of_state(timer.bind(py), "a timer")?;
-                    if !data.is_fixed() {
-                        self.check_timer(object, &timer)?;
-                    }
-                    outcome.timers.push((delay, data));
+                    outcome.timers.push((delay, form_of_timer(timer.bind(py))?));
                 }
                 Deed::Tell(name, fields) => outcome.told.push((name, fields)),
                 Deed::Done(ask, result) => {
@@ -313,6 +372,15 @@ impl Hasher for Portable {
     }
 }
 
+/// Returns the text of a value as reports show it, which is the same in every process.
+fn text_of(data: &Data) -> String {
+    let text = Python::attach(|py| {
+        let shown = py.import("peerglass._story")?.getattr("shown")?;
+        shown.call1((data.to_python(py)?,))?.extract::<String>()
+    });
+    text.unwrap_or_default()
+}
+
 /// A handler, and what it was given.
 fn told(input: &Input<'_>) -> String {
     let shown = |data: &Data| {
@@ -328,7 +396,7 @@ fn told(input: &Input<'_>) -> String {
         Event::Message { from, message } => {
             format!("on_message(p{from}, {}, cx)", shown(&message.data))
         }
-        Event::Timer(timer) => format!("on_timer({}, cx)", shown(timer)),
+        Event::Timer(timer) => format!("on_timer({}, cx)", shown(replays::shown_timer(timer))),
         Event::Ask(number) => format!("on_command, command {},", number + 1),
     }
 }
@@ -382,15 +450,8 @@ impl System for Students {
         salt: u32,
         gaps: &mut Gaps,
     ) -> PyResult<Vec<Outcome<Self>>> {
-        self.call(&Call {
-            peer,
-            state,
-            now,
-            input: Input::Event(event),
-            salt,
-            gaps: RefCell::new(gaps),
-            steps: None,
-        })
+        let call = Call::new(peer, state, now, Input::Event(event), gaps);
+        self.call(&Call { salt, ..call })
     }
 
     fn is_streamed(&self, message: &Sent) -> bool {
@@ -409,15 +470,13 @@ impl System for Students {
         other: usize,
         gaps: &mut Gaps,
     ) -> PyResult<Vec<Outcome<Self>>> {
-        self.call(&Call {
+        self.call(&Call::new(
             peer,
-            state: Some(state),
+            Some(state),
             now,
-            input: Input::Unreachable(other),
-            salt: 0,
-            gaps: RefCell::new(gaps),
-            steps: None,
-        })
+            Input::Unreachable(other),
+            gaps,
+        ))
     }
 
     fn check_answers(
@@ -466,9 +525,39 @@ impl System for Students {
             .set(Python::attach(|py| self.are_views_changed(py)));
         self.shown.borrow_mut().iter_mut().for_each(Shown::clear);
         self.histories.iter().for_each(|it| it.borrow_mut().clear());
+        self.replays.iter().for_each(replays::Replays::clear);
+    }
+
+    fn has_comparable_states(&self) -> bool {
+        self.replays.is_none()
+    }
+
+    fn reset_invariants(&self) -> PyResult<bool> {
+        let reset = |reset: &Py<PyAny>| Python::attach(|py| reset.call0(py).map(|_| true));
+        self.reset.as_ref().map_or(Ok(false), reset)
+    }
+
+    fn message_text(&self, message: &Sent) -> String {
+        text_of(&message.data)
+    }
+
+    fn timer_text(&self, timer: &Data) -> String {
+        text_of(replays::shown_timer(timer))
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
+        if self.replays.is_some() {
+            return Python::attach(|py| {
+                let object = self.object(py, peer, Some(state))?;
+                let names = self.class.survives(peer as u32).iter();
+                let values = names.filter_map(|it| Some((it, object.getattr(it.as_str()).ok()?)));
+                let saved = values.map(|(name, value)| {
+                    let what = format!("`{name}` of p{peer}, which survives a crash,");
+                    Ok((Data::Text(name.clone()), Data::of(&value, &what)?))
+                });
+                Ok(Some(Data::Map(saved.collect::<PyResult<_>>()?)))
+            });
+        }
         let Data::Map(attributes) = state else {
             return Ok(None);
         };

@@ -30,7 +30,8 @@ impl Students {
     /// Repeats a call with its sets reversed, and notes a gap unless it has the same `outcomes`.
     pub(super) fn repeat(&self, call: &Call<'_>, outcomes: &[Outcome<Self>]) -> PyResult<()> {
         let agrees = |reverses_sets| match self.outcomes(call, reverses_sets) {
-            Ok(again) => Ok(covers(outcomes, &again) && covers(&again, outcomes)),
+            Ok(again) => Ok(covers(outcomes, &again, self.model.fifo)
+                && covers(&again, outcomes, self.model.fifo)),
             Err(why) if is_interrupt(&why) => Err(why),
             Err(_) => Ok(false),
         };
@@ -51,7 +52,11 @@ impl Students {
 
     /// Notes a gap if a timer shares an object with the state. In a simulation the timer would see
     /// later changes of that object, and here it holds a copy.
-    pub(super) fn check_timer(&self, object: &Bound<'_, PyAny>, timer: &Py<PyAny>) -> PyResult<()> {
+    pub(super) fn check_timer(
+        &self,
+        object: &Bound<'_, PyAny>,
+        timer: &Bound<'_, PyAny>,
+    ) -> PyResult<()> {
         let both = (object.getattr("__dict__")?, timer).into_pyobject(object.py())?;
         if Data::of_state(&both, "a timer").is_err() {
             self.note(SHARED_TIMER);
@@ -61,7 +66,11 @@ impl Students {
 
     /// Notes a gap if variables outside the peers differ from the `snapshot` of `shared_state`.
     pub(super) fn check_shared(&self, snapshot: &Bound<'_, PyAny>) -> PyResult<()> {
-        let arguments = (snapshot, self.class.classes(snapshot.py()));
+        let arguments = (
+            snapshot,
+            self.class.classes(snapshot.py()),
+            self.replays.is_some(),
+        );
         let gaps = module(snapshot.py())?.call_method1("outside_inputs", arguments)?;
         self.gaps
             .borrow_mut()
@@ -114,15 +123,18 @@ pub(super) fn is_interrupt(error: &PyErr) -> bool {
     Python::attach(|py| !error.is_instance_of::<pyo3::exceptions::PyException>(py))
 }
 
-/// Returns whether each of `some` is among `all`. The network reorders packets, so the order in
-/// which they were sent does not count. That on a stream does.
-fn covers(all: &[Outcome<Students>], some: &[Outcome<Students>]) -> bool {
-    fn place((to, message): &(usize, Sent)) -> (usize, Option<&Data>) {
-        (*to, (!message.is_streamed).then_some(&message.data))
+/// Returns whether each of `some` is among `all`. The order in which messages were sent counts only
+/// on a stream or a FIFO link.
+fn covers(all: &[Outcome<Students>], some: &[Outcome<Students>], is_fifo: bool) -> bool {
+    fn place((to, message): &(usize, Sent), is_fifo: bool) -> (usize, Option<&Data>) {
+        (
+            *to,
+            (!is_fifo && !message.is_streamed).then_some(&message.data),
+        )
     }
     let sent = |outcome: &Outcome<Students>| {
         let mut sent = outcome.sent.clone();
-        sent.sort_by(|one, other| place(one).cmp(&place(other)));
+        sent.sort_by(|one, other| place(one, is_fifo).cmp(&place(other, is_fifo)));
         sent
     };
     some.iter().all(|a| {

@@ -1,22 +1,22 @@
-//! [`Request`]: which search the package asks for, and the JSON form of a script.
+//! [`Request`]: which search the package asks for.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_check::hunt::Hunt;
-use peerglass_check::script::{Act, Cue, Origin, Partition};
+use peerglass_check::hunt::{Hunt, Recorded};
+use peerglass_check::script::Cue;
 use peerglass_check::{Limits, Model, Surprise};
+use peerglass_lab::hunt::{FaultKind, FaultKindError};
 use peerglass_lab::internal::stream_threshold;
 use peerglass_lab::scenario::BandwidthSpec;
 use pyo3::prelude::*;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use crate::error::PeerglassError;
 
 /// `peerglass._search.Request`.
 #[derive(FromPyObject)]
 pub(crate) struct Request {
-    max_faults: u32,
+    pub(super) max_faults: u32,
     kinds: Vec<String>,
     fifo: bool,
     permanent_crashes: bool,
@@ -27,20 +27,36 @@ pub(crate) struct Request {
     events: Option<u32>,
     pub(super) goal: Option<Py<PyAny>>,
     /// Makes it a random search.
-    seed: Option<u64>,
+    pub(super) seed: Option<u64>,
     /// Makes it a repetition of these events.
     script: Option<String>,
+    /// The texts of their messages and timers, and of all that was sent. Without them, the events
+    /// are only repeated as they are.
+    texts: Option<(Vec<Option<String>>, Vec<String>)>,
+    /// The scenario's duration in nanoseconds, and the most events of a run that lasts so long.
+    duration: (u64, usize),
+    /// The nanoseconds and the peer of each ask.
+    ask_times: Vec<(u64, u32)>,
+    /// Whether peers are run again instead of copied. `None`: if they have to be.
+    pub(super) replays: Option<bool>,
+    /// Clears the memory of the invariants, if they have one.
+    pub(super) reset: Option<Py<PyAny>>,
     /// Gets the number of states or runs so far, and returns whether to go on.
-    pub(super) go_on: Py<PyAny>,
+    go_on: Py<PyAny>,
 }
 
 pub(super) enum Method {
     Check(Limits),
     Hunt(Hunt),
     Follow(Hunt, Vec<Cue>),
+    Recheck(Hunt, Recorded),
 }
 
 impl Request {
+    pub(super) fn goes_on(&self, py: Python<'_>, count: u64) -> PyResult<bool> {
+        self.go_on.call1(py, (count,))?.is_truthy(py)
+    }
+
     pub(super) fn model(&self) -> Model {
         let mut model = Model::default();
         (model.fifo, model.permanent_crashes) = (self.fifo, self.permanent_crashes);
@@ -70,147 +86,59 @@ impl Request {
         self.kinds.iter().any(|it| it == kind)
     }
 
+    pub(super) fn kinds(&self) -> PyResult<Vec<FaultKind>> {
+        let kinds = self.kinds.iter().map(|name| name.parse().map_err(refused));
+        kinds.collect()
+    }
+
+    /// Returns the limits of the model checker, and its model with the partitions.
+    pub(super) fn limits(&self) -> PyResult<(Limits, Model)> {
+        let mut model = self.model();
+        let mut limits = Limits {
+            surprises: self.max_faults,
+            kinds: Vec::new(),
+            states: self.states,
+            events: self.events.unwrap_or(u32::MAX),
+        };
+        FaultKind::select(&self.kinds()?, &mut limits, &mut model).map_err(refused)?;
+        Ok((limits, model))
+    }
+
     pub(super) fn method(&self, progress_within: Option<Duration>) -> PyResult<Method> {
-        let mut kinds: Vec<Surprise> = Limits::default().kinds;
-        kinds.retain(|kind| self.has(kind.name()));
+        let (limits, model) = self.limits()?;
         let mut hunt = Hunt::default();
-        hunt.model = self.model();
+        (hunt.model, hunt.has_partitions) = (model, false);
         hunt.patience = progress_within.unwrap_or(hunt.patience);
-        Ok(match (&self.script, self.seed) {
-            (Some(script), _) => Method::Follow(hunt, parse(script)?),
-            (None, Some(seed)) => {
-                (hunt.seed, hunt.max_faults) = (seed, self.max_faults);
-                (hunt.kinds, hunt.has_partitions) = (kinds, self.has("partition"));
+        (hunt.duration, hunt.max_events) = (Duration::from_nanos(self.duration.0), self.duration.1);
+        let asks = self.ask_times.iter();
+        hunt.asks = Vec::from_iter(asks.map(|(at, peer)| (Duration::from_nanos(*at), *peer)));
+        Ok(match (&self.script, &self.texts, self.seed) {
+            (Some(script), None, _) => Method::Follow(hunt, parse(script)?),
+            (Some(script), Some(texts), _) => {
+                let mut recorded = Recorded::default();
+                recorded.cues = parse(script)?;
+                (recorded.inputs, recorded.sent) = texts.clone();
+                Method::Recheck(hunt, recorded)
+            }
+            (None, _, Some(seed)) => {
+                (hunt.seed, hunt.max_faults, hunt.kinds) = (seed, self.max_faults, limits.kinds);
                 Method::Hunt(hunt)
             }
-            (None, None) => Method::Check(Limits {
-                surprises: self.max_faults,
-                kinds,
-                states: self.states,
-                events: self.events.unwrap_or(u32::MAX),
-            }),
+            (None, _, None) => Method::Check(limits),
         })
     }
 }
 
-/// A cue in a saved counterexample (docs/reference/checking.md). It is stored: only add to it.
-#[derive(Serialize, Deserialize)]
-struct Saved {
-    #[serde(flatten)]
-    what: What,
-    peer: u32,
-    outcome: u32,
-    salt: u32,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(tag = "what", rename_all = "snake_case")]
-enum What {
-    Start,
-    Ask,
-    Crash,
-    Timer {
-        timer: u32,
-        timely: bool,
-        early: bool,
-    },
-    Deliver {
-        sent_by: u32,
-        nth: u32,
-    },
-    Duplicate {
-        sent_by: u32,
-        nth: u32,
-    },
-    Lose {
-        sent_by: u32,
-        nth: u32,
-    },
-    Partition {
-        from: Vec<u32>,
-        to: Vec<u32>,
-        one_way: bool,
-        lasting: bool,
-    },
-    Heal,
-}
-
-pub(super) fn to_json(script: &[Cue]) -> String {
-    let saved = script.iter().map(|cue| Saved {
-        what: match cue.act.clone() {
-            Act::Start => What::Start,
-            Act::Ask => What::Ask,
-            Act::Crash => What::Crash,
-            Act::Fire {
-                timer,
-                is_timely: timely,
-                is_early: early,
-            } => What::Timer {
-                timer,
-                timely,
-                early,
-            },
-            Act::Deliver(Origin {
-                cue: sent_by, nth, ..
-            }) => What::Deliver { sent_by, nth },
-            Act::Copy(Origin {
-                cue: sent_by, nth, ..
-            }) => What::Duplicate { sent_by, nth },
-            Act::Lose(Origin {
-                cue: sent_by, nth, ..
-            }) => What::Lose { sent_by, nth },
-            Act::Partition(Some(it)) => What::Partition {
-                from: it.from.clone(),
-                to: it.to.clone(),
-                one_way: it.is_one_way,
-                lasting: it.is_lasting,
-            },
-            Act::Partition(None) => What::Heal,
-            other => unreachable!("{other:?} has no saved form"),
-        },
-        peer: cue.peer,
-        outcome: cue.outcome,
-        salt: cue.salt,
-    });
-    serde_json::to_string(&Vec::from_iter(saved)).expect("numbers and names are valid JSON")
+fn refused(why: FaultKindError) -> PyErr {
+    PeerglassError::new_err(why.to_string())
 }
 
 fn parse(json: &str) -> PyResult<Vec<Cue>> {
     let events: Vec<serde_json::Value> = serde_json::from_str(json)
         .map_err(|_| PeerglassError::new_err("its `events` are no list"))?;
     let cue = |(event, number): (serde_json::Value, usize)| {
-        let saved = Saved::deserialize(event)
-            .map_err(|why| PeerglassError::new_err(format!("event {number} is damaged: {why}")))?;
-        let act = match saved.what {
-            What::Start => Act::Start,
-            What::Ask => Act::Ask,
-            What::Crash => Act::Crash,
-            What::Timer {
-                timer,
-                timely: is_timely,
-                early: is_early,
-            } => Act::Fire {
-                timer,
-                is_timely,
-                is_early,
-            },
-            What::Deliver { sent_by: cue, nth } => Act::Deliver(Origin::new(cue, nth)),
-            What::Duplicate { sent_by: cue, nth } => Act::Copy(Origin::new(cue, nth)),
-            What::Lose { sent_by: cue, nth } => Act::Lose(Origin::new(cue, nth)),
-            What::Partition {
-                from,
-                to,
-                one_way,
-                lasting,
-            } => {
-                let mut partition = Partition::default();
-                (partition.from, partition.to) = (from, to);
-                (partition.is_one_way, partition.is_lasting) = (one_way, lasting);
-                Act::Partition(Some(Arc::new(partition)))
-            }
-            What::Heal => Act::Partition(None),
-        };
-        Ok(Cue::new(saved.peer, act, saved.outcome, saved.salt))
+        Cue::deserialize(event)
+            .map_err(|why| PeerglassError::new_err(format!("event {number} is damaged: {why}")))
     };
     events.into_iter().zip(0..).map(cue).collect()
 }

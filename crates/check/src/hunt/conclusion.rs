@@ -1,0 +1,75 @@
+//! The result of a random search.
+
+use super::runner::{Runner, Stop, Totals};
+use crate::gap::Gap;
+use crate::path::Trace;
+use crate::script::Cue;
+use crate::search::report::{Aborted, Broken, Exploration, Report};
+use crate::system::System;
+
+/// The search reports a gap if at least `1 / CUT_PART` of its runs are cut at a limit.
+const CUT_PART: u64 = 10;
+
+/// Reports how the search has ended. `cues` lead to the `stop`.
+pub(super) fn conclude<S: System>(
+    runner: &mut Runner<'_, '_, S>,
+    mut stop: Option<Stop<S::Error>>,
+    cues: Vec<Cue>,
+) -> Result<Exploration<S>, Aborted<S>> {
+    let system = runner.world.system;
+    if stop.take_if(|stop| stop.is_interrupt(system)).is_some() {
+        runner.world.gaps.insert(Gap::Interrupted);
+    }
+    if let Some(Stop::Cut(gap)) = stop.take_if(|it| matches!(it, Stop::Cut(_))) {
+        runner.totals.cut.extend(gap.map(|gap| (gap, 1)));
+    }
+    let Totals { cut, runs, .. } = &runner.totals;
+    if CUT_PART * cut.values().sum::<u64>() >= *runs {
+        runner.world.gaps.extend(cut.keys());
+    }
+    if stop.is_none() && (runner.totals.lasted).is_some_and(|it| it < runner.options.duration) {
+        runner.world.gaps.insert(Gap::Duration);
+    }
+    let mut trace = match &stop {
+        Some(stop) => runner.trace(&cues, stop),
+        None => Trace::default(),
+    };
+    let (says, cycle, stall) = match stop {
+        Some(Stop::Failed(why)) => return Err(Aborted::after(trace, why)),
+        Some(Stop::Unsafe(says)) => (Some(says), None, None),
+        Some(Stop::Stuck(stuck)) => {
+            trace.truncate(stuck.events);
+            (Some(stuck.says), stuck.cycle, stuck.stall)
+        }
+        Some(Stop::Cut(_)) | None => (None, None, None),
+    };
+    let (run, totals) = (&runner.run, &runner.totals);
+    let report = Report {
+        broken: says.map(|says| Broken {
+            says,
+            surprises: run.faults.total() as u32,
+            path: trace.path,
+        }),
+        states: totals.states,
+        steps: totals.steps,
+        calls: totals.calls + runner.world.calls(),
+        covered: None,
+        events: None,
+        is_complete: false,
+        is_capped: false,
+    };
+    Ok(Exploration {
+        report,
+        gaps: core::mem::take(&mut runner.world.gaps),
+        details: trace.details,
+        interludes: trace.interludes,
+        cycle,
+        stall,
+        lasted: totals.lasted,
+        has_rested: totals.has_rested,
+        injected: totals.injected,
+        runs: totals.runs,
+        script: cues,
+        skipped: Vec::new(),
+    })
+}

@@ -1,0 +1,296 @@
+//! [`recheck`]: looks for a recorded bug in a protocol that has changed since.
+//!
+//! A script names messages and timers by their places, which one more message shifts. So a run that
+//! passes shows only that the bug is not where it was. Three attempts follow each other:
+//!
+//! 1. the script as it is;
+//! 2. the script with each message and timer chosen by its text. Messages of new kinds arrive at
+//!    once, so that a new handshake completes;
+//! 3. if the protocol acts differently or draws random numbers: the same with other numbers, and
+//!    random runs with the script's faults.
+//!
+//! If places have shifted and some events cannot happen, the result has [`Gap::Misfit`].
+
+use std::collections::BTreeSet;
+
+use peerglass_core::Rng;
+
+use super::conclusion::conclude;
+use super::explorer::Explorer;
+use super::options::Hunt;
+use super::runner::{Flight, Runner, Stop};
+use super::shrink::shrink;
+use crate::gap::Gap;
+use crate::partition::Partitions;
+use crate::script::{Act, Cue, Origin};
+use crate::search::report::{Aborted, Exploration};
+use crate::system::{Law, Surprise, System};
+
+/// The events of the third attempt.
+const VARIED_STEPS: u64 = 10_000;
+/// The most new messages, and the most new timers, before one cue.
+const MAX_INSERTED: usize = 1000;
+
+/// A counterexample, with the texts of [`System::message_text`] and [`System::timer_text`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Recorded {
+    /// The events.
+    pub cues: Vec<Cue>,
+    /// The message or timer of each cue, if it has one.
+    pub inputs: Vec<Option<String>>,
+    /// All messages that were sent.
+    pub sent: Vec<String>,
+}
+
+/// Repeats `recorded`, and runs like it. Of `options`, the faults are ignored.
+/// [`Exploration::skipped`] lists the cues that cannot happen.
+///
+/// # Errors
+///
+/// Those of the system's handlers and of the invariants.
+pub fn recheck<'l, S: System>(
+    system: &S,
+    options: &Hunt,
+    recorded: &Recorded,
+    always: Law<'l, S>,
+    at_rest: Option<Law<'l, S>>,
+) -> Result<Exploration<S>, Aborted<S>> {
+    let options = with_faults_of(&recorded.cues, options.clone());
+    let mut runner = Runner::new(system, &options, always, at_rest);
+    let (mut fit, mut skipped) = (Fit::new(recorded), Vec::new());
+    let mut stop = runner.repeat(&recorded.cues, &mut skipped).err();
+    runner.count_run();
+    if stop.is_none() {
+        stop = fit.follow(&mut runner, None).err().filter(Stop::is_final);
+    }
+    let mut cues = runner.script(stop.as_ref());
+    if stop.is_none() && (fit.differs || fit.has_choice || !skipped.is_empty()) {
+        let is_misfit = fit.has_shifted && !fit.skipped.is_empty();
+        match vary(&mut runner, &mut fit) {
+            Ok(()) => runner.world.gaps.extend(is_misfit.then_some(Gap::Misfit)),
+            Err(found) => {
+                let shrunk = shrink(&mut runner, found);
+                (stop, cues) = (Some(shrunk.0), shrunk.1);
+            }
+        }
+    }
+    let mut explored = conclude(&mut runner, stop, cues)?;
+    explored.skipped = skipped;
+    Ok(explored)
+}
+
+/// Allows as many faults as `cues` have, and of the same kinds.
+fn with_faults_of(cues: &[Cue], mut options: Hunt) -> Hunt {
+    (options.max_faults, options.kinds, options.has_partitions) = (0, Vec::new(), false);
+    let mut crashed = BTreeSet::new();
+    for cue in cues {
+        let is_cut_off = |origin: &Origin| {
+            let sender = cues.get(origin.cue as usize);
+            sender.is_some_and(|sender| crashed.contains(&sender.peer))
+        };
+        match &cue.act {
+            Act::Lose(origin) if !is_cut_off(origin) => options.kinds.push(Surprise::Lost),
+            Act::Copy(_) => options.kinds.push(Surprise::Copied),
+            Act::Fire { is_early: true, .. } => options.kinds.push(Surprise::Early),
+            Act::Crash => {
+                crashed.insert(cue.peer);
+                options.kinds.push(Surprise::Crash);
+            }
+            Act::Partition(partition) => {
+                options.has_partitions |= partition.is_lasting;
+                options.model.partitions = Partitions::Healing;
+            }
+            _ => continue,
+        }
+        options.max_faults += 1;
+    }
+    options
+}
+
+/// Makes the third attempt.
+fn vary<S: System>(
+    runner: &mut Runner<'_, '_, S>,
+    fit: &mut Fit<'_>,
+) -> Result<(), Stop<S::Error>> {
+    let (mut explorer, mut rng) = (Explorer::new(0), Rng::new(0));
+    let (end, has_rested) = (runner.totals.steps + VARIED_STEPS, runner.totals.has_rested);
+    let has_choice = fit.has_choice;
+    while runner.totals.steps < end {
+        let ended = match has_choice && rng.chance(0.5) {
+            true => fit.follow(runner, Some(&mut rng)),
+            false => explorer.run(runner),
+        };
+        runner.count_run();
+        ended.or_else(|stop| if stop.is_final() { Err(stop) } else { Ok(()) })?;
+    }
+    runner.totals.has_rested = has_rested;
+    Ok(())
+}
+
+/// How a recorded run fits the present protocol.
+struct Fit<'r> {
+    recorded: &'r Recorded,
+    /// The kinds of the recorded messages.
+    kinds: BTreeSet<&'r str>,
+    skipped: Vec<usize>,
+    /// Whether a message or a timer is new, or has another text.
+    differs: bool,
+    /// Whether one is at another place.
+    has_shifted: bool,
+    has_choice: bool,
+}
+
+impl<'r> Fit<'r> {
+    fn new(recorded: &'r Recorded) -> Self {
+        Self {
+            recorded,
+            kinds: recorded.sent.iter().map(|text| kind(text)).collect(),
+            skipped: Vec::new(),
+            differs: false,
+            has_shifted: false,
+            has_choice: false,
+        }
+    }
+
+    /// Follows the recorded run by its texts. `rng` replaces some of its random numbers.
+    fn follow<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+        mut rng: Option<&mut Rng>,
+    ) -> Result<(), Stop<S::Error>> {
+        let (recorded, mut skipped) = (self.recorded, Vec::new());
+        let redrawing = rng.as_mut().map_or(0.0, |rng| rng.unit());
+        let adapt = &mut |runner: &mut Runner<'_, '_, S>, index: usize, cue: &mut Cue| {
+            if let Some(rng) = &mut rng
+                && rng.chance(redrawing)
+            {
+                *cue = Cue::drawn(cue.peer, cue.act.clone(), rng);
+            }
+            self.adapt(runner, index, cue)
+        };
+        runner.until = runner.options.duration;
+        runner.follow_with(recorded.cues.iter().map(Some), &mut skipped, adapt)?;
+        self.deliver_new(runner)?;
+        self.has_choice |= runner.run.has_choice;
+        self.skipped = skipped;
+        runner.finish()
+    }
+
+    fn adapt<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+        index: usize,
+        cue: &mut Cue,
+    ) -> Result<(), Stop<S::Error>> {
+        self.deliver_new(runner)?;
+        let Some(Some(text)) = self.recorded.inputs.get(index) else {
+            return Ok(());
+        };
+        if let Some(origin) = cue.act.origin_mut() {
+            let mut recorded = self.recorded.cues[index].act.clone();
+            let sender = recorded.origin_mut().map(|it| it.cue as usize);
+            if let Some(sender) = sender.and_then(|it| self.recorded.cues.get(it)) {
+                self.find_message(runner, [sender.peer, cue.peer], text, origin);
+            }
+        } else if cue.peer < runner.peers() {
+            self.find_timer(runner, text, cue)?;
+        }
+        Ok(())
+    }
+
+    /// Delivers the messages of kinds that the recorded run does not have.
+    fn deliver_new<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+    ) -> Result<(), Stop<S::Error>> {
+        for _ in 0..MAX_INSERTED {
+            let is_new = |(index, flight): &(usize, &Flight)| {
+                runner.can_arrive(*index) && !self.kinds.contains(kind(&text_of(runner, flight)))
+            };
+            let Some((_, flight)) = runner.run.flights.iter().enumerate().find(is_new) else {
+                break;
+            };
+            self.differs = true;
+            runner.perform(Cue::new(flight.to, Act::Deliver(flight.origin), 0, 0))?;
+        }
+        Ok(())
+    }
+
+    /// Makes `origin` that of the message on `link` that is most like `text`.
+    fn find_message<S: System>(
+        &mut self,
+        runner: &Runner<'_, '_, S>,
+        link: [u32; 2],
+        text: &str,
+        origin: &mut Origin,
+    ) {
+        let on_link = (runner.run.flights.iter()).filter(|it| [it.from, it.to] == link);
+        let texts = on_link.map(|flight| (flight.origin, text_of(runner, flight)));
+        let alike = texts.filter(|(_, own)| kind(own) == kind(text));
+        let best = alike.max_by_key(|(own_origin, own)| {
+            let common = own.bytes().zip(text.bytes()).take_while(|(a, b)| a == b);
+            let likeness = (own == text, common.count());
+            (own_origin.cue == origin.cue, likeness, own_origin == origin)
+        });
+        self.differs |= best.as_ref().is_none_or(|(_, own)| own != text);
+        if let Some((found, _)) = best {
+            self.has_shifted |= found.cue == origin.cue && found.nth > origin.nth;
+            *origin = found;
+        }
+    }
+
+    /// Makes `cue` fire the timer with this `text`, and fires those that have to precede it.
+    fn find_timer<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+        text: &str,
+        cue: &mut Cue,
+    ) -> Result<(), Stop<S::Error>> {
+        let earlier = cue.clone();
+        let Act::Fire {
+            timer, is_early, ..
+        } = &mut cue.act
+        else {
+            return Ok(());
+        };
+        for _ in 0..MAX_INSERTED {
+            let (timers, system) = (&runner.local(cue.peer).timers, runner.world.system);
+            let is_it = |index: &u32| system.timer_text(timers.get(*index as usize)) == text;
+            if let Some(found) = timers.enabled().filter(is_it).min_by_key(|it| it != timer) {
+                self.differs |= found != *timer;
+                *timer = found;
+                break;
+            }
+            self.differs = true;
+            if !(0..timers.len() as u32).any(|it| is_it(&it)) {
+                break;
+            }
+            runner.perform(earlier.clone())?;
+            match is_early {
+                true => self.deliver_new(runner)?,
+                false => _ = runner.deliver_all(&mut Rng::new(0))?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn text_of<S: System>(runner: &Runner<'_, '_, S>, flight: &Flight) -> String {
+    let message = &runner.world.packet(flight.packet).message;
+    runner.world.system.message_text(message)
+}
+
+/// Returns the start of a message's text that names its kind: up to the end of the first word, or
+/// for a dict such as `{'type': 'vote'}` of the second.
+fn kind(text: &str) -> &str {
+    let is_letter = |c: char| c.is_alphabetic() || c == '_';
+    let mut end = 0;
+    for _ in 0..=usize::from(text.starts_with('{')) {
+        let Some(start) = text[end..].find(is_letter).map(|it| end + it) else {
+            break;
+        };
+        end = (text[start..].find(|c| !is_letter(c))).map_or(text.len(), |it| start + it);
+    }
+    &text[..end]
+}

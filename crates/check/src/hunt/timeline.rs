@@ -1,0 +1,153 @@
+//! Runs that last as long as the scenario, with time passing equally at all peers.
+//!
+//! The other runs have a few dozen events. They miss what takes long: a sequence number that wraps,
+//! a lease that expires, a sender that gives up during a long partition. Here asks come at their
+//! times, timers fire on time, messages arrive at once, and faults have a time and a length.
+
+use core::time::Duration;
+
+use peerglass_core::Rng;
+
+use super::runner::{Runner, Stop};
+use super::strategy::{Kind, any, draw_kinds};
+use crate::gap::Gap;
+use crate::partition::Partition;
+use crate::script::{Act, Cue};
+use crate::system::{Surprise, System};
+
+/// The short runs take this many times as many events as those of the whole duration.
+const SHORT_PART: u64 = 8;
+
+/// Fits the runs of the whole duration in between the others. The first has no faults.
+pub(super) struct Timelines {
+    rng: Rng,
+    steps: u64,
+}
+
+impl Timelines {
+    pub(super) fn new(seed: u64) -> Self {
+        let rng = Rng::new(!seed);
+        Self { rng, steps: 0 }
+    }
+
+    pub(super) fn run_if_due<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+    ) -> Result<(), Stop<S::Error>> {
+        let (options, before) = (runner.options, runner.totals.steps);
+        let does_time_matter = runner.totals.has_timers || runner.world.system.reads_clock();
+        if options.duration.is_zero() || !does_time_matter || before < self.steps * (SHORT_PART + 1)
+        {
+            return Ok(());
+        }
+        let ended = runner.run_timeline(self.steps > 0 && options.max_faults > 0, &mut self.rng);
+        self.steps += runner.totals.steps - before;
+        runner.totals.injected.add(runner.run.faults);
+        let lasted = match ended {
+            Ok(()) if !runner.world.has_missed_ask(&runner.run.row) => options.duration,
+            _ => runner.run.now.min(options.duration),
+        };
+        runner.totals.lasted = runner.totals.lasted.max(Some(lasted));
+        ended.or_else(|stop| if stop.is_final() { Err(stop) } else { Ok(()) })
+    }
+}
+
+enum Planned {
+    Event(u32, Act),
+    /// A fault of the next message.
+    Message(Surprise),
+}
+
+impl<S: System> Runner<'_, '_, S> {
+    /// Makes a run of the whole duration.
+    fn run_timeline(&mut self, has_faults: bool, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
+        self.until = self.options.duration;
+        self.begin()?;
+        for peer in 0..self.peers() {
+            self.perform(Cue::drawn(peer, Act::Start, rng))?;
+        }
+        let asks = self.options.asks.iter().filter(|ask| ask.0 <= self.until);
+        let mut plan = Vec::from_iter(asks.map(|ask| (ask.0, Planned::Event(ask.1, Act::Ask))));
+        if has_faults {
+            plan.extend(self.draw_faults(rng));
+        }
+        plan.sort_by_key(|(at, _)| *at);
+        let mut pending = Vec::new();
+        for (at, planned) in plan {
+            self.advance(at, &mut pending, rng)?;
+            match planned {
+                Planned::Event(peer, act) => _ = self.perform(Cue::drawn(peer, act, rng))?,
+                Planned::Message(fault) => pending.push(fault),
+            }
+        }
+        if !pending.is_empty() {
+            self.advance(self.until, &mut pending, rng)?;
+        }
+        self.settle()
+    }
+
+    fn draw_faults(&self, rng: &mut Rng) -> Vec<(Duration, Planned)> {
+        let (kinds, mut plan) = (draw_kinds(self, rng), Vec::new());
+        for _ in 0..=rng.below(u64::from(self.options.max_faults)) {
+            // Much happens right after an ask, and little at most other times.
+            let ask = rng.pick(&self.options.asks).filter(|_| rng.chance(0.5));
+            let at = match ask {
+                Some((at, _)) => at.saturating_sub(Duration::from_nanos(1)).min(self.until),
+                None => self.until.mul_f64(rng.unit()),
+            };
+            let part = rng.unit() / f64::from(1 << (2 * rng.below(4)));
+            let end = at + (self.until - at).mul_f64(part);
+            match rng.pick(&kinds) {
+                Some(Kind::Of(Surprise::Crash)) => {
+                    let peer = rng.below(u64::from(self.peers())) as u32;
+                    plan.push((at, Planned::Event(peer, Act::Crash)));
+                    plan.push((end, Planned::Event(peer, Act::Start)));
+                }
+                Some(Kind::Of(fault)) => plan.push((at, Planned::Message(*fault))),
+                Some(Kind::Partition) => {
+                    let partition = Partition::draw(self.peers(), self.options.partitions(), rng);
+                    plan.extend(
+                        (!partition.is_lasting).then_some((end, Planned::Event(0, Act::Heal))),
+                    );
+                    plan.push((at, Planned::Event(0, Act::Partition(partition.into()))));
+                }
+                None => {}
+            }
+        }
+        plan
+    }
+
+    /// Lets all that is due by the time `at` happen. The next messages get the `pending` faults.
+    fn advance(
+        &mut self,
+        at: Duration,
+        pending: &mut Vec<Surprise>,
+        rng: &mut Rng,
+    ) -> Result<(), Stop<S::Error>> {
+        while self.run.events < self.options.max_events {
+            let due = (self.next_timer()).filter(|it| self.run.now.saturating_add(it.0) <= at);
+            let fire = |(_, peer, timer), is_early| (peer, Act::timely(timer, is_early));
+            let arriving = (0..self.run.flights.len()).filter(|it| self.can_arrive(*it));
+            let (peer, act) = match (any(arriving, rng).map(|it| self.run.flights[it]), due) {
+                (Some(flight), _) => match (pending.pop_if(|_| flight.can_fail), due) {
+                    (Some(Surprise::Lost), _) => (flight.to, Act::Lose(flight.origin)),
+                    (Some(Surprise::Copied), _) => (flight.to, Act::Copy(flight.origin)),
+                    (Some(Surprise::Early), Some(due)) => fire(due, true),
+                    _ => (flight.to, Act::Deliver(flight.origin)),
+                },
+                (None, Some(due)) => fire(due, false),
+                (None, None) => return self.wait_until(at),
+            };
+            self.perform(Cue::drawn(peer, act, rng))?;
+        }
+        Err(Stop::Cut(Some(Gap::Duration)))
+    }
+
+    fn wait_until(&mut self, at: Duration) -> Result<(), Stop<S::Error>> {
+        let nanos = u64::try_from(at.saturating_sub(self.run.now).as_nanos()).unwrap_or(u64::MAX);
+        if nanos > 0 {
+            self.perform(Cue::new(0, Act::Wait { nanos }, 0, 0))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,48 @@
+//! Partitions in the exhaustive search. A row names the present one by its number, from 1.
+//!
+//! A partition is one fault. As in a random run, it drops the messages that cross it before
+//! anything else happens, and it can heal after any other event.
+
+use super::{Happening, World};
+use crate::partition::Partition;
+use crate::row::Row;
+use crate::system::System;
+
+impl<S: System> World<'_, S> {
+    pub(super) fn partition(&self, number: u32) -> Option<&Partition> {
+        self.partitions.get(number.checked_sub(1)? as usize)
+    }
+
+    /// Returns whether `partition` drops `packet`.
+    pub(crate) fn crosses(&self, partition: &Partition, packet: u32) -> bool {
+        let packet = self.packet(packet);
+        !packet.is_returned
+            && partition.cuts(packet.from as u32, packet.to as u32, packet.is_streamed)
+    }
+
+    /// Returns the packets that the partition of `row` has yet to drop.
+    pub(super) fn doomed<'r>(&'r self, row: &'r Row) -> impl Iterator<Item = u32> + 'r {
+        let crossing = move |partition| {
+            let packets = row.packets.iter().copied();
+            packets.filter(move |packet| self.crosses(partition, *packet))
+        };
+        self.partition(row.partition).into_iter().flat_map(crossing)
+    }
+
+    /// Returns whether `partition` has to heal before a run in this state can end.
+    pub(crate) fn must_heal(&self, row: &Row, partition: &Partition) -> bool {
+        let is_gone = |number: &&u32| self.model.permanent_crashes && !self.local(**number).up;
+        partition.must_heal(row.peers.len(), row.peers.iter().filter(is_gone).count())
+    }
+
+    /// Returns the partitions that can replace that of `row`.
+    pub(crate) fn splits(&self, row: &Row) -> impl Iterator<Item = Happening> {
+        let (present, can_split) = (row.partition, self.doomed(row).next().is_none());
+        let all = (1..).zip(&self.partitions).take_while(move |_| can_split);
+        all.filter(move |(number, _)| *number != present)
+            .map(|(number, partition)| Happening::Split {
+                number,
+                is_lasting: partition.is_lasting,
+            })
+    }
+}

@@ -1,0 +1,115 @@
+//! [`FaultKind`]: the names by which every search selects its faults.
+
+use std::fmt;
+use std::str::FromStr;
+
+use peerglass_check::{Limits, Model, Partitions, Surprise};
+use thiserror::Error;
+
+/// A kind of fault that a search may inject. The model checker has those up to
+/// [`FaultKind::HealingPartition`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FaultKind {
+    /// Messages are lost.
+    Lost,
+    /// Messages are duplicated.
+    Copied,
+    /// Peers crash, and may restart.
+    Crash,
+    /// Timers fire while messages are in flight. A simulation delays the messages.
+    Early,
+    /// A partition, which may last for ever.
+    Partition,
+    /// A partition that heals.
+    HealingPartition,
+    /// Peers pause.
+    Freeze,
+    /// Peers take time for each event.
+    Slow,
+    /// Clocks are skewed, or drift.
+    Clock,
+    /// Links have less bandwidth.
+    Throttle,
+    /// Disks are full, broken or corrupt.
+    Disk,
+    /// Peers turn Byzantine, and attackers join.
+    Byzantine,
+}
+
+/// Each kind with its name.
+const NAMES: [(FaultKind, &str); 12] = [
+    (FaultKind::Lost, Surprise::Lost.name()),
+    (FaultKind::Copied, Surprise::Copied.name()),
+    (FaultKind::Crash, Surprise::Crash.name()),
+    (FaultKind::Early, Surprise::Early.name()),
+    (FaultKind::Partition, "partition"),
+    (FaultKind::HealingPartition, "healing-partition"),
+    (FaultKind::Freeze, "freeze"),
+    (FaultKind::Slow, "slow"),
+    (FaultKind::Clock, "clock"),
+    (FaultKind::Throttle, "throttle"),
+    (FaultKind::Disk, "disk"),
+    (FaultKind::Byzantine, "byzantine"),
+];
+
+/// The reason why a search cannot use a kind of fault.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum FaultKindError {
+    /// No kind has this name.
+    #[error("unknown fault kind `{0}`: choose from {all}", all = NAMES.map(|it| it.1).join(", "))]
+    Unknown(String),
+    /// The model checker does not have this kind.
+    #[error(
+        "only a hunt of a built-in protocol injects `{0}`: leave it out, or simulate that fault"
+    )]
+    OnlySimulated(FaultKind),
+}
+
+impl FaultKind {
+    /// Makes `kinds` the faults of the model checker.
+    ///
+    /// # Errors
+    /// Fails for a kind that only simulations have.
+    pub fn select(
+        kinds: &[Self],
+        limits: &mut Limits,
+        model: &mut Model,
+    ) -> Result<(), FaultKindError> {
+        model.partitions = Partitions::None;
+        for kind in kinds {
+            let partitions = match kind {
+                Self::Lost | Self::Copied | Self::Crash | Self::Early => Partitions::None,
+                Self::HealingPartition => Partitions::Healing,
+                Self::Partition => Partitions::Any,
+                _ => return Err(FaultKindError::OnlySimulated(*kind)),
+            };
+            model.partitions = model.partitions.max(partitions);
+        }
+        limits.kinds = Limits::default().kinds;
+        (limits.kinds).retain(|fault| kinds.iter().any(|kind| kind.name() == fault.name()));
+        Ok(())
+    }
+
+    /// Returns its name, such as `healing-partition`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        NAMES[self as usize].1
+    }
+}
+
+impl FromStr for FaultKind {
+    type Err = FaultKindError;
+
+    fn from_str(name: &str) -> Result<Self, FaultKindError> {
+        let known = NAMES.iter().find(|it| it.1 == name.trim());
+        (known.map(|it| it.0)).ok_or_else(|| FaultKindError::Unknown(name.to_owned()))
+    }
+}
+
+impl fmt::Display for FaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}

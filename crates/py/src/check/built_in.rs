@@ -1,0 +1,166 @@
+//! `Scenario.check` and `hunt` for built-in protocols. They run the searches of the commands.
+
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+
+use peerglass_lab::Scenario;
+use peerglass_lab::hunt::{Drawing, Hunt, Watcher};
+use peerglass_lab::internal::invariant_names;
+use peerglass_lab::laws::Laws;
+use peerglass_lab::search::Options;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use super::request::Request;
+use crate::error::raise;
+use crate::interrupt;
+use crate::simulate::read;
+
+/// The most runs that shrinking takes, as in `peerglass hunt`.
+const SHRINKING_RUNS: usize = 500;
+
+/// Searches a scenario, and returns what `peerglass._search` makes a `Found` of. `reach` names the
+/// event that a model check looks for.
+#[pyfunction]
+pub(crate) fn search_built_in(
+    py: Python<'_>,
+    text: String,
+    file: PathBuf,
+    request: Request,
+    reach: Option<String>,
+) -> PyResult<Bound<'_, PyDict>> {
+    let (scenario, answer) = (read(text, &file, None)?.0, PyDict::new(py));
+    let names = invariant_names(&scenario, &Laws::all(), request.seed.is_some());
+    answer.set_item("invariants", names)?;
+    let scenario = scenario.with_model(request.model());
+    answer.set_item("assumed", scenario.model().to_string())?;
+    let case = match request.seed {
+        Some(seed) => hunt(scenario, &request, seed, &answer)?,
+        None => check(scenario, &request, reach, &answer)?,
+    };
+    let text = case.map(|case| case.to_toml()).transpose();
+    answer.set_item("case", text.map_err(|why| raise("write the case", &why))?)?;
+    Ok(answer)
+}
+
+/// Returns the text of a case, whose paths are relative to the file `from`, for the file `to`.
+#[pyfunction]
+pub(crate) fn move_case(text: String, from: PathBuf, to: PathBuf) -> PyResult<String> {
+    let moved = read(text, &from, None)?.0.moved_to(&to);
+    moved.to_toml().map_err(|why| raise("write the case", &why))
+}
+
+fn check(
+    scenario: Scenario,
+    request: &Request,
+    reach: Option<String>,
+    answer: &Bound<'_, PyDict>,
+) -> PyResult<Option<Scenario>> {
+    let (limits, model) = request.limits()?;
+    let laws = Laws::all();
+    let options = Options {
+        laws,
+        reach,
+        limits,
+    };
+    let (split, watch) = (
+        scenario.clone().with_model(model),
+        Watch::new(Some(request)),
+    );
+    let go_on = |states| {
+        watch.ran(states as u64);
+        !watch.is_over()
+    };
+    let searched = answer
+        .py()
+        .detach(|| split.search(&options, &mut { go_on }));
+    watch.finish()?;
+    let searched = searched.map_err(|why| raise("check the scenario", &why))?;
+    answer.set_item("states", searched.states)?;
+    answer.set_item("complete", searched.is_complete)?;
+    answer.set_item("bounds", searched.bounds())?;
+    answer.set_item("gaps", Vec::from_iter(searched.gaps()))?;
+    let Some(found) = searched.found else {
+        return Ok(None);
+    };
+    answer.set_item("says", &found.says)?;
+    answer.set_item("reached", found.law.is_none())?;
+    answer.set_item("story", found.to_string())?;
+    Ok(Some(scenario.in_order(&found)))
+}
+
+fn hunt(
+    scenario: Scenario,
+    request: &Request,
+    seed: u64,
+    answer: &Bound<'_, PyDict>,
+) -> PyResult<Option<Scenario>> {
+    let py = answer.py();
+    let drawing = Drawing {
+        most: request.max_faults as usize,
+        byzantine: false,
+    };
+    let hunt = Hunt::new(scenario, Laws::all(), drawing);
+    let hunt = hunt.map_err(|why| raise("use the scenario", &why))?;
+    let (hunt, watch) = (
+        hunt.with_kinds(&request.kinds()?),
+        Watch::new(Some(request)),
+    );
+    let outcome = py.detach(|| hunt.run(seed..u64::MAX, 1, false, &watch));
+    watch.finish()?;
+    let outcome = outcome.map_err(|why| raise("continue the hunt", &why))?;
+    answer.set_item("runs", outcome.tally.seeds)?;
+    let Some(found) = outcome.found.first() else {
+        return Ok(None);
+    };
+    let watch = Watch::new(None);
+    let shrunk = py.detach(|| hunt.shrink(found, SHRINKING_RUNS, &watch));
+    watch.finish()?;
+    let shrunk = shrunk.map_err(|why| raise("shrink the case", &why))?;
+    answer.set_item("says", shrunk.violation.to_string())?;
+    Ok(Some(shrunk.scenario))
+}
+
+/// Stops a search at the limits of a request, or at an exception such as that of Ctrl-C.
+struct Watch<'r> {
+    request: Option<&'r Request>,
+    end: Mutex<Option<PyResult<()>>>,
+}
+
+impl<'r> Watch<'r> {
+    const fn new(request: Option<&'r Request>) -> Self {
+        let end = Mutex::new(None);
+        Self { request, end }
+    }
+
+    fn stop(&self, why: PyResult<()>) {
+        let mut end = self.end.lock().unwrap_or_else(PoisonError::into_inner);
+        end.get_or_insert(why);
+    }
+
+    fn finish(self) -> PyResult<()> {
+        let end = self
+            .end
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
+        end.unwrap_or(Ok(()))
+    }
+}
+
+impl Watcher for Watch<'_> {
+    fn ran(&self, count: u64) {
+        let go_on = |request: &Request| Python::attach(|py| request.goes_on(py, count));
+        match self.request.map(go_on) {
+            None | Some(Ok(true)) => {}
+            Some(ended) => self.stop(ended.map(drop)),
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        if interrupt::is_interrupted() {
+            let unknown = pyo3::exceptions::PyKeyboardInterrupt::new_err(());
+            self.stop(Err(interrupt::or(unknown)));
+        }
+        self.end.lock().is_ok_and(|end| end.is_some())
+    }
+}

@@ -1,0 +1,306 @@
+//! Peers whose state cannot be copied, such as a library's object with a lock or a callback.
+//!
+//! The state of such a peer is the number of a node in a tree of handler calls. Each peer has one
+//! living object, which stands at some node. To reach another, it makes the calls that lead there,
+//! if need be as a new object from the root. Every repeated call must do what it did before.
+//!
+//! A peer's random numbers follow from the salt of its start, and from how many of its calls have
+//! drawn any. Shrinking can thus remove other calls without changing them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::rc::Rc;
+use std::time::Duration;
+
+use peerglass_check::{Event, Gap, Gaps, Outcome};
+use peerglass_core::Rng;
+use peerglass_core::describe::Step;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use super::handlers::{Call, Input};
+use super::{Sent, Students, probes};
+use crate::context::Dice;
+use crate::data::Data;
+use crate::error::PeerglassError;
+
+/// Opens the stand-in of a timer's value, which stays with the living object.
+const KEPT_TIMER: &str = "\0timer";
+
+const DIVERGED: &str = "does something else when it gets the same events again. Its state cannot \
+    be copied, so the search has to repeat them: give the library its ids, random numbers and time \
+    from `cx`, and let it keep nothing in globals, files or threads";
+
+#[derive(Default)]
+pub(super) struct Replays {
+    nodes: RefCell<Vec<Rc<Node>>>,
+    living: RefCell<BTreeMap<usize, Living>>,
+}
+
+/// A handler call that has been made.
+struct Node {
+    parent: Option<usize>,
+    now: Duration,
+    input: Stored,
+    /// The seed of its random numbers, and that of the next call.
+    seeds: [u64; 2],
+    /// A hash of what it has done.
+    digest: u64,
+}
+
+enum Stored {
+    /// With the attributes that have survived a crash.
+    Start(Option<Data>),
+    Message(usize, Sent),
+    Timer(Data),
+    Ask(usize),
+    Unreachable(usize),
+}
+
+struct Living {
+    node: usize,
+    object: Py<PyAny>,
+    /// The values of its timers that are no plain constants.
+    timers: Vec<Py<PyAny>>,
+}
+
+/// What a call has done.
+struct Done {
+    outcome: Outcome<Students>,
+    steps: Vec<Step>,
+    next_seed: u64,
+}
+
+impl Replays {
+    pub(super) fn clear(&self) {
+        self.nodes.take();
+        self.living.take();
+    }
+
+    /// Makes a call for the first time.
+    pub(super) fn call(&self, system: &Students, call: &Call<'_>) -> PyResult<Outcome<Students>> {
+        Python::attach(|py| {
+            let parent = call.state.and_then(node_of);
+            let (mut living, seed) = match parent {
+                Some(parent) => {
+                    let living = self.take(py, system, call.peer, parent, None)?;
+                    (living, self.node(parent).seeds[1])
+                }
+                None => {
+                    call.note(Gap::Random);
+                    let seed = Rng::new(u64::from(call.salt) << 32 | call.peer as u64).bits();
+                    (Living::new(py, system, call.peer, seed)?, seed)
+                }
+            };
+            let mut done = living.handle(py, system, call, seed)?;
+            let mut nodes = self.nodes.borrow_mut();
+            living.node = nodes.len();
+            nodes.push(Rc::new(Node {
+                parent,
+                now: call.now,
+                input: Stored::of(call),
+                seeds: [seed, done.next_seed],
+                digest: digest(&done.outcome),
+            }));
+            done.outcome.state = Data::Int(living.node as i64);
+            self.living.borrow_mut().insert(call.peer, living);
+            Ok(done.outcome)
+        })
+    }
+
+    /// Returns the object of `peer` at `node`, which is valid until that peer's next call. `steps`
+    /// gets those of the last call that this has taken.
+    pub(super) fn object<'py>(
+        &self,
+        py: Python<'py>,
+        system: &Students,
+        (peer, node): (usize, usize),
+        steps: Option<&mut Vec<Step>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let living = self.take(py, system, peer, node, steps)?;
+        let object = living.object.bind(py).clone();
+        self.living.borrow_mut().insert(peer, living);
+        Ok(object)
+    }
+
+    /// Brings the object of `peer` to `node`. One whose handler fails is not put back.
+    fn take(
+        &self,
+        py: Python<'_>,
+        system: &Students,
+        peer: usize,
+        node: usize,
+        mut steps: Option<&mut Vec<Step>>,
+    ) -> PyResult<Living> {
+        let old = self.living.borrow_mut().remove(&peer);
+        let (mut missing, mut next) = (Vec::new(), Some(node));
+        while let Some(at) = next.filter(|at| old.as_ref().is_none_or(|it| it.node != *at)) {
+            missing.push(self.node(at));
+            next = missing.last().and_then(|it| it.parent);
+        }
+        let mut living = match old.filter(|_| next.is_some()) {
+            Some(living) => living,
+            None => Living::new(py, system, peer, missing.last().map_or(0, |it| it.seeds[0]))?,
+        };
+        for node in missing.iter().rev() {
+            let (state, input) = node.input.as_input();
+            let mut gaps = Gaps::new();
+            let mut call = Call::new(peer, state, node.now, input, &mut gaps);
+            call.steps = steps.as_ref().map(|_| RefCell::default());
+            match living.handle(py, system, &call, node.seeds[0]) {
+                Ok(done) if digest(&done.outcome) == node.digest => {
+                    if let Some(steps) = &mut steps {
+                        **steps = done.steps;
+                    }
+                }
+                Err(why) if probes::is_interrupt(&why) => return Err(why),
+                ended => {
+                    let why = PeerglassError::new_err(format!("p{peer} {DIVERGED}"));
+                    why.set_cause(py, ended.err());
+                    return Err(why);
+                }
+            }
+        }
+        living.node = node;
+        Ok(living)
+    }
+
+    fn node(&self, number: usize) -> Rc<Node> {
+        Rc::clone(&self.nodes.borrow()[number])
+    }
+}
+
+impl Living {
+    /// Calls the constructor, which may draw random numbers too.
+    fn new(py: Python<'_>, system: &Students, peer: usize, seed: u64) -> PyResult<Self> {
+        let make = || system.class.object(py, peer as u32, None);
+        Ok(Self {
+            node: 0,
+            object: system.global_rngs.seeded(py, !seed, make)?.0.unbind(),
+            timers: Vec::new(),
+        })
+    }
+
+    fn handle(
+        &mut self,
+        py: Python<'_>,
+        system: &Students,
+        call: &Call<'_>,
+        seed: u64,
+    ) -> PyResult<Done> {
+        let kept = match &call.input {
+            Input::Event(Event::Timer(timer)) => kept_timer(timer),
+            _ => None,
+        };
+        let timer = kept.and_then(|(index, _)| self.timers.get(index));
+        let (object, timer) = (self.object.bind(py), timer.map(|it| it.bind(py)));
+        let run = || system.run_handler(object, call, timer, Dice::Thrown(Rng::new(seed)));
+        let ((deeds, dice), has_drawn) = system.global_rngs.seeded(py, seed, run)?;
+        let next_seed = Rng::new(seed).bits();
+        let has_thrown = match dice {
+            Dice::Thrown(mut rng) => rng.bits() != next_seed,
+            Dice::Tried { .. } => false,
+        };
+        let keep = &mut |timer: &Bound<'_, PyAny>| Ok(keep_timer(&mut self.timers, timer));
+        let (outcome, steps) = system.outcome(py, Data::None, call, deeds, keep)?;
+        Ok(Done {
+            outcome,
+            steps,
+            next_seed: if has_drawn || has_thrown {
+                next_seed
+            } else {
+                seed
+            },
+        })
+    }
+}
+
+impl Stored {
+    fn of(call: &Call<'_>) -> Self {
+        match &call.input {
+            Input::Event(Event::Start) => Self::Start(call.state.cloned()),
+            Input::Event(Event::Message { from, message }) => {
+                Self::Message(*from, Sent::clone(message))
+            }
+            Input::Event(Event::Timer(timer)) => Self::Timer(Data::clone(timer)),
+            Input::Event(Event::Ask(number)) => Self::Ask(*number),
+            Input::Unreachable(other) => Self::Unreachable(*other),
+        }
+    }
+
+    fn as_input(&self) -> (Option<&Data>, Input<'_>) {
+        let event = match self {
+            Self::Start(saved) => return (saved.as_ref(), Input::Event(Event::Start)),
+            Self::Unreachable(other) => return (None, Input::Unreachable(*other)),
+            Self::Message(from, message) => Event::Message {
+                from: *from,
+                message,
+            },
+            Self::Timer(timer) => Event::Timer(timer),
+            Self::Ask(number) => Event::Ask(*number),
+        };
+        (None, Input::Event(event))
+    }
+}
+
+/// Returns the node that a state stands for. That of a peer which is down is a map instead.
+pub(super) fn node_of(state: &Data) -> Option<usize> {
+    match state {
+        Data::Int(node) => Some(*node as usize),
+        _ => None,
+    }
+}
+
+/// Returns the attributes of `object` that are plain data.
+pub(super) fn plain_attributes(object: &Bound<'_, PyAny>) -> PyResult<Data> {
+    let attributes = object.getattr("__dict__")?.cast_into::<PyDict>()?;
+    let plain = attributes.iter().filter_map(|(name, value)| {
+        Some((Data::Text(name.extract().ok()?), Data::of(&value, "").ok()?))
+    });
+    Ok(Data::Map(plain.collect()))
+}
+
+/// Returns the form of a timer's value. Unless that is a constant, it goes to `kept`.
+fn keep_timer(kept: &mut Vec<Py<PyAny>>, timer: &Bound<'_, PyAny>) -> Data {
+    let shown = match Data::of(timer, "") {
+        Ok(data) if data.is_fixed() => return data,
+        Ok(data) => data,
+        // Its `repr` may have an address, which would differ in each repetition.
+        Err(_) => {
+            let name = timer.getattr("__qualname__");
+            let name = name.or_else(|_| timer.get_type().getattr("__qualname__"));
+            Data::Text(name.map(|name| name.to_string()).unwrap_or_default())
+        }
+    };
+    kept.push(timer.clone().unbind());
+    let index = Data::Int(kept.len() as i64 - 1);
+    Data::Tuple(vec![Data::Text(KEPT_TIMER.to_owned()), index, shown])
+}
+
+/// Returns the index of a timer's value, and what to show of it, if `timer` is a stand-in.
+fn kept_timer(timer: &Data) -> Option<(usize, &Data)> {
+    let Data::Tuple(parts) = timer else {
+        return None;
+    };
+    match &parts[..] {
+        [Data::Text(mark), Data::Int(index), shown] if mark == KEPT_TIMER => {
+            Some((*index as usize, shown))
+        }
+        _ => None,
+    }
+}
+
+/// Returns what reports show of a timer.
+pub(super) fn shown_timer(timer: &Data) -> &Data {
+    kept_timer(timer).map_or(timer, |(_, shown)| shown)
+}
+
+/// The order among receivers does not count. A set of a library's objects has another each time.
+fn digest(outcome: &Outcome<Students>) -> u64 {
+    let mut sent = Vec::from_iter(&outcome.sent);
+    sent.sort_by_key(|(to, _)| *to);
+    let mut hasher = DefaultHasher::new();
+    (sent, &outcome.timers, &outcome.told).hash(&mut hasher);
+    hasher.finish()
+}

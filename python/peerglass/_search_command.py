@@ -1,0 +1,133 @@
+"""`peerglass check` and `hunt` for a Python file. The program parses the flags, and runs this."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib.util
+import json
+import sys
+import traceback
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from peerglass import _platform
+from peerglass._native import PeerglassError
+from peerglass.found import Found, IncompleteSearchWarning
+from peerglass.protocol import Protocol
+from peerglass.scenario import Scenario
+
+_USAGE, _NOT_REACHED, _VIOLATED, _INTERRUPTED = 2, 3, 4, 130
+_DEFAULT_PEERS = 3
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Takes the options as JSON, `FILE.py[:NAME]` and perhaps `--out`. Returns the exit code."""
+    _platform.write_utf8()
+    options, target, out = json.loads(arguments[0]), arguments[1], arguments[2:]
+    method, given = options["method"], options["arguments"]
+    file, _, name = (target, "", "") if target.lower().endswith(".py") else target.rpartition(":")
+    ending = f"hunt-{given['seed']}" if method == "hunt" else "found"
+    case = Path(out[0] if out else f"{Path(file).stem}.{ending}.json")
+    scenario = None
+    try:
+        if out and (case.exists() or not case.parent.is_dir()):
+            raise PeerglassError(f"cannot write {case}: pass a new file in a folder that exists")
+        # What the user's code prints must not mix with the result.
+        with contextlib.redirect_stdout(sys.stderr), warnings.catch_warnings():
+            warnings.simplefilter("ignore", IncompleteSearchWarning)
+            scenario = _scenario(Path(file), name, options["peers"])
+            search = getattr(scenario, method)
+            found = search(**{key: it for key, it in given.items() if it is not None})
+        return _report(found, case, options)
+    except PeerglassError as why:
+        print(f"error: {why}", *getattr(why, "__notes__", ()), sep="\n", file=sys.stderr)
+        return _USAGE
+    except KeyboardInterrupt as stopped:
+        print("interrupted", *getattr(stopped, "__notes__", ()), sep="\n", file=sys.stderr)
+        return _INTERRUPTED
+    except Exception:
+        traceback.print_exc()
+        # A handler that raises is a finding, as a panic is.
+        return _USAGE if scenario is None else _VIOLATED
+
+
+def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
+    """Returns the scenario that `name` stands for, or without a name the only one in `file`."""
+    members = _load(file)
+    if name and name not in members:
+        raise PeerglassError(f"{file} defines no `{name}`: name a Scenario or a Protocol class")
+    value = members[name or _only_name(file, members)]
+    if _is_protocol(value):
+        return Scenario(value, peers=peers or _DEFAULT_PEERS)
+    value = value() if callable(value) else value
+    if not isinstance(value, Scenario):
+        raise PeerglassError(f"{file} gives a {type(value).__name__}: name a Scenario instead")
+    return value.but(peers=peers) if peers else value
+
+
+def _load(file: Path) -> dict[str, Any]:
+    spec = importlib.util.spec_from_file_location("__searched__", file)
+    if not (spec and spec.loader and file.is_file()):
+        raise PeerglassError(f"cannot read {file}: name a Python file")
+    sys.path.insert(0, str(file.parent))
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return vars(module)
+
+
+def _only_name(file: Path, members: dict[str, Any]) -> str:
+    if "scenario" in members:
+        return "scenario"
+    names = [name for name, it in members.items() if isinstance(it, Scenario)] or [
+        name for name, it in members.items() if _is_protocol(it) and it.__module__ == "__searched__"
+    ]
+    if not names:
+        raise PeerglassError(f"{file} defines no Scenario: add `scenario = pg.Scenario(…)`")
+    if len(names) > 1:
+        raise PeerglassError(
+            f"{file} defines {', '.join(names)}: choose one, as in {file}:{names[0]}"
+        )
+    return names[0]
+
+
+def _is_protocol(value: Any) -> bool:
+    return isinstance(value, type) and issubclass(value, Protocol)
+
+
+def _report(found: Found, case: Path, options: dict[str, Any]) -> int:
+    has_case = bool(found.broken or found.reached)
+    if found._answer.get("case"):
+        case = case if case.suffix != ".json" else case.with_suffix(".toml")
+    is_saved = has_case and not case.exists()
+    if is_saved:
+        found.save(case)
+    if options["json"]:
+        fields = (
+            "invariants",
+            "covered",
+            "complete",
+            "gaps",
+            "assumed",
+            "clocks",
+            "states",
+            "runs",
+        )
+        result = {name: getattr(found, name) for name in fields} | {
+            "says": found._answer.get("says"),
+            "events": found._lines() if has_case else [],
+            "case": {"file": str(case)} if is_saved else None,
+        }
+        print(json.dumps(result))
+    else:
+        print(f"{found}\n     case     {case}" if is_saved else found)
+    if has_case and not is_saved:
+        print(f"warning: {case} exists, so the run was not saved: pass --out", file=sys.stderr)
+    if found.broken:
+        return _VIOLATED
+    return _NOT_REACHED if options["arguments"].get("reach") and not found.reached else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

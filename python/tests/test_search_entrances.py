@@ -1,0 +1,127 @@
+"""Both searches, from Python and from the command line, on Raft and on a Python class."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import peerglass as pg
+import pytest
+from peerglass import _search_command
+from programs import python
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
+
+BANK = """
+import peerglass as pg
+
+class Bank(pg.Protocol):
+    def start(self, cx):
+        self.balance = 0
+        print("started")
+    def on_command(self, amount, cx):
+        cx.send(1, amount)
+    def on_message(self, sender, amount, cx):
+        self.balance += amount
+
+def paid_once(world):
+    assert not world.peers[1].up or world.peers[1].state.balance <= 10, "paid twice"
+
+lab = pg.Scenario(Bank, peers=2, asks=[pg.ask(0, 10)], invariants=[paid_once])
+"""
+RAFT = Path(__file__).resolve().parents[2] / "labs/leader.toml"
+
+
+@pytest.fixture(autouse=True)
+def folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    Path("bank.py").write_text(BANK, "utf-8")
+
+
+def command(code: int, *words: str) -> Any:
+    done = python("-m", "peerglass", *words, "--json", code=code)
+    return json.loads(done.stdout) if done.stdout else done.stderr
+
+
+@pytest.mark.parametrize(("method", "limit"), [("check", []), ("hunt", ["--seeds", "1..201"])])
+def test_the_commands_search_a_class_as_python_does(method: str, limit: list[str]) -> None:
+    lab = _search_command._scenario(Path("bank.py"), "", None)
+    options = {"runs": 200} if limit else {}
+    found = getattr(lab, method)(max_faults=2, kinds=["copied", "healing-partition"], **options)
+    flags = [method, "bank.py", "--max-faults", "2", *limit, "--kinds"]
+    said = command(4, *flags, "copied,healing-partition")
+    assert (said["says"], said["states"]) == (found.broken, found.states)
+    assert lab.recheck(said["case"]["file"]).path == found.path
+    said = command(0, *flags, "lost,partition")
+    assert (said["invariants"], said["case"]) == (["paid_once"], None)
+
+
+def test_python_checks_raft_as_the_command_does() -> None:
+    lab = pg.Scenario.from_file(RAFT).but(peers=3, faults=[], workload=[])
+    found = lab.check(1, kinds=["healing-partition"], events=6)
+    Path("three.toml").write_text(lab.to_toml(), "utf-8")
+    flags = ["--max-faults", "1", "--kinds", "healing-partition", "--events", "6"]
+    said = command(0, "check", "three.toml", *flags)
+    assert (said["states"], said["gaps"]) == (found.states, [*found.gaps])
+    assert said["invariants"] == [*found.invariants] and "election-safety" in str(found)
+    assert found.broken is None and found.states > lab.check(0, events=6).states
+    elected = lab.check(0, reach="leader")
+    assert elected.reached and "reports leader" in str(elected) and elected.path
+    assert elected.run.count("type == leader") == 1
+    assert pg.Scenario.from_file(elected.save("elected.toml"))["order"] == elected.path
+
+
+def test_python_hunts_raft_as_the_command_does() -> None:
+    lab = pg.Scenario.from_file(RAFT)
+    kept = lab.hunt(runs=2, kinds=["crash", "healing-partition"])
+    assert not kept and kept.runs == 2 and "same rate" in str(kept)
+    found = lab.hunt(runs=50, kinds=["byzantine"])
+    said = command(4, "hunt", str(RAFT), "--seeds", "1..51", "--kinds", "byzantine")
+    assert said["seeds"] == found.runs and found.broken
+    assert pg.Scenario.from_file(said["case"]["file"])["fault"] == found.path
+    with pytest.raises(pg.InvariantViolated):
+        pg.Scenario.from_file(found.save("case.toml")).but(builtin_laws=True).simulate()
+    assert found.run.count("kind == sent")
+
+
+def test_what_a_search_cannot_do_is_refused() -> None:
+    raft = pg.Scenario(protocol="raft", peers=3)
+    with pytest.raises(pg.PeerglassError, match="no Python function"):
+        raft.but(invariants=[lambda world: True]).hunt(runs=1)
+    with pytest.raises(pg.PeerglassError, match="is a scenario"):
+        raft.recheck(raft.check(0, reach="leader"))
+    with pytest.raises(pg.PeerglassError, match="built-in protocol injects"):
+        raft.check(kinds=["freeze"])
+    with pytest.raises(pg.PeerglassError, match="is Python"):
+        pg.Scenario.from_file("bank.py")
+    for words, why in [(["sim"], "with Python"), (["hunt", "--keep-going"], "does not apply")]:
+        assert why in command(2, *words, "bank.py")
+
+
+@pytest.mark.parametrize(
+    ("more", "target", "code", "says"),
+    [
+        ("", "bank.py", 4, "case     bank.found.json"),
+        ("", "bank.py:Bank", 0, "no invariants were given"),
+        ("def scenario(): return pg.Scenario(protocol='raft')", "bank.py", 0, "log-matching"),
+        ("other = lab", "bank.py", 2, "choose one, as in bank.py:lab"),
+        ("del lab, Bank", "bank.py", 2, "defines no Scenario"),
+        ("", "bank.py:nothing", 2, "defines no `nothing`"),
+        ("scenario = 1", "bank.py", 2, "gives a int"),
+        ("", "missing.py", 2, "cannot read missing.py"),
+        ("1 / 0", "bank.py", 2, "ZeroDivisionError"),
+        ("Bank.on_command = lambda self, amount, cx: 1 / 0", "bank.py", 4, "ZeroDivisionError"),
+        ("raise KeyboardInterrupt", "bank.py", 130, "interrupted"),
+        ("open('bank.found.json', 'w').close()", "bank.py", 4, "was not saved"),
+    ],
+)
+def test_a_file_names_its_scenario(
+    more: str, target: str, code: int, says: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    Path("bank.py").write_text(BANK + more, "utf-8")
+    options = {"method": "check", "json": False, "peers": 2, "arguments": {"states": 500}}
+    assert _search_command.main([json.dumps(options), target]) == code
+    assert says in "".join(capsys.readouterr())

@@ -1,0 +1,416 @@
+"""A verdict of `hunt`, `check` or `recheck` is true, or it states its gap."""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import json
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import peerglass as pg
+import pytest
+from programs import python
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
+
+
+@pytest.fixture(autouse=True)
+def folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.syspath_prepend(Path(__file__).with_name("published"))
+    monkeypatch.chdir(tmp_path)
+
+
+class Heartbeat(pg.Protocol):
+    """Its sequence number wraps, and the receiver then ignores it."""
+
+    modulus = 256
+
+    def start(self, cx: pg.Context) -> None:
+        self.number, self.newest, self.silent = 0, -1, 0
+        cx.wake_in(1, "tick")
+
+    def on_timer(self, timer: str, cx: pg.Context) -> None:
+        cx.wake_in(1, timer)
+        if cx.me == 0:
+            cx.send(1, self.number)
+            self.number = (self.number + 1) % self.modulus
+        else:
+            self.silent = min(self.silent + 1, 4)
+
+    def on_message(self, sender: pg.Peer, number: int, cx: pg.Context) -> None:
+        if number > self.newest:
+            self.newest, self.silent = number, 0
+
+
+def trusted(world: pg.World) -> None:
+    assert world.peers[1].state.silent < 4, "p1 suspects p0"
+
+
+def rising(world: pg.World) -> None:
+    assert world.peers[0].state.number > world.peers[1].state.newest, "the number has wrapped"
+
+
+@pytest.mark.parametrize("laws", [{"at_rest": [trusted]}, {"invariants": [rising]}])
+def test_a_run_lasts_as_long_as_its_scenario(laws: dict[str, Any]) -> None:
+    lab = pg.Scenario(Heartbeat, peers=2, duration=300, **laws)
+    found = lab.hunt(runs=1, max_faults=0)
+    assert found.broken and lab.recheck(found.save("bug.json")).broken
+    assert "more rounds like" in str(found) and len(str(found).splitlines()) < 40
+    shorter = lab.but(duration=250).hunt(runs=5, max_faults=0)
+    assert not shorter and "the scenario's 250 s" in str(shorter)
+
+
+def test_a_duration_that_no_run_reaches_is_a_gap() -> None:
+    class Chatty(Heartbeat):
+        def on_message(self, sender: pg.Peer, number: int, cx: pg.Context) -> None:
+            cx.emit("beat")
+
+    found = pg.Scenario(Chatty, peers=2, duration=2000).hunt(runs=1, max_faults=0)
+    assert found and "1001 s of the scenario's 2000 s" in found.gaps[0]
+
+
+def test_an_ask_comes_at_its_time() -> None:
+    class Expires(pg.Protocol):
+        def on_command(self, command: None, cx: pg.Context) -> None:
+            self.is_late = cx.now > 100
+
+    def in_time(world: pg.World) -> bool:
+        return not getattr(world.peers[0].state, "is_late", False)
+
+    lab = pg.Scenario(Expires, peers=1, invariants=[in_time])
+    assert "101 s pass" in str(lab.but(asks=[pg.ask(0, None, at=101)]).hunt(runs=1, kinds=[]))
+    assert not lab.but(asks=[pg.ask(0, None, at=99)]).hunt(runs=9, kinds=[])
+
+
+class Replica(pg.Protocol):
+    """Retransmits its value until the others have it, or it has no retry left."""
+
+    retries: int | None = None
+
+    def start(self, cx: pg.Context) -> None:
+        self.value, self.waiting, self.tries = None, (), 0
+
+    def on_command(self, value: str, cx: pg.Context) -> None:
+        self.value, self.waiting = value, (1, 2)
+        self.on_timer("retry", cx)
+
+    def on_timer(self, timer: str, cx: pg.Context) -> None:
+        if self.waiting and self.tries != self.retries:
+            self.tries += self.retries is not None
+            for peer in self.waiting:
+                cx.send(peer, self.value)
+            cx.wake_in(1, timer)
+
+    def on_message(self, sender: pg.Peer, value: str | None, cx: pg.Context) -> None:
+        if value is None:
+            self.waiting = tuple(it for it in self.waiting if it != sender)
+        else:
+            self.value = value
+            cx.send(sender, None)
+
+
+def converged(world: pg.World) -> bool:
+    return len({peer.state.value for peer in world.peers}) == 1
+
+
+@pytest.mark.parametrize(("method", "options"), [("hunt", {"runs": 1000}), ("check", {})])
+def test_a_partition_that_heals_tells_patience_from_giving_up(method: str, options: Any) -> None:
+    right = pg.Scenario(Replica, peers=3, asks=[pg.ask(0, "x")], at_rest=[converged], duration=200)
+    wrong = right.but(parameters={"retries": 40})
+
+    def search(lab: pg.Scenario, kind: str) -> pg.Found:
+        return getattr(lab, method)(max_faults=1, kinds=[kind], **options)
+
+    passed, found = search(right, "healing-partition"), search(wrong, "healing-partition")
+    assert not passed and passed.faults["healing-partition"]
+    assert found.broken and wrong.recheck(found).broken and not right.recheck(found)
+    assert str(found).count("a partition cuts") == str(found).count("the partition heals") == 1
+    assert "are lost for ever" in str(search(right, "partition"))
+
+
+def test_too_many_peers_for_every_partition_are_a_gap() -> None:
+    assert not pg.Scenario(Replica, peers=6).check(1, kinds=["partition"])
+    assert "partitions" in pg.Scenario(Replica, peers=7).check(1, kinds=["partition"]).gaps[0]
+
+
+def test_a_report_names_its_invariants_and_clocks() -> None:
+    lab = pg.Scenario(Replica, peers=3, asks=[pg.ask(0, "x")], at_rest=[converged])
+    for found in (lab.hunt(runs=5, max_faults=0), lab.check(0)):
+        assert found.invariants == ("converged",) and "invariants: converged" in str(found)
+        assert "independent" in found.clocks and found.clocks in str(found)
+    accused = pg.Scenario(Heartbeat, peers=2, invariants=[trusted]).hunt(runs=100, max_faults=0)
+    assert accused.broken and accused.clocks in str(accused)
+    assert "idle timers fire: 3 at p1" in str(accused) and "p1.silent 0 -> 3" in str(accused)
+
+
+def test_a_lack_of_progress_shows_its_loop() -> None:
+    class Counting(Heartbeat):
+        modulus = 10**9
+
+    lab = pg.Scenario(Counting, peers=2, at_rest=[lambda world: False])
+    assert "events 3 to 11 make no progress" in str(lab.hunt(runs=1, max_faults=0))
+
+
+def test_a_counterexample_has_no_private_field_of_the_course() -> None:
+    from peerglass.course.two_phase_commit import TwoPhaseCommit
+
+    class Own(TwoPhaseCommit):
+        def on_command(self, command: Any, cx: pg.Context) -> None:
+            super().on_command(command, cx)
+            self._own = 1
+
+    def unasked(world: pg.World) -> bool:
+        return not hasattr(world.peers[0].state, "_own")
+
+    text = str(pg.Scenario(Own, peers=2, asks=[pg.ask(0, 1)], invariants=[unasked]).check(0))
+    assert "_own" in text and "_ask" not in text
+
+
+class Terms(pg.Protocol):
+    falls = False
+
+    def start(self, cx: pg.Context) -> None:
+        self.term = 0
+
+    def on_command(self, command: None, cx: pg.Context) -> None:
+        self.term += 1
+        cx.send(1 - int(cx.me), self.term)
+
+    def on_message(self, sender: pg.Peer, term: int, cx: pg.Context) -> None:
+        self.term = term if self.falls else max(self.term, term)
+
+
+LAST: dict[int, int] = {}
+
+
+def remember(last: Any, world: pg.World) -> None:
+    term = world.peers[0].state.term
+    assert term >= last.get(0, 0), "the term fell"
+    last[0] = term
+
+
+def in_global(world: pg.World) -> None:
+    remember(LAST, world)
+
+
+def in_default(world: pg.World, box: Any = SimpleNamespace(last={})) -> None:  # noqa: B008
+    remember(box.last, world)
+
+
+def in_closure() -> Any:
+    last = 0
+
+    def never_falls(world: pg.World) -> None:
+        nonlocal last
+        assert world.peers[0].state.term >= last
+        last = world.peers[0].state.term
+
+    return never_falls
+
+
+class Monitor:
+    highest = 0
+
+    def in_object(self, world: pg.World) -> None:
+        assert world.peers[0].state.term >= self.highest
+        self.highest = world.peers[0].state.term
+
+
+def in_class(world: pg.World) -> None:
+    assert world.peers[0].state.term >= Monitor.highest
+    Monitor.highest = world.peers[0].state.term
+
+
+@pytest.mark.parametrize(
+    "law",
+    [
+        in_global,
+        in_default,
+        in_closure(),
+        Monitor().in_object,
+        in_class,
+        functools.update_wrapper(functools.partial(remember, {}), remember),
+    ],
+)
+def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any) -> None:
+    asks = [pg.ask(peer, None) for peer in (0, 0, 1)]
+    right = pg.Scenario(Terms, peers=2, asks=asks, invariants=[law])
+    wrong = right.but(parameters={"falls": True})
+    assert not right.hunt(runs=100, max_faults=0)
+    found = wrong.hunt(runs=100, max_faults=0)
+    assert "term 2 -> 1" in str(found) and wrong.recheck(found).broken and not right.recheck(found)
+    checked = right.check(0)
+    assert checked.broken is None and "remembers" in checked.gaps[0]
+
+
+def test_an_invariant_that_only_collects_has_no_memory() -> None:
+    terms, calls = set[int](), [0]
+
+    def collect(world: pg.World) -> None:
+        terms.add(world.peers[0].state.term)
+        calls[0] += 1
+
+    assert not pg.Scenario(Terms, peers=2, asks=[pg.ask(0, None)], invariants=[collect]).check(0)
+    assert terms == {0, 1} and calls[0] > 1
+
+
+OPTIMIZED = """
+import peerglass as pg
+def asserts(world):
+    assert False
+lab = pg.Scenario(pg.Protocol, peers=1, invariants=[asserts])
+for call in (lab.check, lab.hunt, lab.simulate):
+    try:
+        call()
+    except pg.PeerglassError as why:
+        print(why)
+print(lab.but(invariants=[lambda world: False]).check().broken)
+"""
+
+
+@pytest.mark.parametrize("has_source", [True, False])
+def test_an_invariant_without_its_asserts_is_refused(has_source: bool) -> None:
+    Path("optimized.py").write_text(OPTIMIZED, "utf-8")
+    said = python("-O", *(["optimized.py"] if has_source else ["-c", OPTIMIZED])).stdout
+    assert said.count("`asserts` cannot fail") == 3 and "returned False" in said
+
+
+class Bank(pg.Protocol):
+    def start(self, cx: pg.Context) -> None:
+        self.balance = 0
+
+    def on_command(self, amount: int, cx: pg.Context) -> None:
+        cx.send(1, ("pay", amount))
+
+    def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+        if message[0] == "pay":
+            self.balance += message[1]
+
+
+class Polite(Bank):
+    def on_command(self, amount: int, cx: pg.Context) -> None:
+        cx.send(1, ("hello",))
+        super().on_command(amount, cx)
+
+
+class Careful(Bank):
+    def on_command(self, amount: int, cx: pg.Context) -> None:
+        cx.send(1, ("ready?", amount))
+
+    def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+        if answer := {"ready?": "ready", "ready": "pay"}.get(message[0]):
+            cx.send(sender, (answer, message[1]))
+        super().on_message(sender, message, cx)
+
+
+class Batched(Bank):
+    def on_command(self, amount: int, cx: pg.Context) -> None:
+        cx.wake_in(1, amount)
+
+    def on_timer(self, amount: int, cx: pg.Context) -> None:
+        super().on_command(amount, cx)
+
+
+def paid_once(world: pg.World) -> None:
+    assert world.peers[1].state.balance <= 10, "paid twice"
+
+
+def bank(protocol: type[Bank] = Bank) -> pg.Scenario:
+    return pg.Scenario(protocol, peers=2, asks=[pg.ask(0, 10)], invariants=[paid_once])
+
+
+def as_released(file: Path) -> Path:
+    """Removes what version 0.1.3 did not write."""
+    saved = json.loads(file.read_text("utf-8"))
+    saved["events"] = [{k: v for k, v in it.items() if k != "input"} for it in saved["events"]]
+    old = {k: v for k, v in saved.items() if k not in ("sent", "invariant", "replays")}
+    file.write_text(json.dumps(old), "utf-8")
+    return file
+
+
+@pytest.mark.parametrize("changed", [Polite, Careful, Batched])
+def test_a_bug_that_has_moved_is_found_again(changed: type[Bank]) -> None:
+    class Fixed(changed):
+        def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+            if not self.balance:
+                super().on_message(sender, message, cx)
+
+    file = bank().hunt(runs=500, kinds=["copied"]).save("bug.json")
+    assert bank(changed).recheck(file).broken and not bank(Fixed).recheck(file)
+    assert bank(changed).recheck(as_released(file)).broken
+
+
+@pytest.mark.untraced
+def test_a_deep_bug_is_found_again_among_new_messages_and_timers() -> None:
+    model = importlib.import_module("paxos_simple")
+    lab = model.scenario(False)
+
+    class Noisy(lab.protocol):
+        def on_command(self, command: Any, cx: pg.Context) -> None:
+            for peer in cx.peers:
+                cx.send(peer, "hello")
+            cx.wake_in(1)
+            super().on_command(command, cx)
+
+        def on_timer(self, timer: None, cx: pg.Context) -> None:
+            pass
+
+        def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+            if message != "hello":
+                super().on_message(sender, message, cx)
+
+    file = lab.hunt(runs=10_000, **model.FAULTS).save("bug.json")
+    for form in (Path, as_released):
+        again = lab.but(protocol=Noisy).recheck(form(file))
+        assert again.broken and again.runs == 1
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({"invariants": [lambda world: True]}, "no invariant `paid_once`"),
+        ({"asks": []}, "p0 has other asks"),
+        ({"asks": [pg.ask(0, 5)]}, "p0 has other asks"),
+    ],
+)
+def test_a_counterexample_of_another_scenario_does_not_pass(change: Any, why: str) -> None:
+    again = bank().but(change).recheck(bank().hunt(runs=500, kinds=["copied"]).save("bug.json"))
+    assert again and again.broken is None and why in again.gaps[0]
+
+
+SYNC = """
+import sys, peerglass as pg
+class Sync(pg.Protocol):
+    def start(self, cx):
+        self.got = []
+    def on_command(self, command, cx):
+        for name in {"index", "page", "style", "logo"}:
+            cx.send(1, name)
+    def on_message(self, sender, name, cx):
+        self.got.append(name)
+def whole(world):
+    return world.peers[1].state.got[:3] != ["index", "logo", "style"]
+lab = pg.Scenario(Sync, peers=2, asks=[pg.ask(0, None)], invariants=[whole])
+if sys.argv[1] == "1":
+    lab.hunt(runs=2000, max_faults=0).save("bug.json")
+print(bool(lab.recheck("bug.json").broken))
+"""
+
+
+def test_a_counterexample_does_not_depend_on_the_hash_seed() -> None:
+    assert [python("-c", SYNC, it, PYTHONHASHSEED=it).stdout for it in "123"] == ["True\n"] * 3
+
+
+def test_the_order_of_a_set_on_a_fifo_link_is_a_gap() -> None:
+    class Lists(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.names = {"a", "b"}
+
+        def on_command(self, command: None, cx: pg.Context) -> None:
+            for name in self.names:
+                cx.send(1, name)
+
+    lab = pg.Scenario(Lists, peers=2, asks=[pg.ask(0, None)])
+    assert not lab.check(0) and "order of a set" in lab.check(0, fifo=True).gaps[0]
