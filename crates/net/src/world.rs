@@ -36,13 +36,14 @@
 //! | `faults`, `packets` | fault injection; capturing, dropping and injecting frames |
 //! | `station` | the simulated driver of one peer |
 //! | `outlet`, `replay` | the peers' events; recording and replays |
-//! | `executor` | runs applications in step with the simulator |
+//! | `executor`, `order` | runs applications in step with the simulator; simultaneous events |
 
 mod counts;
 #[cfg(test)]
 mod endurance;
 mod executor;
 mod faults;
+mod order;
 mod outlet;
 mod packets;
 mod replay;
@@ -53,10 +54,10 @@ mod topology;
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use peerglass_core::{Key, Peer, Time};
+use peerglass_core::{Key, Peer, Rng, Time};
 use peerglass_mail::endpoint::Endpoint;
 use peerglass_mail::{Card, Carrier as About, Command, Config, Id, Mail, Public, Tier, Wire};
 use peerglass_sim::{
@@ -68,6 +69,7 @@ use self::counts::Counts;
 pub use self::executor::Stuck;
 use self::executor::{Running, Task};
 pub use self::faults::Trouble;
+use self::order::{Arrivals, JITTER};
 use self::outlet::Outlet;
 pub use self::packets::{Packet, Packets};
 pub use self::replay::NoReplay;
@@ -104,6 +106,8 @@ pub struct World {
     names: BTreeMap<String, Peer>,
     programs: Vec<Program>,
     running: Vec<Running>,
+    /// Orders the applications that are ready together.
+    order: Option<Rng>,
     wakes: BTreeMap<(Time, u64), oneshot::Sender<()>>,
     woken: u64,
     /// The time of the latest [`World::introduce`], whose commands may still be queued.
@@ -114,7 +118,7 @@ pub struct World {
 
 impl World {
     /// Creates an empty world with a LAN, on which all peers discover each other. The same seed
-    /// gives the same run.
+    /// gives the same run. Seeds other than 0 also vary the order of simultaneous events.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self::with_carriers(seed, vec![About::new("lan", Tier::Direct)])
@@ -139,7 +143,8 @@ impl World {
         let counts = Counts::default();
         let topology = Topology::new(carriers, config);
         let network = Network {
-            latency: Latency::Constant(Duration::from_micros(100)),
+            // The tap below adds the mean jitter again.
+            latency: Latency::Constant(Duration::from_micros(100).saturating_sub(JITTER)),
             detection: Detection::Never,
             ..Network::default()
         };
@@ -153,11 +158,18 @@ impl World {
         let mut sim =
             Simulation::<Station, _, _>::start(start).expect("the network's parameters are valid");
         let links = topology.clone();
+        let arrivals = Mutex::new(Arrivals::new(seed));
         sim.tap(Arc::new(move |packet| {
-            let delay = links.delay(packet.from, packet.to, packet.message.carrier);
-            vec![Meddling::Fault(
-                delay.map_or(LinkFault::Cut, LinkFault::Delay),
-            )]
+            let (from, to, carrier) = (packet.from, packet.to, packet.message.carrier);
+            let mut arrivals = arrivals.lock().unwrap_or_else(PoisonError::into_inner);
+            let fault = links
+                .delay(from, to, carrier)
+                .map_or(LinkFault::Cut, |delay| {
+                    LinkFault::Delay(
+                        delay + arrivals.jitter((from, to, carrier), packet.time + delay),
+                    )
+                });
+            vec![Meddling::Fault(fault)]
         }));
         Self {
             sim,
@@ -169,6 +181,7 @@ impl World {
             names: BTreeMap::new(),
             programs: Vec::new(),
             running: Vec::new(),
+            order: order::rng(seed),
             wakes: BTreeMap::new(),
             woken: 0,
             introduced: None,
@@ -254,6 +267,9 @@ impl World {
     }
 
     /// Kills a program, as `kill -9` does. Nothing happens if there is none of this name.
+    ///
+    /// Its future is dropped after the peer has stopped, so its destructors run but can neither
+    /// send nor store anything through [`Net`].
     pub fn crash(&mut self, name: &str) {
         if let Some(peer) = self.names.get(name) {
             self.kill(*peer);

@@ -117,6 +117,11 @@ impl World {
     }
 
     fn poll(&mut self) {
+        if self.is_busy()
+            && let Some(order) = &mut self.order
+        {
+            order.shuffle(&mut self.running);
+        }
         let mut over = Vec::new();
         for (at, running) in self.running.iter_mut().enumerate() {
             if running.flag.0.swap(false, Ordering::Relaxed) {
