@@ -11,6 +11,7 @@ from __future__ import annotations
 import importlib
 import os
 import random
+import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -41,7 +42,7 @@ class GlobalRngs:
     """
 
     def __init__(self, protocols: Sequence[type[Protocol]], seed: int) -> None:
-        self._rngs = _reached_by(protocols) if protocols else []
+        self._rngs = _rngs(with_numpy=_probes.may_reach_numpy(protocols)) if protocols else []
         # Not `seed` itself, from which the user may have drawn the scenario.
         self._first_seed = random.Random(f"handlers {seed}").getrandbits(32)
         self._states: list[Any] = []
@@ -119,9 +120,17 @@ class SearchRngs(GlobalRngs):
         return bool(names)
 
 
-def _reached_by(protocols: Sequence[type[Protocol]]) -> list[_Rng]:
+class WorldRngs(GlobalRngs):
+    """For the applications of a world, which may reach any module that is loaded."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__((), seed)
+        self._rngs = _rngs(with_numpy="numpy" in sys.modules)
+
+
+def _rngs(*, with_numpy: bool) -> list[_Rng]:
     rngs = [_Rng("random.getstate()", random, random.getstate, random.setstate, random.Random)]
-    if _probes.may_reach_numpy(protocols):
+    if with_numpy:
         with suppress(ImportError):
             # NumPy loads this module on first use, which could be in a handler.
             it = importlib.import_module("numpy.random")

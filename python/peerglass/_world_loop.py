@@ -1,20 +1,27 @@
-"""An asyncio event loop on the virtual clock of a world. It can run inside another loop."""
+"""An asyncio event loop on the virtual clock of a world, which hosts many simulated processes.
+
+A context variable names the process of every task, timer and callback, and asyncio hands it on to
+whatever they start. The seed orders the callbacks of different processes, and timers with the same
+deadline. The callbacks of one process keep the order that asyncio guarantees.
+
+asyncio has no public way to read its queues, so this module uses some of its private attributes.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import itertools
 import selectors
-import signal
 import threading
-from collections.abc import Coroutine, Iterator
-from contextlib import ExitStack, contextmanager
-from typing import Any, TypeVar
+from collections import deque
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
+from contextvars import Context, ContextVar, copy_context
+from random import Random
+from typing import Any
 
 from peerglass import _native
-from peerglass._native import PeerglassError
-
-T = TypeVar("T")
+from peerglass._world_failures import Failures, is_operational
+from peerglass._world_process import Process
 
 # Bounds of one simulation step, in seconds. The minimum keeps a task that never waits from
 # stopping the clock, and the maximum keeps Ctrl-C responsive.
@@ -24,13 +31,17 @@ _LEAST, _MOST = 1e-6, 60.0
 class _Selector(selectors.SelectSelector):
     """A selector that advances the simulation instead of blocking."""
 
-    def __init__(self, world: _native.NetWorld) -> None:
+    def __init__(self, loop: _Loop) -> None:
         super().__init__()
-        self._world = world
+        self._loop = loop
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        self._world.advance(_MOST if timeout is None else min(max(timeout, _LEAST), _MOST))
+        self._loop.begin_turn(_MOST if timeout is None else timeout)
         return super().select(0)
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        self._loop.on_escape("socket")
+        return super().register(fileobj, events, data)
 
 
 class _Task(asyncio.Task[Any]):
@@ -43,75 +54,254 @@ class _Task(asyncio.Task[Any]):
     def __hash__(self) -> int:
         return self._number
 
+    def cancel(self, msg: Any = None) -> bool:
+        # Cancelling a task that has failed would count as retrieving its exception.
+        if self.done() and not is_operational(self._exception):
+            return False
+        return super().cancel(msg)
+
+
+class _Future(asyncio.Future[Any]):
+    def __init__(self, number: int, loop: _Loop) -> None:
+        super().__init__(loop=loop)
+        self._number, self.process = number, loop.process
+
+    def __hash__(self) -> int:
+        return self._number
+
+    def set_exception(self, exception: Any, /) -> None:
+        super().set_exception(exception)
+        loop: Any = self.get_loop()
+        loop.failures.note(self, self.process, loop.turn)
+
+
+class _Deadline(float):
+    """The time of a timer, with a rank that breaks ties."""
+
+    rank: float
+
+    def __lt__(self, other: float) -> bool:
+        if isinstance(other, _Deadline) and self == other:
+            return self.rank < other.rank
+        return super().__lt__(other)
+
 
 class _Loop(asyncio.SelectorEventLoop):
-    def __init__(self, world: _native.NetWorld) -> None:
-        super().__init__(_Selector(world))
-        self._world = world
+    _ready: deque[Any]
+    _scheduled: list[Any]
+    _selector: _Selector
+    _asyncgens: Any
+
+    def __init__(self, world: _native.NetWorld, seed: int) -> None:
+        self._world: _native.NetWorld | None = world
+        # The world cannot be asked while it advances, as in a condition of `drop_if`.
+        self._now = world.now()
+        self._order = Random(f"order {seed}") if seed else None
+        self._thread = threading.get_ident()
+        self.test = Process(None)
+        self._process = ContextVar("process", default=self.test)
+        # For the loop's own callbacks, which no crash may drop.
+        self._own_context = self._context_of(self.test, Context())
+        self._tasks: dict[asyncio.Task[Any], Process] = {}
+        self._future_numbers = itertools.count()
+        self.turn = 0
+        self.is_ending = False
+        """Whether the test is over, so that exceptions are only logged."""
+        self.on_escape: Callable[[str], None] = lambda what: None
+        """Called when the loop is used with a real socket or thread."""
+        self.before_time: Callable[[], bool] | None = None
+        """Called after each turn's callbacks. It returns whether it has changed anything."""
+        self.after_time: Callable[[], object] | None = None
+        """Called when time has passed, before the next callbacks."""
+        super().__init__(_Selector(self))
+        self.failures = Failures(self, seed)
         numbers = itertools.count()
         self.set_task_factory(
             lambda loop, coroutine, **options: _Task(next(numbers), coroutine, loop=loop, **options)
         )
 
+    @property
+    def process(self) -> Process:
+        """The process whose code is running."""
+        return self._process.get()
+
+    def spawn(self, process: Process, main: Coroutine[Any, Any, None]) -> None:
+        self._context_of(process, copy_context()).run(self.create_task, main)
+
+    def kill(self, process: Process) -> None:
+        """Ends the tasks, timers and callbacks of a process, without running any of its code."""
+        process.kill()
+        readers = [it for key in self._selector.get_map().values() for it in key.data if it]
+        for handle in (*self._ready, *self._scheduled, *readers):
+            if self._owner(handle) is process:
+                handle.cancel()
+        self._asyncgens -= process.generators
+        for task, owner in list(self._tasks.items()):
+            if owner is process and not task.done():
+                self._kill_task(task, process)
+
+    def ready_tasks(self) -> Iterator[tuple[Process, asyncio.Task[Any]]]:
+        """Yields the tasks that are about to run."""
+        for handle in list(self._ready):
+            if task := _task_of(handle._callback):
+                yield self._owner(handle), task
+
+    def is_idle(self) -> bool:
+        return not self._ready
+
+    def begin_turn(self, timeout: float) -> None:
+        """Lets at most `timeout` seconds pass, and orders the callbacks that are then ready."""
+        self.turn += 1
+        self._thread = threading.get_ident()
+        has_changed = self.before_time and self.before_time()
+        self._advance(0 if has_changed else timeout)
+        if self.after_time:
+            self.after_time()
+        if self._order and len(self._ready) > 1:
+            self._interleave(self._order)
+
+    def block(self, seconds: float) -> None:
+        """Lets time pass in which no callback runs, as `time.sleep` does."""
+        end = self._now + seconds
+        while self._now < end and not self.is_closed():
+            self._advance(end - self._now)
+
     def time(self) -> float:
-        return self._world.now()
-
-
-class WorldLoop:
-    """Runs coroutines while a world advances."""
-
-    def __init__(self, world: _native.NetWorld) -> None:
-        self._world = world
-        self._runner = asyncio.Runner(loop_factory=lambda: _Loop(world))
-        self.loop = self._runner.get_loop()
-
-    def check_idle(self) -> None:
-        """Raises unless the loop can be run now."""
-        if self.loop.is_closed():
-            raise PeerglassError("the world is closed: create a new one")
-        if self.loop.is_running():
-            raise PeerglassError(
-                "the world is already running: inside it, use `await` and `asyncio.sleep`"
-            )
-
-    def run(self, main: Coroutine[Any, Any, T]) -> T:
-        with self._running():
-            return self._runner.run(main)
+        return self._now
 
     def close(self) -> None:
-        """Cancels all tasks, and lets them finish."""
-        if not self.loop.is_closed():
-            self.check_idle()
-            with self._running():
-                self._runner.close()
+        super().close()
+        # Killed tasks keep the loop alive.
+        self._world = None
 
-    @contextmanager
-    def _running(self) -> Iterator[None]:
-        with _outer_loop_suspended():
-            self._world.set_running(True)
-            try:
-                yield
-            finally:
-                self._world.set_running(False)
+    def create_future(self) -> asyncio.Future[Any]:
+        return _Future(next(self._future_numbers), self)
+
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
+        context = options.get("context")
+        if context is not None and context.get(self._process, self.test) is not self.process:
+            options["context"] = self._context_of(self.process, context.copy())
+        task = super().create_task(coro, **options)
+        # An eager task has not been through `call_soon`.
+        self._adopt(task, self.process)
+        return task
+
+    def call_soon(
+        self, callback: Any, *args: Any, context: Context | None = None
+    ) -> asyncio.Handle:
+        handle = self._admit(super().call_soon(callback, *args, context=context))
+        # This also finds the tasks that `asyncio.Task(...)` creates.
+        if task := _task_of(callback):
+            self._adopt(task, self._owner(handle))
+        return handle
+
+    def call_soon_threadsafe(
+        self, callback: Any, *args: Any, context: Context | None = None
+    ) -> asyncio.Handle:
+        if threading.get_ident() != self._thread:
+            super().call_soon_threadsafe(self.on_escape, "thread", context=self._own_context)
+        return self._admit(super().call_soon_threadsafe(callback, *args, context=context))
+
+    def call_at(
+        self, when: float, callback: Any, *args: Any, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        if self._order:
+            when = _Deadline(when)
+            when.rank = self._order.random()
+        return self._admit(super().call_at(when, callback, *args, context=context))
+
+    def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        self.on_escape("thread")
+        return super().run_in_executor(executor, func, *args)
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        error, handle = context.get("exception"), context.get("handle")
+        if error is None or self.is_ending:
+            super().default_exception_handler(context)
+        elif (future := context.get("future")) is not None:
+            self.failures.lose(future, error, self.test, self.turn)
+        else:
+            self.failures.fail(error, self._owner(handle) if handle else self.process)
+
+    def _asyncgen_firstiter_hook(self, generator: AsyncGenerator[Any, Any]) -> None:
+        self.process.generators.add(generator)
+        if not self.process.is_killed:
+            self._asyncgens.add(generator)
+
+    def _advance(self, most: float) -> None:
+        assert self._world is not None
+        self._world.advance(min(max(most, _LEAST), _MOST))
+        self._now = self._world.now()
+
+    def _interleave(self, order: Random) -> None:
+        """Shuffles the processes' turns. The test keeps its place, so it sees what it started."""
+        # Another thread may append meanwhile.
+        ready = [self._ready.popleft() for _ in range(len(self._ready))]
+        ordered = []
+        for _, handles in itertools.groupby(ready, self._is_of_test):
+            turns: list[Process] = []
+            queues: dict[Process, deque[asyncio.Handle]] = {}
+            for handle in handles:
+                turns.append(self._owner(handle))
+                queues.setdefault(turns[-1], deque()).append(handle)
+            if len(queues) > 1:
+                order.shuffle(turns)
+            ordered += [queues[process].popleft() for process in turns]
+        self._ready.extendleft(reversed(ordered))
+
+    def _context_of(self, process: Process, context: Context) -> Context:
+        context.run(self._process.set, process)
+        return context
+
+    def _owner(self, handle: Any) -> Process:
+        return handle._context.get(self._process, self.test)
+
+    def _is_of_test(self, handle: Any) -> bool:
+        return self._owner(handle) is self.test and handle._context is not self._own_context
+
+    def _admit(self, handle: Any) -> Any:
+        """Gives a callback without a process to the running one, and drops that of a killed one."""
+        if self._process not in handle._context:
+            self._context_of(self.process, handle._context)
+        if self._owner(handle).is_killed:
+            handle.cancel()
+        return handle
+
+    def _adopt(self, task: asyncio.Task[Any], process: Process) -> None:
+        if task not in self._tasks:
+            self._tasks[task] = process
+            task.add_done_callback(self._forget, context=self._own_context)
+            if process.is_killed:
+                self._kill_task(task, process)
+
+    def _forget(self, task: asyncio.Task[Any]) -> None:
+        process = self._tasks.pop(task)
+        if task._exception is None:
+            return
+        if task in process.killed_tasks:
+            task.exception()
+        else:
+            self.failures.note(task, process, self.turn)
+
+    def _kill_task(self, task: asyncio.Task[Any], process: Process) -> None:
+        process.killed_tasks.append(task)
+        if self.process is process:
+            # A process that kills itself cannot be stopped before it waits.
+            super().call_soon(_mark_cancelled, task, process, context=self._own_context)
+        else:
+            _mark_cancelled(task, process)
 
 
-@contextmanager
-def _outer_loop_suspended() -> Iterator[None]:
-    """Hides this thread's running loop, such as a notebook's, because asyncio allows only one.
+def _task_of(callback: Any) -> asyncio.Task[Any] | None:
+    """Returns the pending task that a callback continues."""
+    task = getattr(callback, "__self__", None)
+    return task if isinstance(task, asyncio.Task) and not task.done() else None
 
-    The outer loop is blocked meanwhile, as by any synchronous call, so nothing in it can affect the
-    simulation. The functions used are those that asyncio exports for custom event loops.
-    """
-    with ExitStack() as undo:
-        if outer := asyncio._get_running_loop():
-            if task := asyncio.current_task(outer):
-                asyncio._leave_task(outer, task)
-                undo.callback(asyncio._enter_task, outer, task)
-            asyncio._set_running_loop(None)
-            undo.callback(asyncio._set_running_loop, outer)
-            # The outer loop's handler for Ctrl-C would act only once that loop runs again.
-            is_main = threading.current_thread() is threading.main_thread()
-            if is_main and callable(handler := signal.getsignal(signal.SIGINT)):
-                signal.signal(signal.SIGINT, signal.default_int_handler)
-                undo.callback(signal.signal, signal.SIGINT, handler)
-        yield
+
+def _mark_cancelled(task: Any, process: Process) -> None:
+    """Cancels a task in the eyes of those that await it, without resuming its coroutine."""
+    if not task.done():
+        # A queue that outlives the process must not hand an item to its dead reader.
+        if getattr(task._fut_waiter, "process", None) is process:
+            task._fut_waiter.cancel()
+        asyncio.Future.cancel(task)

@@ -18,20 +18,30 @@ b'thanks for the fish'
 from __future__ import annotations
 
 import asyncio
+import math
+from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
 from dataclasses import dataclass
 from os import PathLike, fspath
+from pathlib import Path
+from random import Random
 from typing import Any, Self, TypeVar
 
-from peerglass import _native, net
+from peerglass import _native, _search, net
 from peerglass._arguments import renamed
 from peerglass._native import PeerglassError
-from peerglass._world_loop import WorldLoop
+from peerglass._world_faults import KINDS
+from peerglass._world_found import WorldFound, plan_of
+from peerglass._world_hunt import Choices, Search
+from peerglass._world_inputs import WorldWarning
+from peerglass._world_process import Process
+from peerglass._world_runner import Runner
 from peerglass.net._time import Duration, _seconds
+from peerglass.progress import Progress, shown
 from peerglass.replay import Replay
 from peerglass.units import seconds
 
-__all__ = ["Packet", "World"]
+__all__ = ["Packet", "World", "WorldFound", "WorldWarning"]
 
 T = TypeVar("T")
 Application = Callable[[net.Net], Coroutine[Any, Any, object]]
@@ -58,6 +68,9 @@ class World:
     `transports` maps the name of each transport to its round-trip time. `record=False` saves the
     time and memory that `replay` needs. A notebook displays a world as its replay. Arguments also
     take a `timedelta`, and `carriers` is the older name of `transports`.
+
+    While the world runs, it supplies `random`, `uuid`, `time` and `datetime`. Seeds other than 0
+    also vary the order of simultaneous events.
     """
 
     def __init__(
@@ -68,28 +81,27 @@ class World:
         transports: Mapping[str, Duration] | None = None,
         record: bool = True,
     ) -> None:
-        carriers = renamed("transports", transports, "carriers", carriers)
-        if isinstance(carriers, list | tuple | set) and any(isinstance(it, str) for it in carriers):
-            raise TypeError('`transports` maps names to round-trip times, such as {"lan": 0.002}')
         self._record = record
         self._seed = seed
-        self._carriers = dict(carriers or {"lan": 0.002})
-        round_trips = [(name, _seconds(time)) for name, time in self._carriers.items()]
-        self._world = _native.NetWorld(seed, round_trips, record)
-        self._runner = WorldLoop(self._world)
+        self._carriers = _round_trips(renamed("transports", transports, "carriers", carriers))
+        self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
+        self._runner = Runner(self._world, seed)
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
-        self._running: dict[str, asyncio.Task[None]] = {}
-        self._raised: asyncio.Future[Exception] = self._runner.loop.create_future()
+        self._processes: dict[str, Process] = {}
+        self._crashes: Counter[str] = Counter()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        self._runner.close(next((it for it in _ if isinstance(it, BaseException)), None))
 
     def close(self) -> None:
-        """Cancels all applications. `replay` and `check` remain available."""
+        """Cancels the applications that run. `replay` and `check` remain available.
+
+        Raises the first exception of a task or a future that was never retrieved.
+        """
         self._runner.close()
 
     @property
@@ -143,7 +155,7 @@ class World:
             name, transports=transports, strangers=strangers, group=group, carriers=carriers
         )
         self._applications[name] = application
-        self._running[name] = self._runner.loop.create_task(self._host(name, application, peer))
+        self._processes[name] = self._runner.start(name, application, peer)
         return peer
 
     def introduce(self, one: str, other: str) -> str:
@@ -193,22 +205,27 @@ class World:
 
     def drop_if(self, condition: Callable[[Packet], object]) -> None:
         """From now on, drops each frame for which `condition` is true. It cannot use the world."""
+        loop = self._runner.loop
 
         def is_dropped(*fields: Any) -> bool:
             try:
                 return bool(condition(Packet(*fields)))
             except Exception as why:
-                if not self._raised.done():
-                    self._raised.set_result(why)
+                loop.failures.fail(why, loop.test)
                 return False
 
         self._world.drop_if(is_dropped)
 
     def crash(self, name: str) -> None:
-        """Kills a peer and its application, as `kill -9` does."""
+        """Kills a peer and its application, as `kill -9` does.
+
+        The application's tasks, timers and callbacks end, and no `finally` or `__aexit__` runs. A
+        task that crashes its own peer stops at its next `await`.
+        """
         self._world.crash(self._peer(name))
-        if task := self._running.pop(name, None):
-            task.cancel()
+        self._crashes[name] += 1
+        if process := self._processes.pop(name, None):
+            self._runner.kill(process)
 
     def restart(self, name: str) -> net.Net:
         """Restarts a peer, and runs its application from the beginning."""
@@ -243,18 +260,7 @@ class World:
 
         It also works inside a running event loop, which waits meanwhile, and is not awaited there.
         """
-        try:
-            self._runner.check_idle()
-            if asyncio.isfuture(test) and test.get_loop() is not self._runner.loop:
-                raise PeerglassError(
-                    "the task belongs to another event loop: call `asyncio.gather` or "
-                    "`create_task` inside an `async def`, and pass that to `world.run`"
-                )
-        except PeerglassError:
-            if asyncio.iscoroutine(test):
-                test.close()
-            raise
-        return self._runner.run(self._watch(test, _seconds(timeout)))
+        return self._runner.run(test, _seconds(timeout))
 
     def run_for(self, lasting: Duration) -> None:
         """Advances the simulation by `lasting` seconds."""
@@ -280,6 +286,59 @@ class World:
         first, last = (None if time is None else seconds(_seconds(time)) for time in (start, end))
         return Replay(self._world.replay(first, last, filter))
 
+    @classmethod
+    def hunt(
+        cls,
+        test: Callable[[World], object],
+        seconds: Duration | None = None,
+        seed: int = 1,
+        *,
+        runs: int | None = None,
+        kinds: Iterable[str] = KINDS,
+        max_faults: int = 8,
+        max_outage: Duration = 30,
+        may_crash: Iterable[str] | None = None,
+        transports: Mapping[str, Duration] | None = None,
+        progress: Progress | bool | None = None,
+    ) -> WorldFound:
+        """Runs `test` in new worlds with random seeds and faults, and shrinks the first failure.
+
+        `test` is a function or coroutine function of the world. The search stops after `seconds` or
+        `runs`, whichever comes first, and without either after 60 s. With `runs` alone, the result
+        is the same on every machine. A run has up to `max_faults` faults of these `kinds`, each of
+        which ends within `max_outage` seconds. Crashes hit the peers of `may_crash`, by default all
+        that have an application. A search that finds nothing proves nothing.
+        """
+        choices = Choices(
+            _search.kinds(list(_names(kinds)), (*KINDS, "healing-partition")),
+            _search.count("max_faults", max_faults, 0),
+            _search.time_limit(_seconds(max_outage), "max_outage"),
+            None if may_crash is None else list(_names(may_crash)),
+        )
+        rng = Random(_search.count("seed", seed, 0, bits=64))
+        most = math.inf if runs is None else _search.count("runs", runs, 1)
+        limit = _search.time_limit(60 if seconds is None and runs is None else _seconds(seconds))
+        with shown("searching", progress) as tell:
+            search = Search(cls, test, rng, most, limit, tell)
+            return search.hunt(_round_trips(transports), choices)
+
+    @classmethod
+    def recheck(
+        cls,
+        test: Callable[[World], object],
+        counterexample: WorldFound | str | Path,
+        *,
+        runs: int = 200,
+    ) -> WorldFound:
+        """Repeats the failing run of `hunt`, or of a file from `WorldFound.save`.
+
+        A change of the code can move a bug without fixing it. If the run passes, the remaining
+        `runs` therefore try the same faults at other points, and other seeds. The result has a gap
+        if the faults no longer fit the test.
+        """
+        search = Search(cls, test, Random(0), _search.count("runs", runs, 1))
+        return search.recheck(plan_of(counterexample))
+
     def __repr__(self) -> str:
         return f"<World: seed {self._seed}, {len(self._applications)} peers, at {self.now:g} s>"
 
@@ -296,28 +355,12 @@ class World:
         own = self._own[self._peer(name)]
         return _known(f"transport of {name}", carrier or next(iter(own), ""), own)
 
-    async def _host(self, name: str, application: Application, peer: net.Net) -> None:
-        try:
-            await application(peer)
-        except Exception as why:
-            # Ignores errors in a killed application's cleanup, which a real one would never run.
-            if self._running.get(name) is asyncio.current_task() and not self._raised.done():
-                why.add_note(f"in {name} at {self.now:.3f} s of World(seed={self._seed})")
-                self._raised.set_result(why)
 
-    async def _watch(self, test: Awaitable[T], timeout: float | None) -> T:
-        task = asyncio.ensure_future(test)
-        both: list[asyncio.Future[Any]] = [task, self._raised]
-        try:
-            await asyncio.wait(both, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            # Also after Ctrl-C, so that the next run does not continue this test.
-            is_late = task.cancel()
-        if self._raised.done():
-            raise self._raised.result()
-        if is_late:
-            raise TimeoutError(f"the test timed out after {timeout} s of World(seed={self._seed})")
-        return task.result()
+def _round_trips(transports: Mapping[str, Duration] | None) -> dict[str, float]:
+    is_list = isinstance(transports, list | tuple | set)
+    if is_list and any(isinstance(it, str) for it in transports or ()):
+        raise TypeError('`transports` maps names to round-trip times, such as {"lan": 0.002}')
+    return {name: _seconds(time) for name, time in dict(transports or {"lan": 0.002}).items()}
 
 
 def _known(what: str, name: str, names: Collection[str]) -> str:

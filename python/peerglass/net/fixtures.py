@@ -20,6 +20,7 @@ from peerglass.net import testing
 from peerglass.world import World
 
 _SEED_VARIABLE = "PEERGLASS_WORLD_SEED"
+_WORLD = pytest.StashKey[World]()
 Helper = Callable[..., Coroutine[Any, Any, Any]]
 
 
@@ -27,7 +28,9 @@ Helper = Callable[..., Coroutine[Any, Any, Any]]
 def world(request: pytest.FixtureRequest, world_seed: int) -> Iterator[World]:
     """A simulated network, checked after the test. `pytest.mark.world` gives its arguments."""
     with World(**{**_arguments(request.node), "seed": world_seed}) as world:
+        request.node.stash[_WORLD] = world
         yield world
+        del request.node.stash[_WORLD]
     world.check()
 
 
@@ -89,6 +92,19 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     wanted = inspect.signature(test).parameters
     world.run(test(**{name: it for name, it in pyfuncitem.funcargs.items() if name in wanted}))
     return True
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Makes an exception that was never retrieved a failure of the test, not of its teardown."""
+    if (world := item.stash.get(_WORLD, None)) is None:
+        return (yield)
+    try:
+        yield
+    except Exception as error:
+        world._runner.conclude(error)
+        raise
+    world._runner.conclude()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,0 +1,109 @@
+"""The exceptions that fail a world's test.
+
+One that ends an application or a callback fails it at once. One in a task or a future fails it
+when it can no longer be retrieved: at once if nothing refers to the task, and otherwise at the end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import itertools
+from typing import Any, NamedTuple
+
+from peerglass._native import PeerglassError
+from peerglass._world_process import Process
+
+
+class _Origin(NamedTuple):
+    number: int
+    process: Process
+    time: float
+    turn: int
+    """The iteration of the event loop."""
+
+
+class Failures:
+    """Collects the exceptions of one event loop."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, seed: int) -> None:
+        self._loop, self._seed = loop, seed
+        self.first: asyncio.Future[BaseException] = asyncio.Future(loop=loop)
+        """The exception that ends the current run, and every later one."""
+        self._numbers = itertools.count()
+        self._is_search_needed = False
+        self._lost: list[tuple[_Origin, BaseException]] = []
+
+    def fail(self, error: BaseException, process: Process) -> None:
+        """Fails the test with an exception that is raised now."""
+        if not process.is_killed:
+            self._fail(error, f"in {process}", self._loop.time())
+
+    def note(self, future: Any, process: Process, turn: int) -> None:
+        """Notes where and when a future has got its exception."""
+        future._origin = _Origin(next(self._numbers), process, self._loop.time(), turn)
+        self._is_search_needed = True
+
+    def lose(
+        self, future: asyncio.Future[Any], error: BaseException, test: Process, turn: int
+    ) -> None:
+        """Handles an exception that was never retrieved."""
+        origin = _origin(future) or _Origin(-1, test, self._loop.time(), turn)
+        if _is_excused(error, origin.process):
+            return
+        # A future that is freed later may owe that to the garbage collector, which has no seed.
+        if turn <= origin.turn + 1:
+            self._fail_unretrieved(origin, error)
+        else:
+            self._lost.append((origin, error))
+
+    def fail_if_lost(self) -> None:
+        """Fails the test with the earliest exception that `lose` has put aside."""
+        if self._lost:
+            self._fail_unretrieved(*min(self._lost, key=lambda it: it[0].number))
+
+    def unretrieved(self) -> list[asyncio.Future[Any]]:
+        """Returns the futures that hold an exception which has not been retrieved so far."""
+        if not self._is_search_needed:
+            return []
+        # The loop does not see every future being created, such as that of `gather`.
+        futures = [it for it in gc.get_objects() if issubclass(type(it), asyncio.Future)]
+        found = [it for it in futures if is_unretrieved(it) and it.get_loop() is self._loop]
+        self._is_search_needed = bool(found)
+        return sorted(found, key=lambda it: (_origin(it) or (-1,))[0])
+
+    def _fail_unretrieved(self, origin: _Origin, error: BaseException) -> None:
+        self._fail(error, f"never retrieved, in {origin.process}", origin.time)
+
+    def _fail(self, error: BaseException, where: str, time: float) -> None:
+        if not self.first.done():
+            error.add_note(f"{where} at {time:.3f} s of World(seed={self._seed})")
+            self.first.set_result(error)
+
+
+def is_unretrieved(future: asyncio.Future[Any]) -> bool:
+    """Returns whether a future has an exception that was not read, without reading it."""
+    return future._log_traceback
+
+
+def is_operational(error: BaseException | None) -> bool:
+    """Returns whether an exception is one that correct programs get, such as a timeout."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_operational, error.exceptions))
+    return isinstance(error, PeerglassError | TimeoutError)
+
+
+def _is_excused(error: BaseException, process: Process) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return all(_is_excused(it, process) for it in error.exceptions)
+    # asyncio has raised these two out of the run.
+    if isinstance(error, KeyboardInterrupt | SystemExit):
+        return True
+    # A killed process might still have retrieved it, and a peer that stops ends all of its calls.
+    return is_operational(error) and (process.is_killed or "the peer has stopped" in str(error))
+
+
+def _origin(future: asyncio.Future[Any]) -> _Origin | None:
+    """Returns what was noted of a future or, for that of `gather`, of its first failed child."""
+    noted = [getattr(it, "_origin", None) for it in (future, *getattr(future, "_children", ()))]
+    return min(filter(None, noted), default=None)

@@ -1,0 +1,152 @@
+"""The faults that a hunt injects into a world.
+
+A fault is tied to a step of a task instead of a time. That puts crashes into the short gaps between
+two awaits, and a fault stays in place when shrinking removes an earlier one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections import Counter
+from dataclasses import dataclass
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from peerglass._world_inputs import is_users
+
+if TYPE_CHECKING:
+    from peerglass.world import World
+
+KINDS = ("lost", "copied", "crash", "early", "partition")
+PARTITIONS = ("partition", "healing-partition")
+"""In a world they are the same, because every fault ends."""
+
+
+class Point(NamedTuple):
+    """The moment before or after a task runs from one await to the next."""
+
+    peer: str | None
+    """The task's peer, or `None` for the test."""
+    function: str
+    """The user's innermost function in which the task waited, if any."""
+    step: int
+    """How often the peer's tasks have continued there, including this time."""
+    is_after: bool
+
+
+class Line(NamedTuple):
+    """The points of a peer that have the same place in its code."""
+
+    peer: str | None
+    function: str
+    number: int
+    is_after: bool
+
+
+@dataclass(frozen=True)
+class Fault:
+    kind: str
+    at: Point
+    lasting: float
+    targets: tuple[str, ...]
+    """The peer that crashes, one side of the partition, or the transport."""
+
+    def __str__(self) -> str:
+        names, lasting = ", ".join(self.targets), f"{self.lasting:g} s"
+        return {
+            "crash": f"{names} crashes, and restarts after {lasting}",
+            "lost": f"{names} loses half of its frames for {lasting}",
+            "copied": f"{names} duplicates its frames for {lasting}",
+            "early": f"{names} delays the frames of the next {lasting} by as long",
+        }.get(self.kind, f"a partition cuts off {names}, and heals after {lasting}")
+
+
+class Injected(NamedTuple):
+    fault: Fault
+    time: float
+    where: str
+    """The state of the task, in words."""
+
+
+class Injector:
+    """Injects faults into one run, and lists the points at which others could be."""
+
+    def __init__(self, world: World, faults: list[Fault]) -> None:
+        self._world, self._loop, self._faults = world, world._runner.loop, faults
+        self.injected: list[Injected] = []
+        self.points: dict[Line, list[Point]] = {}
+        self._steps: Counter[tuple[str | None, str]] = Counter()
+        self._running: list[tuple[Point, asyncio.Task[Any]]] = []
+        self._loop.after_time, self._loop.before_time = self._before_steps, self._after_steps
+
+    def _before_steps(self) -> None:
+        for process, task in self._loop.ready_tasks():
+            frame = _waiting_in(task)
+            function, line = (frame.f_code.co_qualname, frame.f_lineno) if frame else ("", 0)
+            peer = process.name
+            self._steps[peer, function] += 1
+            before = Point(peer, function, self._steps[peer, function], is_after=False)
+            after = before._replace(is_after=True)
+            for point in (before, after):
+                self.points.setdefault(Line(peer, function, line, point.is_after), []).append(point)
+            self._running.append((after, task))
+            self._inject_at(before, task)
+
+    def _after_steps(self) -> bool:
+        """Comes before the peers take the calls of those steps, which a crash therefore loses."""
+        count, steps, self._running = len(self.injected), self._running, []
+        for point, task in steps:
+            self._inject_at(point, task)
+        return len(self.injected) > count
+
+    def _inject_at(self, point: Point, task: asyncio.Task[Any]) -> None:
+        for fault in self._faults:
+            if fault.at == point and self._is_possible(fault):
+                self.injected.append(Injected(fault, self._loop.time(), _in_words(point, task)))
+                self._inject(fault)
+
+    def _is_possible(self, fault: Fault) -> bool:
+        world, targets = self._world, set(fault.targets)
+        if fault.kind == "crash":
+            return targets <= world._processes.keys()
+        if fault.kind in PARTITIONS:
+            return targets < world._applications.keys()
+        return targets <= world._carriers.keys()
+
+    def _inject(self, fault: Fault) -> None:
+        world, name, lasting = self._world, fault.targets[0], fault.lasting
+        match fault.kind:
+            case "crash":
+                world.crash(name)
+                self._loop.call_later(lasting, self._restart, name, world._crashes[name])
+            case "lost":
+                world.trouble(name, loss=0.5, lasting=lasting)
+            case "copied":
+                world.trouble(name, doubles=1, lasting=lasting)
+            case "early":
+                world.trouble(name, delay=lasting, lasting=lasting)
+            case _:
+                world.partition(fault.targets, lasting=lasting)
+
+    def _restart(self, name: str, crashes: int) -> None:
+        # A peer that the test has crashed or started meanwhile is left to the test.
+        if self._world._crashes[name] == crashes and not self._loop.is_ending:
+            self._world.restart(name)
+
+
+def _waiting_in(task: asyncio.Task[Any]) -> FrameType | None:
+    """Returns the innermost frame of the user's code in which a task waits."""
+    found, coroutine = None, task.get_coro()
+    while frame := getattr(coroutine, "cr_frame", None):
+        found, coroutine = frame if is_users(frame) else found, getattr(coroutine, "cr_await", None)
+    return found
+
+
+def _in_words(point: Point, task: asyncio.Task[Any]) -> str:
+    who = point.peer or "the test"
+    if frame := _waiting_in(task):
+        place = f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+        verb = "has just reached" if point.is_after else "is about to continue from"
+        return f"{who} {verb} {place}"
+    return f"{who} {'has just run' if point.is_after else 'is about to run'}"

@@ -1,0 +1,185 @@
+"""The result of hunting a world's test, and the file of its counterexample."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import traceback
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from peerglass import _native, _saving
+from peerglass._native import PeerglassError
+from peerglass._world_faults import KINDS, PARTITIONS, Fault, Injector, Point
+from peerglass._world_inputs import is_users
+from peerglass.replay import Replay
+
+if TYPE_CHECKING:
+    from peerglass.world import World
+
+FORMAT, VERSION = "peerglass-world-counterexample", 1
+
+
+class Plan(NamedTuple):
+    """All that determines a run of a test."""
+
+    seed: int
+    transports: Mapping[str, float]
+    faults: list[Fault]
+
+
+@dataclass
+class Outcome:
+    plan: Plan
+    """It has only the faults that were injected."""
+    world: World
+    injector: Injector
+    error: BaseException | None
+
+    @property
+    def failure(self) -> tuple[type, str] | None:
+        """The type of the exception and the user's line that raised it, which shrinking keeps."""
+        if (error := self.error) is None:
+            return None
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        lines = [
+            f"{os.path.basename(frame.f_code.co_filename)}:{line}, in {frame.f_code.co_name}"
+            for frame, line in traceback.walk_tb(error.__traceback__)
+            if is_users(frame)
+        ]
+        return type(error), lines[-1] if lines else ""
+
+
+class WorldFound:
+    """The result of `World.hunt` or `World.recheck`. `assert not found` is a test.
+
+    It is true if the test has failed (`broken`), or if the search is incomplete (`gaps`).
+    """
+
+    def __init__(
+        self, failed: Outcome | None, runs: int, faults: Counter[str], gaps: list[str]
+    ) -> None:
+        self._failed = failed
+        self.error: BaseException | None = failed and failed.error
+        """The exception that has failed the test, with its traceback."""
+        self.broken: str | None = None if self.error is None else _summary(self.error)
+        """That exception in words, or `None` if every run has passed."""
+        self.seed: int | None = failed and failed.plan.seed
+        """The seed of the failing world."""
+        self.path: list[dict[str, Any]] = [
+            {"time": time, "kind": it.kind, "targets": it.targets, "lasting": it.lasting}
+            for it, time, _ in (failed.injector.injected if failed else ())
+        ]
+        """The faults of the failing run, each with its `time`, `kind`, `targets` and `lasting`."""
+        self.runs: int = runs
+        """The number of runs, without those of shrinking."""
+        self.faults: dict[str, int] = dict(faults)
+        """How many faults of each chosen kind the search has injected, in all of its runs."""
+        self.gaps: tuple[str, ...] = tuple(gaps)
+        """Why the result cannot be relied on, one sentence per reason."""
+
+    def __bool__(self) -> bool:
+        return bool(self._failed or self.gaps)
+
+    def __str__(self) -> str:
+        faults = ", ".join(f"{count:,} {kind}" for kind, count in self.faults.items()) or "none"
+        covered = f"{self.runs:,} run{'s' * (self.runs != 1)} (faults injected: {faults})"
+        if self._failed:
+            lines = [*self._story(), f"     covered  {covered}"]
+        else:
+            lines = [f"no failure found in {covered}", "other runs may still fail"]
+        return "\n".join([*lines, *(f"the search is incomplete: {gap}" for gap in self.gaps)])
+
+    __repr__ = __str__
+
+    def replay(self) -> Replay:
+        """Returns the animated replay of the failing run."""
+        return self._require_failure().world.replay()
+
+    def save(self, path: str | Path) -> Path:
+        """Writes the counterexample as JSON, for `World.recheck`, and returns the path."""
+        plan = self._require_failure().plan
+        faults = [vars(it) | {"at": it.at._asdict()} for it in plan.faults]
+        head = {"format": FORMAT, "version": VERSION, "story": self._story()}
+        saved = head | plan._asdict() | {"faults": faults}
+        return _saving.write(path, json.dumps(saved, indent=1) + "\n")
+
+    def _story(self) -> list[str]:
+        failed = self._require_failure()
+        lines = [f"the test fails: {self.broken}"]
+        for number, (fault, time, where) in enumerate(failed.injector.injected, 1):
+            lines.append(f"{number:3}  at {time:.3f} s, when {where}: {fault}")
+        if failed.failure and failed.failure[1]:
+            lines.append(f"     raised   {failed.failure[1]}")
+        lines.append(f"     seed     {self.seed}")
+        if "it was killed" in str(self.error) and any(it["kind"] == "crash" for it in self.path):
+            lines.append("     hint     if the test uses that peer, leave it out of `may_crash`")
+        return lines
+
+    def _require_failure(self) -> Outcome:
+        if self._failed is None:
+            raise PeerglassError("there is no counterexample: no run has failed")
+        return self._failed
+
+
+def _summary(error: BaseException) -> str:
+    text = "".join(traceback.format_exception_only(error)).strip()
+    if isinstance(error, BaseExceptionGroup):
+        text += "".join(f"\n{_summary(it)}" for it in error.exceptions)
+    return text
+
+
+def plan_of(counterexample: WorldFound | str | Path) -> Plan:
+    """Returns the plan of a result, or of a file that `WorldFound.save` has written."""
+    if isinstance(counterexample, WorldFound):
+        return counterexample._require_failure().plan
+    failure = f"cannot read the counterexample {counterexample}"
+    try:
+        return _parse(_native.decode(Path(counterexample).read_bytes()) or "")
+    except OSError as why:
+        raise PeerglassError(f"{failure}: {why.strerror}") from why
+    except (PeerglassError, ValueError, RecursionError) as why:
+        raise PeerglassError(f"{failure}: {why}: pass a file that `save` has written") from None
+
+
+def _parse(text: str) -> Plan:
+    try:
+        saved = json.loads(text)
+    except json.JSONDecodeError as why:
+        raise ValueError(f"line {why.lineno} is not JSON ({why.msg})") from why
+    if not isinstance(saved, dict) or saved.get("format") != FORMAT:
+        raise ValueError(f"its `format` is not {FORMAT}")
+    if (version := saved.get("version")) != VERSION:
+        raise ValueError(f"it has version {version!r}, and this package reads {VERSION}")
+    match saved:
+        case {"seed": int(seed), "transports": dict(transports), "faults": list(faults)}:
+            if 0 <= seed < 2**64 and all(map(_is_time, transports.values())):
+                return Plan(seed, transports, [_parse_fault(it) for it in faults])
+    raise ValueError("its `seed`, `transports` or `faults` are missing or damaged")
+
+
+def _parse_fault(saved: Any) -> Fault:
+    match saved:
+        case {
+            "kind": str(kind),
+            "at": {"peer": None | str() as peer, "function": str(function)} as at,
+            "lasting": lasting,
+            "targets": [_, *_] as targets,
+        } if (
+            kind in (*KINDS, *PARTITIONS)
+            and (type(at.get("step")), type(at.get("is_after"))) == (int, bool)
+            and _is_time(lasting)
+            and all(isinstance(it, str) for it in targets)
+        ):
+            point = Point(peer, function, at["step"], at["is_after"])
+            return Fault(kind, point, lasting, tuple(targets))
+    raise ValueError("one of its `faults` is damaged")
+
+
+def _is_time(value: object) -> bool:
+    return isinstance(value, int | float) and 0 <= value < math.inf

@@ -1,0 +1,251 @@
+"""Runs a world's test under random seeds and faults, and shrinks the first run that fails.
+
+The search makes chains of runs. Each begins with a new seed and no fault, and each further run adds
+one fault at a point that the previous run has passed. Later faults thus also hit the recovery from
+earlier ones. Crashes go round the lines at which tasks wait, however often each of them runs.
+"""
+
+from __future__ import annotations
+
+import inspect
+import math
+import warnings
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from random import Random
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from peerglass._native import PeerglassError
+from peerglass._world_faults import PARTITIONS, Fault, Injector, Line, Point
+from peerglass._world_found import Outcome, Plan, WorldFound
+from peerglass._world_inputs import WorldWarning
+from peerglass.progress import Progress
+
+if TYPE_CHECKING:
+    from peerglass.world import World
+
+Test = Callable[["World"], object]
+
+_LENGTHS = (1 / 30_000, 1 / 3000, 1 / 300, 1 / 30, 1 / 10, 1 / 2, 1)
+"""The durations of faults, as fractions of the longest."""
+
+_MAX_SHRINKING_RUNS = 200
+"""The limit for each of the two phases of shrinking."""
+
+
+@dataclass
+class Search:
+    """The runs of one test."""
+
+    new_world: type[World]
+    test: Test
+    rng: Random
+    max_runs: float = math.inf
+    seconds: float = math.inf
+    progress: Progress | None = None
+    _runs: int = 0
+    _injected: Counter[str] = field(default_factory=Counter)
+
+    def __post_init__(self) -> None:
+        try:
+            inspect.signature(self.test).bind(None)
+        except TypeError as why:
+            raise PeerglassError(
+                f"cannot call the test with a world alone ({why}): pass a function of the world, "
+                "which creates all else that a run needs"
+            ) from None
+
+    def hunt(self, transports: Mapping[str, float], choices: Choices) -> WorldFound:
+        self._injected.update(dict.fromkeys(choices.kinds, 0))
+        found = self._search(self._chains(transports, choices))
+        if not found and choices.kinds and choices.max_faults and not self._injected.total():
+            gap = (
+                "no fault was injected: a hunt needs two runs and a test that runs the world, a "
+                "crash needs a peer from `world.start`, and a partition needs two peers"
+            )
+            return self._result(None, [gap])
+        return found
+
+    def recheck(self, plan: Plan) -> WorldFound:
+        self._injected.update({fault.kind: 0 for fault in plan.faults})
+        has_fitted = False
+
+        def runs() -> Iterator[Outcome]:
+            nonlocal has_fitted
+            last, tries = self._run(plan), Counter[Line]()
+            while True:
+                if last.injector.points and len(last.plan.faults) == len(plan.faults):
+                    has_fitted = True
+                yield last
+                last = self._run(self._moved(plan, last, tries))
+
+        found = self._search(runs())
+        if not found and not has_fitted:
+            gap = "no run could inject all faults of the counterexample: hunt this test again"
+            return self._result(None, [gap])
+        return found
+
+    def _search(self, runs: Iterator[Outcome]) -> WorldFound:
+        start, first = monotonic(), None
+        for outcome in runs:
+            first = first or outcome
+            self._runs += 1
+            self._injected.update(fault.kind for fault in outcome.plan.faults)
+            if outcome.failure:
+                shrunk = self._shrink(outcome)
+                return self._result(shrunk, self._doubts(first, shrunk))
+            done = max(self._runs / self.max_runs, (monotonic() - start) / self.seconds)
+            if self.progress:
+                self.progress(min(done, 1))
+            if done >= 1:
+                break
+        return self._result(None, [])
+
+    def _chains(self, transports: Mapping[str, float], choices: Choices) -> Iterator[Outcome]:
+        seed = 0
+        while True:
+            yield (last := self._run(Plan(seed, transports, [])))
+            choices.check_names(last.world)
+            for _ in range(self.rng.randint(1, choices.max_faults) if choices.max_faults else 0):
+                if fault := choices.fault(self.rng, last):
+                    yield (last := self._run(Plan(seed, transports, [*last.plan.faults, fault])))
+            seed = self.rng.randrange(1, 2**32)
+
+    def _moved(self, plan: Plan, last: Outcome, tries: Counter[Line]) -> Plan:
+        """Varies a counterexample, because any change of the code shifts its steps and races."""
+        faults = []
+        for fault in plan.faults:
+            lines = _lines(last, [fault.at.peer])
+            near = {it: lines[it] for it in lines if it.function == fault.at.function}
+            # Without a line to choose from, the fault stays.
+            chosen = self.rng.choice([near, lines, {}] if len(plan.faults) > 1 else [near, lines])
+            point = _point(self.rng, chosen, tries)
+            faults.append(replace(fault, at=point or fault.at))
+        is_same_seed = faults and self.rng.random() < 0.5
+        seed = plan.seed if is_same_seed else self.rng.randrange(2**32)
+        return Plan(seed, plan.transports, faults)
+
+    def _shrink(self, failed: Outcome) -> Outcome:
+        for simpler in (_with_fewer_faults, _with_shorter_faults):
+            plans = simpler(failed)
+            for _ in range(_MAX_SHRINKING_RUNS):
+                if (plan := next(plans, None)) is None:
+                    break
+                if (outcome := self._run(plan)).failure == failed.failure:
+                    failed, plans = outcome, simpler(outcome)
+        return failed
+
+    def _doubts(self, first: Outcome, failed: Outcome) -> list[str]:
+        """Repeats a run that has passed and the one that has failed."""
+        if all(self._run(it.plan).failure == it.failure for it in (first, failed)):
+            return []
+        return [
+            "the same seed and faults gave another result: the test keeps state between runs, or "
+            "reads an input that the world does not simulate"
+        ]
+
+    def _run(self, plan: Plan) -> Outcome:
+        world = self.new_world(plan.seed, transports=plan.transports)
+        injector, error = Injector(world, plan.faults), None
+        try:
+            with warnings.catch_warnings(action="error", category=WorldWarning), world:
+                world._runner.inputs.cover(getattr(self.test, "__globals__", {}))
+                with world._runner.inputs.simulated():
+                    if inspect.isawaitable(result := self.test(world)):
+                        world.run(result)
+            world.check()
+        except KeyboardInterrupt:
+            raise
+        except BaseException as why:  # `pytest.fail` raises no `Exception`.
+            error = why
+        plan = plan._replace(faults=[it.fault for it in injector.injected])
+        return Outcome(plan, world, injector, error)
+
+    def _result(self, failed: Outcome | None, gaps: list[str]) -> WorldFound:
+        return WorldFound(failed, self._runs, self._injected, gaps)
+
+
+@dataclass(frozen=True)
+class Choices:
+    """The faults that a hunt may inject."""
+
+    kinds: Sequence[str]
+    max_faults: int
+    max_outage: float
+    may_crash: Sequence[str] | None
+    _crashes: Counter[Line] = field(default_factory=Counter)
+
+    def check_names(self, world: World) -> None:
+        started = _started(world)
+        for name in self.may_crash or ():
+            if name not in started:
+                raise PeerglassError(
+                    f"`may_crash` names {name!r}, which has no application: choose from "
+                    f"{', '.join(started) or 'the peers of `world.start`'}"
+                )
+
+    def fault(self, rng: Random, last: Outcome) -> Fault | None:
+        """Returns a random fault for a point of the run, unless the chosen kind has no place."""
+        if not self.kinds:
+            return None
+        # Only for a crash does the exact point matter, so it needs the most tries.
+        (kind,) = rng.choices(self.kinds, [4 if it == "crash" else 1 for it in self.kinds])
+        lasting = min(float(f"{rng.choice(_LENGTHS) * self.max_outage:.2g}"), self.max_outage)
+        peers = list(last.world._applications)
+        if kind == "crash":
+            lines = _lines(last, peers if self.may_crash is None else self.may_crash)
+            point = _point(rng, lines, self._crashes)
+            return point and Fault(kind, point, lasting, (str(point.peer),))
+        if kind not in PARTITIONS:
+            targets = [rng.choice(list(last.world._carriers))]
+        elif len(peers) > 1:
+            targets = sorted(rng.sample(peers, rng.randint(1, len(peers) // 2)))
+        else:
+            return None
+        point = _point(rng, last.injector.points, Counter())
+        return point and Fault(kind, point, lasting, tuple(targets))
+
+
+def _started(world: World) -> list[str]:
+    return [name for name, application in world._applications.items() if application]
+
+
+def _lines(run: Outcome, peers: Collection[str | None]) -> dict[Line, list[Point]]:
+    """Returns the points that the tasks of these peers have passed."""
+    return {line: points for line, points in run.injector.points.items() if line.peer in peers}
+
+
+def _point(rng: Random, lines: dict[Line, list[Point]], tries: Counter[Line]) -> Point | None:
+    """Returns a random point of one of the lines with the fewest tries, and counts the try."""
+    if not lines:
+        return None
+    line = min(lines, key=lambda it: (tries[it], rng.random()))
+    tries[line] += 1
+    return rng.choice(lines[line])
+
+
+def _with_fewer_faults(failed: Outcome) -> Iterator[Plan]:
+    plan, faults = failed.plan, failed.plan.faults
+    if len(faults) > 2:
+        yield from (plan._replace(faults=[fault]) for fault in reversed(faults))
+    for at in range(len(faults)):
+        yield plan._replace(faults=faults[:at] + faults[at + 1 :])
+    if plan.seed:
+        yield plan._replace(seed=0)
+    # An earlier fault may matter only because it has brought the last one to the right point.
+    for at in range(len(faults) - 1):
+        *others, last = faults[:at] + faults[at + 1 :]
+        for points in _lines(failed, [last.at.peer]).values():
+            for point in points[:2]:
+                yield plan._replace(faults=[*others, replace(last, at=point)])
+
+
+def _with_shorter_faults(failed: Outcome) -> Iterator[Plan]:
+    plan, faults = failed.plan, failed.plan.faults
+    for at, fault in enumerate(faults):
+        for lasting in (0.001, 0.01, 0.1, 1, 10):
+            if lasting < fault.lasting:
+                shorter = replace(fault, lasting=lasting)
+                yield plan._replace(faults=[*faults[:at], shorter, *faults[at + 1 :]])

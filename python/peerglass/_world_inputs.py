@@ -1,0 +1,318 @@
+"""Gives the code in a world its clocks and its entropy, and reports real threads and sockets.
+
+While a world runs, functions such as `time.time` are replaced, also where a module has another name
+for one. A replacement acts as the original on other threads, and for the standard library and
+development tools, whose timeouts need real time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import functools
+import gc
+import logging
+import os
+import random
+import socket
+import subprocess
+import sys
+import threading
+import time
+import warnings
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import UTC, date, datetime
+from types import FrameType, MethodType, ModuleType
+from typing import Any
+
+from peerglass._global_rngs import WorldRngs
+from peerglass._world_loop import _Loop
+from peerglass._world_patches import Aliases, Patch, patched
+
+EPOCH = datetime(2025, 1, 1, tzinfo=UTC).timestamp()
+"""The date at which every world begins."""
+
+_TICK = 1000
+"""The least nanoseconds between two readings of a clock, so that a loop that polls one ends."""
+
+_REAL = sys.stdlib_module_names | {
+    *("pytest", "_pytest", "pytest_timeout", "pluggy", "xdist", "execnet", "coverage"),
+    *("IPython", "ipykernel", "jupyter_client", "zmq", "tornado", "debugpy", "_pydevd_bundle"),
+}
+"""The packages that keep the system's clocks and entropy."""
+
+_FORWARDING = {__name__, "random", "uuid", "secrets", "sched"}
+"""The modules that act for their caller."""
+
+_REMEDIES = {
+    "thread": "call the function directly, or replace it in the test",
+    "socket": "communicate through the peer, or replace the connection in the test",
+    "subprocess": "replace it in the test",
+}
+
+
+class WorldWarning(UserWarning):
+    """Code in a `World` has left the simulation, or an assertion has failed in a handler."""
+
+
+class _Running(threading.local):
+    inputs: Inputs | None = None
+
+
+_running = _Running()
+
+
+class Inputs:
+    """The clocks and random numbers of one world."""
+
+    def __init__(self, loop: _Loop, seed: int) -> None:
+        self.loop, self._seed = loop, seed
+        self._rngs: WorldRngs | None = None
+        self._streams: dict[str, random.Random] = {}
+        self._last_reading = -_TICK
+        self._reported: set[str] = set()
+        self._aliases: dict[int, list[Patch]] = {}
+
+    def cover(self, namespace: dict[str, Any]) -> None:
+        """Covers global variables that may be in no module, or change as a notebook's do."""
+        if id(namespace) not in self._aliases and not _is_real(namespace.get("__name__")):
+            self._aliases[id(namespace)] = list(_ALIASES.in_module(namespace))
+
+    @contextmanager
+    def simulated(self) -> Iterator[None]:
+        """Makes this thread read the world's clocks and random numbers."""
+        if _running.inputs is self:
+            yield
+            return
+        if self._rngs is None:
+            self._rngs = WorldRngs(self._seed)
+            self.cover(vars(sys.modules["__main__"]))
+        # Its lock also keeps the worlds of other threads from undoing the patches.
+        with self._rngs, _replacing(self), _installed(*self._aliases.values()):
+            yield
+
+    def nanoseconds(self) -> int:
+        """Reads the monotonic clock."""
+        self._last_reading = max(self._last_reading + _TICK, round(self.loop.time() * 1e9))
+        return self._last_reading
+
+    def timestamp(self) -> float:
+        return EPOCH + self.nanoseconds() / 1e9
+
+    def sleep(self, seconds: float) -> None:
+        # The caller may wait for a real thread. A negative time raises.
+        if self._reported or seconds < 0:
+            _sleep(seconds)
+        self.loop.block(seconds)
+
+    def entropy(self) -> random.Random:
+        """Returns the caller's RNG. One that all shared would depend on which imports have run."""
+        module = _caller()
+        if module not in self._streams:
+            self._streams[module] = random.Random(f"{module} {self._seed}")
+        return self._streams[module]
+
+    def report_escape(self, what: str) -> None:
+        """Warns of the first real thread, socket or subprocess."""
+        if what not in self._reported and not self.loop.is_ending:
+            self._reported.add(what)
+            self.warn(
+                f"{self.loop.process} uses a real {what}, which the world does not simulate: it "
+                f"survives a crash, and the seed may not repeat the run; {_REMEDIES[what]}"
+            )
+
+    def warn(self, text: str, cause: BaseException | None = None) -> None:
+        """Issues a warning at the user's line. As an error, it fails the test even if caught."""
+        frame, level = sys._getframe(), 1
+        while frame.f_back and not is_users(frame):
+            frame, level = frame.f_back, level + 1
+        try:
+            warnings.warn(text, WorldWarning, stacklevel=level)
+        except WorldWarning as warning:
+            self.loop.failures.fail(cause or warning, self.loop.process)
+
+
+def is_users(frame: FrameType) -> bool:
+    """Returns whether a frame runs code outside this package and the standard library."""
+    module = str(frame.f_globals.get("__name__"))
+    return not _is_real(module) and module.partition(".")[0] != "peerglass"
+
+
+@contextmanager
+def _replacing(inputs: Inputs | None) -> Iterator[None]:
+    outer, _running.inputs = _running.inputs, inputs
+    try:
+        yield
+    finally:
+        _running.inputs = outer
+
+
+outside = functools.partial(_replacing, None)
+"""A context for code that does not belong to the world that may be running."""
+
+
+def _is_real(module: object) -> bool:
+    return str(module).partition(".")[0] in _REAL
+
+
+def _caller() -> str:
+    """Returns the name of the module for which the current call acts."""
+    frame = sys._getframe()
+    while frame.f_back and frame.f_globals.get("__name__") in _FORWARDING:
+        frame = frame.f_back
+    return str(frame.f_globals.get("__name__"))
+
+
+class _Simulated:
+    """Replaces a function. Like a built-in function, it is not bound when it is put in a class."""
+
+    def __init__(self, real: Callable[..., Any], simulated: Callable[..., Any]) -> None:
+        functools.update_wrapper(self, real)
+        self._real, self._simulated = real, simulated
+
+    def __call__(self, *arguments: Any, **keywords: Any) -> Any:
+        if (inputs := _running.inputs) and not _is_real(_caller()):
+            return self._simulated(inputs, *arguments, **keywords)
+        return self._real(*arguments, **keywords)
+
+
+@contextmanager
+def _installed(*more: list[Patch]) -> Iterator[None]:
+    try:
+        with patched(_patches(len(sys.modules)), *more):
+            _type_modified(date)
+            yield
+    finally:
+        _type_modified(date)
+
+
+_sleep, _strftime, _localtime, _seed = time.sleep, time.strftime, time.localtime, random.Random.seed
+
+_type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
+"""Drops the cached attributes of a class and its subclasses, after a write to its dictionary."""
+
+
+def _of_now(real: Callable[[float], Any]) -> Callable[..., Any]:
+    return lambda inputs, when=None: real(inputs.timestamp() if when is None else when)
+
+
+def _seeded(inputs: Inputs, rng: random.Random, a: Any = None, version: int = 2) -> None:
+    _seed(rng, inputs.entropy().getrandbits(128) if a is None else a, version)
+
+
+def _as_completed(_: Inputs, fs: Any, **options: Any) -> Any:
+    """Starts the coroutines in their order. asyncio would use that of their memory addresses."""
+    tasks: Any = fs
+    if not asyncio.isfuture(fs) and isinstance(fs, Iterable):
+        tasks = [asyncio.ensure_future(it) for it in dict.fromkeys(fs)]
+    return asyncio.tasks.as_completed(tasks, **options)
+
+
+_FUNCTIONS: list[tuple[ModuleType, str, Callable[..., Any]]] = [
+    (time, "time", Inputs.timestamp),
+    (time, "time_ns", lambda inputs: int(EPOCH) * 10**9 + inputs.nanoseconds()),
+    (time, "monotonic", lambda inputs: inputs.nanoseconds() / 1e9),
+    (time, "monotonic_ns", Inputs.nanoseconds),
+    (time, "perf_counter", lambda inputs: inputs.nanoseconds() / 1e9),
+    (time, "perf_counter_ns", Inputs.nanoseconds),
+    (time, "localtime", _of_now(time.localtime)),
+    (time, "gmtime", _of_now(time.gmtime)),
+    (time, "ctime", _of_now(time.ctime)),
+    (time, "strftime", lambda it, how, t=None: _strftime(how, t or _localtime(it.timestamp()))),
+    (time, "sleep", Inputs.sleep),
+    (asyncio, "as_completed", _as_completed),
+    (os, "urandom", lambda inputs, size: inputs.entropy().randbytes(size)),
+    (random, "_urandom", lambda inputs, size: inputs.entropy().randbytes(size)),
+]
+
+_CLASS_METHODS: list[tuple[type, str, Callable[..., Any]]] = [
+    (datetime, "now", lambda inputs, cls, tz=None: cls.fromtimestamp(inputs.timestamp(), tz)),
+    (datetime, "utcnow", lambda it, cls: cls.now(UTC).replace(tzinfo=None)),
+    (date, "today", lambda inputs, cls: cls.fromtimestamp(inputs.timestamp())),
+]
+
+_REPLACEMENTS: dict[Any, Any] = {}
+"""The replacement of each function, for its aliases."""
+
+
+def _fixed_patches() -> Iterator[Patch]:
+    for module, name, simulated in _FUNCTIONS:
+        real = getattr(module, name)
+        yield Patch(
+            vars(module), name, real, _REPLACEMENTS.setdefault(real, _Simulated(real, simulated))
+        )
+    # These classes are immutable, and subclasses in their place would break `pickle` and `is`.
+    for kind, name, simulated in _CLASS_METHODS:
+        (members,) = gc.get_referents(vars(kind))
+        method = _Simulated(members[name], simulated)
+        _REPLACEMENTS[getattr(kind, name)] = MethodType(method, kind)
+        yield Patch(members, name, members[name], classmethod(method))
+    seed = _Simulated(_seed, _seeded)
+    yield Patch(random.Random, "seed", _seed, lambda *arguments, **named: seed(*arguments, **named))
+    yield Patch(random, "seed", random.seed, MethodType(seed, random.seed.__self__))
+    yield _reporting(threading.Thread, "start", "thread")
+    yield _reporting(socket.socket, "__init__", "socket")
+    yield _reporting(subprocess.Popen, "__init__", "subprocess")
+    # Python can be built without it.
+    with suppress(ImportError):
+        yield _noting_databases()
+
+
+def _reporting(kind: type, name: str, what: str) -> Patch:
+    real = getattr(kind, name)
+
+    @functools.wraps(real)
+    def replacement(*arguments: Any, **keywords: Any) -> Any:
+        if inputs := _running.inputs:
+            inputs.report_escape(what)
+        return real(*arguments, **keywords)
+
+    return Patch(kind, name, real, replacement)
+
+
+def _noting_databases() -> Patch:
+    import sqlite3
+
+    class Connection(sqlite3.Connection):
+        """Unlike its base, it can be referred to weakly."""
+
+    def connect(inputs: Inputs, *arguments: Any, **keywords: Any) -> sqlite3.Connection:
+        factory = {} if len(arguments) > 5 else {"factory": Connection}
+        database = real(*arguments, **factory | keywords)
+        with suppress(TypeError):
+            inputs.loop.process.databases.add(database)
+        return database
+
+    real = sqlite3.connect
+    _REPLACEMENTS[real] = _Simulated(real, connect)
+    return Patch(sqlite3, "connect", real, _REPLACEMENTS[real])
+
+
+def _notice_assertion(record: logging.LogRecord) -> bool:
+    """Warns of an assertion in a handler, whose exceptions `Net` only logs."""
+    error, inputs = sys.exception(), _running.inputs
+    if inputs and isinstance(error, AssertionError) and record.levelno >= logging.ERROR:
+        inputs.warn(
+            f"an assertion has failed in a handler of {inputs.loop.process}: {error}", error
+        )
+    return True
+
+
+_FIXED = list(_fixed_patches())
+_ALIASES = Aliases(_REPLACEMENTS)
+logging.getLogger("peerglass.net").addFilter(_notice_assertion)
+
+_by_module: dict[str, tuple[ModuleType, list[Patch]]] = {}
+
+
+@functools.lru_cache(maxsize=1)
+def _patches(_module_count: int) -> list[Patch]:
+    """Returns the patches for the modules that are loaded. Each module is read once."""
+    patches = list(_FIXED)
+    for name, module in list(sys.modules.items()):
+        if type(module) is ModuleType and not _is_real(name) and name != __name__:
+            if name not in _by_module or _by_module[name][0] is not module:
+                _by_module[name] = module, list(_ALIASES.in_module(vars(module)))
+            patches += _by_module[name][1]
+    return patches

@@ -1,0 +1,84 @@
+"""The simulated processes of a world, and the remains of those that were killed.
+
+Python runs a coroutine's `finally` blocks when it frees it, which `kill -9` would not. The
+coroutines of a killed process therefore stay referenced, even when the interpreter exits. To bound
+their memory and open files, the oldest are unwound long after their world was closed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import gc
+import weakref
+from collections.abc import AsyncGenerator, Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import sqlite3
+
+KEPT = 100
+"""The number of killed processes of earlier worlds whose coroutines are kept."""
+
+_MAX_AWAITS = 100
+"""How often the clean-up of one task may wait before it is abandoned."""
+
+
+class Process:
+    """One run of a peer's application or, without a name, the test."""
+
+    def __init__(self, name: str | None) -> None:
+        self.name = name
+        self.is_killed = False
+        self.is_world_closed = False
+        self.killed_tasks: list[asyncio.Task[Any]] = []
+        self.generators: weakref.WeakSet[AsyncGenerator[Any, Any]] = weakref.WeakSet()
+        self.databases: weakref.WeakSet[sqlite3.Connection] = weakref.WeakSet()
+
+    def __str__(self) -> str:
+        return "the test" if self.name is None else self.name
+
+    def kill(self) -> None:
+        self.is_killed = True
+        _killed().append(self)
+        for database in self.databases:
+            _release_locks(database)
+
+
+def _release_locks(database: sqlite3.Connection) -> None:
+    """Ends the open queries and transactions, as a real crash does, to admit the next start."""
+    import sqlite3
+
+    with suppress(sqlite3.ProgrammingError):  # It is closed.
+        database.rollback()
+        for cursor in gc.get_referrers(database):
+            if isinstance(cursor, sqlite3.Cursor):
+                cursor.close()
+
+
+def retire(processes: Iterable[Process]) -> None:
+    """Notes that the world of these killed processes is closed, and frees much older ones."""
+    for process in [it for it in _killed() if it.is_world_closed][:-KEPT]:
+        _killed().remove(process)
+        for task in process.killed_tasks:
+            _unwind(task.get_coro())
+    for process in processes:
+        process.is_world_closed = True
+
+
+@functools.cache
+def _killed() -> list[Process]:
+    """Returns a list that is never freed, whereas a global variable is at exit."""
+    import ctypes
+
+    processes: list[Process] = []
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(processes))
+    return processes
+
+
+def _unwind(coroutine: Any) -> None:
+    # Unlike `close`, this also ends a coroutine whose clean-up awaits.
+    with suppress(Exception, asyncio.CancelledError, BaseExceptionGroup):
+        for _ in range(_MAX_AWAITS):
+            coroutine.throw(asyncio.CancelledError())

@@ -1,0 +1,173 @@
+"""Runs a world's event loop, also inside another loop, and decides how its test ends."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import threading
+import traceback
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any, TypeVar
+
+from peerglass import _native, _world_inputs
+from peerglass._native import PeerglassError
+from peerglass._world_failures import is_unretrieved
+from peerglass._world_loop import _Loop
+from peerglass._world_process import Process, retire
+
+T = TypeVar("T")
+
+_LAST_TURNS = 100
+"""The most turns that the loop gets after the test, for exceptions that are on their way."""
+
+
+class Runner:
+    """Runs coroutines while a world advances."""
+
+    def __init__(self, world: _native.NetWorld, seed: int) -> None:
+        self._world, self._seed = world, seed
+        with _world_inputs.outside():
+            self.loop = _Loop(world, seed)
+        self._runner = asyncio.Runner(loop_factory=lambda: self.loop)
+        self._runner.get_loop()
+        self.inputs = _world_inputs.Inputs(self.loop, seed)
+        self.loop.on_escape = self.inputs.report_escape
+        self._killed: list[Process] = []
+        self._has_failed = False
+
+    def start(self, name: str, application: Callable[[T], Awaitable[object]], peer: T) -> Process:
+        """Starts an application in a new process."""
+        self.inputs.cover(getattr(application, "__globals__", {}))
+        process = Process(name)
+        self.loop.spawn(process, _host(self.loop, application, peer))
+        return process
+
+    def kill(self, process: Process) -> None:
+        self._killed.append(process)
+        self.loop.kill(process)
+
+    def run(self, test: Awaitable[T], timeout: float | None) -> T:
+        try:
+            self._check_idle()
+            if asyncio.isfuture(test) and test.get_loop() is not self.loop:
+                raise PeerglassError(
+                    "the task belongs to another event loop: call `asyncio.gather` or "
+                    "`create_task` inside an `async def`, and pass that to `world.run`"
+                )
+        except PeerglassError:
+            if asyncio.iscoroutine(test):
+                test.close()
+            raise
+        if frame := getattr(test, "cr_frame", None):
+            self.inputs.cover(frame.f_globals)
+        return self._run(self._watch(test, timeout))
+
+    def conclude(self, error: BaseException | None = None) -> None:
+        """Raises the first exception that was never retrieved, or adds it to the test's `error`."""
+        if self.loop.is_closed() or self._has_failed:
+            return
+        self._check_idle()
+        self.loop.before_time = self.loop.after_time = None
+        failures = self.loop.failures
+        if suspects := failures.unretrieved():
+            self._run(self._settle())
+        for future in filter(is_unretrieved, suspects):
+            why = {"message": "exception was never retrieved", "exception": future.exception()}
+            self.loop.call_exception_handler({**why, "future": future})
+        failures.fail_if_lost()
+        if not failures.first.done():
+            return
+        self._has_failed, hidden = True, failures.first.result()
+        if error is None:
+            raise hidden
+        text = "".join(traceback.format_exception(hidden)).rstrip()
+        error.add_note(f"\nAn earlier exception may be the cause:\n{text}")
+
+    def close(self, error: BaseException | None = None) -> None:
+        """Concludes the test, cancels the tasks that are alive, and lets them finish."""
+        if self.loop.is_closed():
+            return
+        self._check_idle()
+        try:
+            self.conclude(error)
+        finally:
+            self.loop.is_ending = True
+            self.loop.before_time = self.loop.after_time = None
+            with self._running():
+                self._runner.close()
+            with _outer_loop_suspended():
+                retire(self._killed)
+
+    def _check_idle(self) -> None:
+        if self.loop.is_closed():
+            raise PeerglassError("the world is closed: create a new one")
+        if self.loop.is_running():
+            raise PeerglassError(
+                "the world is already running: inside it, use `await` and `asyncio.sleep`"
+            )
+
+    def _run(self, main: Coroutine[Any, Any, T]) -> T:
+        with self._running():
+            return self._runner.run(main)
+
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        with _outer_loop_suspended(), self.inputs.simulated():
+            self._world.set_running(True)
+            try:
+                yield
+            finally:
+                self._world.set_running(False)
+
+    async def _watch(self, test: Awaitable[T], timeout: float | None) -> T:
+        task, failure = asyncio.ensure_future(test), self.loop.failures.first
+        both: list[asyncio.Future[Any]] = [task, failure]
+        try:
+            await asyncio.wait(both, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            # Also after Ctrl-C, so that the next run does not continue this test.
+            is_late = task.cancel()
+        if failure.done():
+            self._has_failed = True
+            raise failure.result()
+        if is_late:
+            raise TimeoutError(f"the test timed out after {timeout} s of World(seed={self._seed})")
+        return task.result()
+
+    async def _settle(self) -> None:
+        for _ in range(_LAST_TURNS):
+            if self.loop.is_idle():
+                break
+            await asyncio.sleep(0)
+
+
+async def _host(loop: _Loop, application: Callable[[T], Awaitable[object]], peer: T) -> None:
+    try:
+        await application(peer)
+    except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+        raise
+    except BaseException as error:  # `pytest.fail` raises no `Exception`.
+        loop.failures.fail(error, loop.process)
+
+
+@contextmanager
+def _outer_loop_suspended() -> Iterator[None]:
+    """Hides this thread's running loop, such as a notebook's, because asyncio allows only one.
+
+    The outer loop is blocked meanwhile, as by any synchronous call, so nothing in it can affect the
+    simulation. The functions used are those that asyncio exports for custom event loops.
+    """
+    with ExitStack() as undo:
+        if outer := asyncio._get_running_loop():
+            if task := asyncio.current_task(outer):
+                asyncio._leave_task(outer, task)
+                undo.callback(asyncio._enter_task, outer, task)
+            asyncio._set_running_loop(None)
+            undo.callback(asyncio._set_running_loop, outer)
+            # The outer loop's handler for Ctrl-C would act only once that loop runs again.
+            is_main = threading.current_thread() is threading.main_thread()
+            if is_main and callable(handler := signal.getsignal(signal.SIGINT)):
+                signal.signal(signal.SIGINT, signal.default_int_handler)
+                undo.callback(signal.signal, signal.SIGINT, handler)
+        yield

@@ -1,0 +1,238 @@
+"""Hunts find the mistakes that are planted in an application, and nothing without them."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import random
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+from peerglass import PeerglassError, net
+from peerglass.net.testing import assert_eventually
+from peerglass.world import World, WorldFound
+from sizes import sized
+
+
+def bank(mistake: str = "", extra_steps: int = 0, timeout: float = 30) -> Callable[[World], Any]:
+    """Returns a test in which two customers pay into a bank, and one asks for the balance."""
+
+    async def test(world: World) -> None:
+        ledger: list[tuple[str, int]] = []  # the bank's disk
+
+        async def write(message: net.Message) -> None:
+            for _ in range(1 + extra_steps):
+                await asyncio.sleep(0.005)
+            if mistake == "counts twice" or message.id not in dict(ledger):
+                ledger.append((message.id, message.value))
+
+        async def audit() -> None:
+            while True:
+                await asyncio.sleep(1)
+                total = sum(amount for _, amount in ledger)
+                assert total <= 7, "money from nowhere"
+
+        async def teller(peer: net.Net) -> None:
+            tasks = [asyncio.create_task(audit())]
+            async for item in peer:
+                if isinstance(item, net.Question):
+                    item.answer(sum(amount for _, amount in ledger))
+                elif not isinstance(item, net.Message):
+                    continue
+                elif mistake == "accepts first":
+                    item.accept()
+                    await write(item)
+                elif mistake == "writes in the background":
+                    tasks.append(asyncio.create_task(write(item)))
+                    item.accept()
+                elif mistake == "relies on clean-up":
+                    item.accept()
+                    try:
+                        await asyncio.sleep(0.005)
+                    finally:
+                        ledger.append((item.id, item.value))
+                else:
+                    await write(item)
+                    item.accept()
+
+        async def customer(peer: net.Net, amount: int) -> None:
+            if mistake == "assumes a short backoff":
+                await asyncio.sleep(random.random() if amount == 3 else 0.9)
+            key = None if mistake == "pays again" else "payment"
+            await (await peer.send(to, amount, key=key)).delivered()
+
+        async def is_complete() -> bool:
+            await asyncio.sleep(3)
+            try:
+                return (await reader.request(to, "balance", timeout=1)).value == 7
+            except net.Unanswered:
+                if mistake == "never retries":
+                    raise
+                return False
+
+        to = world.start("bank", teller).key
+        reader = world.open("reader")
+        world.start("alice", lambda peer: customer(peer, 3))
+        world.start("bob", lambda peer: customer(peer, 4))
+        for name in ("reader", "alice", "bob"):
+            world.introduce(name, "bank")
+        await assert_eventually(is_complete, timeout=timeout)
+        await asyncio.sleep(2)
+        if mistake.startswith("assumes"):
+            assert [amount for _, amount in ledger] == [3, 4]
+
+    return test
+
+
+# Each mistake, with the kinds of the faults that it needs.
+MISTAKES = {
+    "accepts first": ["crash"],
+    "writes in the background": ["crash"],
+    "relies on clean-up": ["crash"],
+    "counts twice": ["crash"],
+    "pays again": ["crash"],
+    "never retries": ["partition"],
+    "assumes an order": [],
+    "assumes a short backoff": [],
+}
+
+
+def hunt(mistake: str, seed: int = 2, **options: Any) -> WorldFound:
+    """Limits the faults to what the correct bank survives within the timeout of its test."""
+    limits = {"kinds": MISTAKES[mistake], "max_faults": 3, "max_outage": 2}
+    return World.hunt(bank(mistake), seed=seed, runs=1000, **limits, **options)
+
+
+@pytest.mark.parametrize("seed", sized([2], range(1, 6)))
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_planted_mistake_is_found_shrunk_and_repeated(
+    mistake: str, seed: int, tmp_path: Path
+) -> None:
+    found = hunt(mistake, seed)
+    assert found.broken and not found.gaps and found.runs > 1
+    assert [fault["kind"] for fault in found.path] == MISTAKES[mistake]
+    again = World.recheck(bank(mistake), found.save(tmp_path / "bug.json"))
+    assert (again.broken, again.path, again.runs) == (found.broken, found.path, 1)
+    assert not World.recheck(bank(), found, runs=5)
+
+
+def test_the_correct_application_survives_all_kinds_of_faults() -> None:
+    shares: list[float] = []
+    found = World.hunt(bank(timeout=600), runs=sized(40, 1000), progress=shares.append)
+    assert not found, found
+    assert list(found.faults) == ["lost", "copied", "crash", "early", "partition"]
+    assert all(found.faults.values()) and shares[-1] == 1
+    assert str(found).startswith(f"no failure found in {found.runs:,} runs (faults injected: ")
+    with pytest.raises(PeerglassError, match="no counterexample"):
+        found.replay()
+
+
+def test_the_report_names_the_line_of_the_crash_and_is_the_same_every_time() -> None:
+    found = hunt("accepts first")
+    assert str(found) == str(hunt("accepts first"))
+    assert isinstance(found.error, AssertionError) and found.seed == 0
+    assert "test_world_hunt.py:" in (line := str(found).splitlines()[1])
+    assert "bank crashes, and restarts after 0.00" in line
+    assert found.replay().title == "World with seed 0"
+
+
+@pytest.mark.parametrize("mistake", ["counts twice", "assumes an order"])
+def test_recheck_finds_a_bug_that_a_change_has_only_moved(mistake: str) -> None:
+    found = hunt(mistake)
+    assert World.recheck(bank(mistake, extra_steps=2), found).broken
+
+
+async def idle(_: net.Net) -> None:
+    await asyncio.sleep(1)
+
+
+def test_a_bug_that_needs_two_crashes_keeps_both() -> None:
+    def test(world: World) -> None:
+        async def application(peer: net.Net) -> None:
+            starts.append(world.now)
+            await idle(peer)
+
+        starts: list[float] = []
+        world.start("bob", application)
+        world.run_for(300)
+        assert len(starts) < 3
+
+    assert [it["kind"] for it in World.hunt(test, runs=200).path] == ["crash", "crash"]
+
+
+def test_a_hunt_does_not_restart_a_peer_that_the_test_has_crashed() -> None:
+    async def test(world: World) -> None:
+        world.start("bob", idle)
+        await asyncio.sleep(2)
+        world.crash("bob")
+        await asyncio.sleep(60)
+        assert len(asyncio.all_tasks()) == 2 and "bob" not in world._processes
+
+    assert not World.hunt(test, runs=30, kinds="crash")
+
+
+def test_may_crash_spares_the_peers_that_the_test_uses() -> None:
+    async def test(world: World) -> None:
+        alice, _ = world.start("alice", idle), world.start("bob", idle)
+        await asyncio.sleep(2)
+        await alice.people()
+
+    assert "leave it out of `may_crash`" in str(World.hunt(test, runs=50))
+    assert not World.hunt(test, runs=20, may_crash="bob")
+    with pytest.raises(PeerglassError, match="'bbo', which has no application: choose from alice"):
+        World.hunt(test, may_crash=["bbo"])
+
+
+def test_a_result_that_cannot_be_relied_on_is_true_and_says_why() -> None:
+    def lonely(world: World) -> None:
+        world.open("alice")
+        world.run_for(1)
+
+    def forgets_to_reset(_: World) -> None:
+        runs.append(None)
+        assert len(runs) < 3
+
+    async def uses_a_thread(_: World) -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(asyncio.to_thread(int))
+
+    runs: list[None] = []
+    found = World.hunt(lonely, runs=5, kinds=["crash", "healing-partition"])
+    assert found and not found.broken and "no fault was injected" in str(found)
+    assert "keeps state between runs" in World.hunt(forgets_to_reset, runs=5).gaps[0]
+    assert "a real thread" in str(World.hunt(uses_a_thread, "10s"))
+    crash = hunt("pays again")
+    assert "no run could inject all faults" in World.recheck(lonely, crash, runs=3).gaps[0]
+
+
+def test_wrong_arguments_are_named() -> None:
+    with pytest.raises(PeerglassError, match="did you mean `crash`"):
+        World.hunt(bank(), kinds=["crahs"])
+    with pytest.raises(PeerglassError, match=r"with a world alone .*'tmp_path'"):
+        World.hunt(lambda world, tmp_path: None)  # type: ignore
+    with pytest.raises(PeerglassError, match="`max_outage` is 0"):
+        World.hunt(bank(), max_outage=0)
+
+
+def test_a_saved_file_is_read_as_editors_save_it_or_refused_with_the_cause(tmp_path: Path) -> None:
+    test = bank("pays again")
+    file = hunt("pays again", transports={"radio": 0.2}).save(tmp_path / "bug.json")
+    text = file.read_text()
+    file.write_text(text.replace("\n", "\r\n"), encoding="utf-16")
+    assert World.recheck(test, file, runs=1).broken
+    saved = json.loads(text)
+    damaged = {
+        text[:50]: "is not JSON",
+        "[]": "`format`",
+        json.dumps(saved | {"version": 2}): "version 2",
+        json.dumps(saved | {"seed": -1}): "`seed`",
+        json.dumps(saved | {"faults": [saved["faults"][0] | {"kind": "flood"}]}): "`faults`",
+    }
+    for contents, cause in damaged.items():
+        file.write_text(contents)
+        with pytest.raises(PeerglassError, match=cause):
+            World.recheck(test, file)
+    with pytest.raises(PeerglassError, match="cannot read the counterexample"):
+        World.recheck(test, tmp_path / "none.json")
