@@ -2,7 +2,8 @@
 
 While a world runs, functions such as `time.time` are replaced, also where a module has another name
 for one. A replacement acts as the original on other threads, and for the standard library and
-development tools, whose timeouts need real time.
+development tools, whose timeouts need real time. It also does during an import and in a forked
+process, because what those create outlives the world.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -45,6 +47,9 @@ _REAL = sys.stdlib_module_names | {
 _FORWARDING = {__name__, "random", "uuid", "secrets", "sched"}
 """The modules that act for their caller."""
 
+_ENTRANCES = {"peerglass._world_runner", "peerglass._world_hunt"}
+"""The modules that call the code in a world."""
+
 _REMEDIES = {
     "thread": "call the function directly, or replace it in the test",
     "socket": "communicate through the peer, or replace the connection in the test",
@@ -63,6 +68,22 @@ class _Running(threading.local):
 _running = _Running()
 
 
+def _current() -> Inputs | None:
+    """Returns the inputs of the world to which the calling code belongs."""
+    if (inputs := _running.inputs) is None:
+        return None
+    files = (frame.f_code.co_filename for frame in _frames_in_world())
+    return None if "<frozen importlib._bootstrap>" in files else inputs
+
+
+def _frames_in_world() -> Iterator[FrameType]:
+    """Yields the stack, from the innermost frame to the one by which the world was entered."""
+    frame = sys._getframe(1)
+    while frame and frame.f_globals.get("__name__") not in _ENTRANCES:
+        yield frame
+        frame = frame.f_back
+
+
 class Inputs:
     """The clocks and random numbers of one world."""
 
@@ -72,6 +93,7 @@ class Inputs:
         self._streams: dict[str, random.Random] = {}
         self._last_reading = -_TICK
         self._reported: set[str] = set()
+        self._warnings_shown: dict[Any, Any] = {}
         self._aliases: dict[int, list[Patch]] = {}
 
     def cover(self, namespace: dict[str, Any]) -> None:
@@ -124,11 +146,13 @@ class Inputs:
 
     def warn(self, text: str, cause: BaseException | None = None) -> None:
         """Issues a warning at the user's line. As an error, it fails the test even if caught."""
-        frame, level = sys._getframe(), 1
-        while frame.f_back and not is_users(frame):
-            frame, level = frame.f_back, level + 1
+        places = [(frame, frame.f_lineno) for frame in _frames_in_world()]
+        if cause:
+            places = [*traceback.walk_tb(cause.__traceback__)][::-1]
+        frame, line = next((it for it in places if is_users(it[0])), places[0])
+        file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
         try:
-            warnings.warn(text, WorldWarning, stacklevel=level)
+            warnings.warn_explicit(text, WorldWarning, file, line, module, self._warnings_shown)
         except WorldWarning as warning:
             self.loop.failures.fail(cause or warning, self.loop.process)
 
@@ -172,7 +196,7 @@ class _Simulated:
         self._real, self._simulated = real, simulated
 
     def __call__(self, *arguments: Any, **keywords: Any) -> Any:
-        if (inputs := _running.inputs) and not _is_real(_caller()):
+        if _running.inputs and not _is_real(_caller()) and (inputs := _current()):
             return self._simulated(inputs, *arguments, **keywords)
         return self._real(*arguments, **keywords)
 
@@ -264,11 +288,15 @@ def _reporting(kind: type, name: str, what: str) -> Patch:
 
     @functools.wraps(real)
     def replacement(*arguments: Any, **keywords: Any) -> Any:
-        if inputs := _running.inputs:
-            inputs.report_escape(what)
+        _report(what)
         return real(*arguments, **keywords)
 
     return Patch(kind, name, real, replacement)
+
+
+def _report(what: str) -> None:
+    if inputs := _current():
+        inputs.report_escape(what)
 
 
 def _noting_databases() -> Patch:
@@ -302,6 +330,11 @@ def _notice_assertion(record: logging.LogRecord) -> bool:
 _FIXED = list(_fixed_patches())
 _ALIASES = Aliases(_REPLACEMENTS)
 logging.getLogger("peerglass.net").addFilter(_notice_assertion)
+if sys.platform != "win32":
+    os.register_at_fork(
+        before=lambda: _report("subprocess"),
+        after_in_child=lambda: setattr(_running, "inputs", None),
+    )
 
 _by_module: dict[str, tuple[ModuleType, list[Patch]]] = {}
 
