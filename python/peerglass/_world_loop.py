@@ -99,7 +99,7 @@ class _Loop(asyncio.SelectorEventLoop):
         self._order = Random(f"order {seed}") if seed else None
         self._thread = threading.get_ident()
         self.test = Process(None)
-        self._process = ContextVar("process", default=self.test)
+        self._process = ContextVar[Process]("process")
         # For the loop's own callbacks, which no crash may drop.
         self._own_context = self._context_of(self.test, Context())
         self._tasks: dict[asyncio.Task[Any], Process] = {}
@@ -123,7 +123,11 @@ class _Loop(asyncio.SelectorEventLoop):
     @property
     def process(self) -> Process:
         """The process whose code is running."""
-        return self._process.get()
+        process = self._process.get(None)
+        # `Context().run(...)` hides the variable from a task's own code.
+        if not process and asyncio._get_running_loop() is self and (task := asyncio.current_task()):
+            process = self._tasks.get(task)
+        return process or self.test
 
     def spawn(self, process: Process, main: Coroutine[Any, Any, None]) -> None:
         self._context_of(process, copy_context()).run(self.create_task, main)

@@ -51,7 +51,9 @@ def _release_locks(database: sqlite3.Connection) -> None:
     import sqlite3
 
     with suppress(sqlite3.ProgrammingError):  # It is closed.
-        database.rollback()
+        # `rollback` does nothing with `autocommit=True`.
+        if database.in_transaction:
+            database.execute("ROLLBACK")
         for cursor in gc.get_referrers(database):
             if isinstance(cursor, sqlite3.Cursor):
                 cursor.close()
@@ -79,6 +81,10 @@ def _killed() -> list[Process]:
 
 def _unwind(coroutine: Any) -> None:
     # Unlike `close`, this also ends a coroutine whose clean-up awaits.
-    with suppress(Exception, asyncio.CancelledError, BaseExceptionGroup):
+    try:
         for _ in range(_MAX_AWAITS):
             coroutine.throw(asyncio.CancelledError())
+    except BaseException as error:
+        # Not even `pytest.fail` or `sys.exit` concerns the test that runs now.
+        if isinstance(error, KeyboardInterrupt):
+            raise

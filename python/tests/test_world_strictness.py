@@ -88,6 +88,7 @@ STARTS: dict[str, Callable[[Work], Awaitable[object]]] = {
     "task that is cancelled later": cancelled_later,
     "Task": lambda work: held(asyncio.Task(work())),
     "empty context": lambda work: held(asyncio.create_task(work(), context=contextvars.Context())),
+    "in an empty context": lambda work: held(contextvars.Context().run(asyncio.Task, work())),
     "group": in_group,
     "held gather": lambda work: held(asyncio.gather(work())),
     "held shield": lambda work: held(asyncio.shield(work())),
@@ -176,7 +177,10 @@ def test_the_remains_of_old_worlds_are_freed(monkeypatch: pytest.MonkeyPatch) ->
         try:
             await in_group(event.wait)
         finally:
-            await asyncio.sleep(0)
+            try:
+                await asyncio.sleep(0)
+            finally:
+                pytest.fail("the clean-up of an old world must not fail a later one")
 
     for _ in range(10):
         with World() as world:
