@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import inspect
 import math
+import sys
+import traceback
 import warnings
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -156,9 +158,9 @@ class Search:
                     if inspect.isawaitable(result := self.test(world)):
                         world.run(result)
             world.check()
-        except KeyboardInterrupt:
-            raise
         except BaseException as why:  # `pytest.fail` raises no `Exception`.
+            if _ends_search(why):
+                raise
             error = why
         plan = plan._replace(faults=[it.fault for it in injector.injected])
         return Outcome(plan, world, injector, error)
@@ -206,6 +208,18 @@ class Choices:
             return None
         point = _point(rng, last.injector.points, Counter())
         return point and Fault(kind, point, lasting, tuple(targets))
+
+
+def _ends_search(error: BaseException) -> bool:
+    """Returns whether an exception is addressed to the test runner instead of being a finding."""
+    pytest = sys.modules.get("pytest")
+    outcomes = [pytest.skip, pytest.xfail, pytest.exit] if pytest else []
+    # pytest-timeout fires once, so the repetition of a run that hangs would never end.
+    modules = (
+        frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(error.__traceback__)
+    )
+    kinds = (KeyboardInterrupt, *(it.Exception for it in outcomes))
+    return isinstance(error, kinds) or "pytest_timeout" in modules
 
 
 def _started(world: World) -> list[str]:

@@ -14,6 +14,7 @@ from peerglass import PeerglassError, net
 from peerglass.net.testing import assert_eventually
 from peerglass.world import World, WorldFound
 from sizes import sized
+from test_net_testing import run_pytest
 
 
 def bank(mistake: str = "", extra_steps: int = 0, timeout: float = 30) -> Callable[[World], Any]:
@@ -205,6 +206,30 @@ def test_a_result_that_cannot_be_relied_on_is_true_and_says_why() -> None:
     assert "a real thread" in str(World.hunt(uses_a_thread, "10s"))
     crash = hunt("pays again")
     assert "no run could inject all faults" in World.recheck(lonely, crash, runs=3).gaps[0]
+
+
+def test_a_skip_or_a_timeout_of_pytest_ends_a_hunt(tmp_path: Path) -> None:
+    with pytest.raises(pytest.skip.Exception):
+        World.hunt(lambda _: pytest.skip(), runs=2)
+    tests = """
+import signal, pytest
+from peerglass.world import World
+
+@pytest.mark.skipif(not hasattr(signal, "SIGALRM"), reason="a timeout would end the process")
+@pytest.mark.timeout(600, method="signal")
+def test_hangs():
+    async def application(peer):
+        signal.raise_signal(signal.SIGALRM)
+
+    def test(world):
+        world.start("bob", application)
+        world.run_for(1)
+
+    with pytest.raises(pytest.fail.Exception, match="Timeout"):
+        World.hunt(test, runs=2)
+"""
+    output = run_pytest(tmp_path, tests, "-p", "pytest_timeout")
+    assert "1 passed" in output or "1 skipped" in output
 
 
 def test_wrong_arguments_are_named() -> None:
