@@ -79,11 +79,15 @@ def _killed() -> list[Process]:
     return processes
 
 
+class _Freed(BaseException):
+    """Ends a killed task. A task group would ignore cancellation while it waits for its tasks."""
+
+
 def _unwind(coroutine: Any) -> None:
     # Unlike `close`, this also ends a coroutine whose clean-up awaits.
     try:
         for _ in range(_MAX_AWAITS):
-            coroutine.throw(asyncio.CancelledError())
+            coroutine.throw(_Freed())
     except BaseException as error:
         # Not even `pytest.fail` or `sys.exit` concerns the test that runs now.
         if isinstance(error, KeyboardInterrupt):
