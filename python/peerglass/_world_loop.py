@@ -218,6 +218,10 @@ class _Loop(asyncio.SelectorEventLoop):
         self.on_escape("thread")
         return super().run_in_executor(executor, func, *args)
 
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:
+        # The timeout of Python 3.12 would pass in simulated time, before any thread can end.
+        await super().shutdown_default_executor()
+
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         error, handle = context.get("exception"), context.get("handle")
         if error is None or self.is_ending:
