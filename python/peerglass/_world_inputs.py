@@ -87,8 +87,8 @@ def _frames_in_world() -> Iterator[FrameType]:
 class Inputs:
     """The clocks and random numbers of one world."""
 
-    def __init__(self, loop: _Loop, seed: int) -> None:
-        self.loop, self._seed = loop, seed
+    def __init__(self, loop: _Loop, seed: int, is_isolated: bool) -> None:
+        self.loop, self._seed, self._is_isolated = loop, seed, is_isolated
         self._rngs: WorldRngs | None = None
         self._streams: dict[str, random.Random] = {}
         self._last_reading = -_TICK
@@ -106,6 +106,10 @@ class Inputs:
         """Makes this thread read the world's clocks and random numbers."""
         if _running.inputs is self:
             yield
+            return
+        if not self._is_isolated:
+            with outside(), patched(_FOR_CRASHES):
+                yield
             return
         if self._rngs is None:
             self._rngs = WorldRngs(self._seed)
@@ -137,7 +141,7 @@ class Inputs:
 
     def report_escape(self, what: str) -> None:
         """Warns of the first real thread, socket or subprocess."""
-        if what not in self._reported and not self.loop.is_ending:
+        if self._is_isolated and what not in self._reported and not self.loop.is_ending:
             self._reported.add(what)
             self.warn(
                 f"{self.loop.process} uses a real {what}, which the world does not simulate: it "
@@ -278,9 +282,6 @@ def _fixed_patches() -> Iterator[Patch]:
     yield _reporting(threading.Thread, "start", "thread")
     yield _reporting(socket.socket, "__init__", "socket")
     yield _reporting(subprocess.Popen, "__init__", "subprocess")
-    # Python can be built without it.
-    with suppress(ImportError):
-        yield _noting_databases()
 
 
 def _reporting(kind: type, name: str, what: str) -> Patch:
@@ -299,22 +300,27 @@ def _report(what: str) -> None:
         inputs.report_escape(what)
 
 
-def _noting_databases() -> Patch:
-    import sqlite3
+def _noting_databases() -> Iterator[Patch]:
+    try:
+        import sqlite3
+    except ImportError:  # Python can be built without it.
+        return
 
     class Connection(sqlite3.Connection):
         """Unlike its base, it can be referred to weakly."""
 
-    def connect(inputs: Inputs, *arguments: Any, **keywords: Any) -> sqlite3.Connection:
+    def connect(*arguments: Any, **keywords: Any) -> sqlite3.Connection:
+        if not isinstance(loop := asyncio._get_running_loop(), _Loop):
+            return real(*arguments, **keywords)
         factory = {} if len(arguments) > 5 else {"factory": Connection}
         database = real(*arguments, **factory | keywords)
         with suppress(TypeError):
-            inputs.loop.process.databases.add(database)
+            loop.process.databases.add(database)
         return database
 
     real = sqlite3.connect
-    _REPLACEMENTS[real] = _Simulated(real, connect)
-    return Patch(sqlite3, "connect", real, _REPLACEMENTS[real])
+    _REPLACEMENTS[real] = staticmethod(functools.wraps(real)(connect))
+    yield Patch(sqlite3, "connect", real, _REPLACEMENTS[real])
 
 
 def _notice_assertion(record: logging.LogRecord) -> bool:
@@ -327,7 +333,8 @@ def _notice_assertion(record: logging.LogRecord) -> bool:
     return True
 
 
-_FIXED = list(_fixed_patches())
+_FOR_CRASHES = list(_noting_databases())
+_FIXED = [*_fixed_patches(), *_FOR_CRASHES]
 _ALIASES = Aliases(_REPLACEMENTS)
 logging.getLogger("peerglass.net").addFilter(_notice_assertion)
 if sys.platform != "win32":

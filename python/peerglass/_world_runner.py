@@ -25,13 +25,13 @@ _LAST_TURNS = 100
 class Runner:
     """Runs coroutines while a world advances."""
 
-    def __init__(self, world: _native.NetWorld, seed: int) -> None:
+    def __init__(self, world: _native.NetWorld, seed: int, is_isolated: bool) -> None:
         self._world, self._seed = world, seed
         with _world_inputs.outside():
             self.loop = _Loop(world, seed)
         self._runner = asyncio.Runner(loop_factory=lambda: self.loop)
         self._runner.get_loop()
-        self.inputs = _world_inputs.Inputs(self.loop, seed)
+        self.inputs = _world_inputs.Inputs(self.loop, seed, is_isolated)
         self.loop.on_escape = self.inputs.report_escape
         self._killed: list[Process] = []
         self._has_failed = False

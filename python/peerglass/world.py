@@ -69,8 +69,9 @@ class World:
     time and memory that `replay` needs. A notebook displays a world as its replay. Arguments also
     take a `timedelta`, and `carriers` is the older name of `transports`.
 
-    While the world runs, it supplies `random`, `uuid`, `time` and `datetime`. Seeds other than 0
-    also vary the order of simultaneous events.
+    Seeds other than 0 vary the order of simultaneous events. While the world runs, it supplies
+    `random`, `uuid`, `secrets`, `time` and `datetime`, and warns of real threads and sockets. With
+    `isolated=False` it does neither, and the seed may not repeat a run.
     """
 
     def __init__(
@@ -80,12 +81,13 @@ class World:
         *,
         transports: Mapping[str, Duration] | None = None,
         record: bool = True,
+        isolated: bool = True,
     ) -> None:
         self._record = record
         self._seed = seed
         self._carriers = _round_trips(renamed("transports", transports, "carriers", carriers))
         self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
-        self._runner = Runner(self._world, seed)
+        self._runner = Runner(self._world, seed, isolated)
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
         self._processes: dict[str, Process] = {}

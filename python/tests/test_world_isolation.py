@@ -6,6 +6,7 @@ import asyncio
 import importlib
 import inspect
 import os
+import random
 import secrets
 import sys
 import time
@@ -92,3 +93,23 @@ def test_a_warning_points_at_the_line_of_the_application() -> None:
     assert [(Path(it.filename).name, it.lineno) for it in caught] == [
         (Path(__file__).name, inspect.getsourcelines(it)[1] + 1) for it in (application, order)
     ]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_a_world_that_is_not_isolated_has_real_inputs(is_nested: bool) -> None:
+    async def read() -> tuple[float, str]:
+        random.seed(3)
+        await asyncio.to_thread(int)
+        await asyncio.sleep(3600)
+        return datetime.now().timestamp(), secrets.token_hex()
+
+    def run() -> tuple[float, str]:
+        with World(1, isolated=False) as world:
+            result = world.run(read(), timeout=None)
+        assert random.random() == random.Random(3).random()
+        return result
+
+    before = time.time()
+    one, other = (read_in_world(1, run) if is_nested else run() for _ in range(2))
+    assert before - 60 < one[0] < time.time() + 60 and one[1] != other[1]

@@ -168,6 +168,7 @@ gc.collect()
     assert done.stdout + done.stderr == ""
 
 
+@pytest.mark.filterwarnings("error")
 def test_the_remains_of_old_worlds_are_freed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_world_process, "KEPT", 2)
     alive: weakref.WeakSet[asyncio.Event] = weakref.WeakSet()
@@ -253,7 +254,8 @@ def test_a_crash_leaves_the_objects_of_the_test_usable() -> None:
         world.run(test())
 
 
-def test_a_crash_rolls_back_an_open_transaction(tmp_path: Path) -> None:
+@pytest.mark.parametrize("isolated", [True, False])
+def test_a_crash_rolls_back_an_open_transaction(isolated: bool, tmp_path: Path) -> None:
     rows: list[int] = []
 
     async def application(_: net.Net) -> None:
@@ -265,7 +267,7 @@ def test_a_crash_rolls_back_an_open_transaction(tmp_path: Path) -> None:
             for _row in database.execute("select * from orders, (values (1), (2), (3))"):
                 await asyncio.sleep(1)
 
-    with World() as world:
+    with World(isolated=isolated) as world:
         for lasting in (1.5, 5, 1.5):
             world.start("bob", application)
             world.run_for(lasting)

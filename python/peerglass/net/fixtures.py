@@ -70,7 +70,7 @@ def measure() -> Helper:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "world(seed, transports, record): arguments of `world`")
+    config.addinivalue_line("markers", "world(seed, transports, ...): arguments of `world`")
     _seeds()
 
 
