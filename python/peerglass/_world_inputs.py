@@ -153,8 +153,11 @@ class Inputs:
         places = [(frame, frame.f_lineno) for frame in _frames_in_world()]
         if cause:
             places = [*traceback.walk_tb(cause.__traceback__)][::-1]
-        frame, line = next((it for it in places if is_users(it[0])), places[0])
-        file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
+        # A task such as that of `wait_for(to_thread(...))` runs none of the user's code.
+        file, line, module = "<World>", 0, "peerglass.world"
+        if place := next((it for it in places if is_users(it[0])), None):
+            frame, line = place
+            file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
         try:
             warnings.warn_explicit(text, WorldWarning, file, line, module, self._warnings_shown)
         except WorldWarning as warning:
