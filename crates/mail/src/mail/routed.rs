@@ -292,8 +292,9 @@ impl Mail {
             return;
         };
         let is_path = person.paths.iter().any(|known| known.path == path);
-        // Without stored messages, a contact does not count as silent while it has no path.
-        if !person.is_near(cx.now(), cx.config().announce) {
+        // Without stored messages, a contact does not count as silent while it has no path. One
+        // that is silent stays so while a gateway only repeats itself.
+        if !person.is_silent() && !person.is_near(cx.now(), cx.config().announce) {
             self.upcalls.reachable(who);
         }
         // The gateway's word replaces the destination's own announcements.
@@ -356,5 +357,33 @@ impl Mail {
         if let Some(person) = self.people.get_mut(known.destination()) {
             person.paths.forget(path(peer));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::credits::tests::machine::Machine;
+    use crate::mail::people::Pace;
+
+    #[test]
+    fn a_repeated_advert_does_not_make_a_silent_contact_reachable() {
+        let (mut host, other) = Machine::pair();
+        let hops = [host.add(&Machine::new(3)), other.key()];
+        let reachable = [1, 1, 2].map(|seconds| {
+            let advert = Advert {
+                rtt: Duration::from_secs(seconds),
+                ..Advert::default()
+            };
+            host.call(|it, cx| {
+                it.with_mail(cx, |mail, cx| {
+                    let (delay, next) = (Duration::ZERO, Time::MAX);
+                    mail.people.get_mut(other.key()).unwrap().pace = Pace::Silent { delay, next };
+                    mail.offer_route(&hops, &advert, cx);
+                    mail.upcalls.take().2.len()
+                })
+            })
+        });
+        assert_eq!(reachable, [1, 0, 1].map(Some));
     }
 }
