@@ -151,6 +151,7 @@ impl<P: Host> Layer<'_, P> {
                 number,
                 is_begun: false,
                 is_private: job.is_private,
+                silent_at: None,
             });
             jobs.workers.schedule(lease.member, now);
         }

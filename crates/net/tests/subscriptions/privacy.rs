@@ -113,3 +113,18 @@ fn a_private_job_that_was_taken_back_causes_no_plain_poll_after_a_plain_job() {
     let leak = wire.take().into_iter().find(|it| it.carrier == "lan");
     assert_eq!(leak, None);
 }
+
+#[test]
+fn answers_about_plain_jobs_do_not_keep_a_private_one_beyond_its_expiry() {
+    for is_cut in [false, true] {
+        let mut scene = scene(5);
+        let (_alice, jobs) = scene.subscriber("alice", worker(2));
+        scene.publish("t", private("a").expires(SECOND * 30));
+        scene.publish("t", Message::from("b"));
+        let _running = [(); 2].map(|()| scene.run(jobs.next()).unwrap());
+        scene.wait(10);
+        scene.world.drop_if(move |it| is_cut && it.carrier == "tor");
+        scene.wait(90);
+        assert_eq!(scene.unfinished(), if is_cut { 1 } else { 2 });
+    }
+}

@@ -144,6 +144,7 @@ impl<P: Host> Layer<'_, P> {
             number,
             is_begun: false,
             is_private,
+            silent_at: None,
         });
         if was_idle {
             self.schedule_poll(member, self.mail.exchange_timeout(to, cx.config()), cx);

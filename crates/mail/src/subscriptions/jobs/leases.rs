@@ -52,6 +52,7 @@ impl<P: Host> Layer<'_, P> {
         if matches!(outcome, Outcome::Held | Outcome::Running) {
             if let Some(held) = worker.leases.iter_mut().find(|it| it.id == id) {
                 held.is_begun |= outcome == Outcome::Running;
+                held.silent_at = None;
             }
         } else if let Some(at) = worker.recalled.iter().position(|it| it.id == id) {
             let recalled = worker.recalled.remove(at);
@@ -181,19 +182,18 @@ impl<P: Host> Layer<'_, P> {
             .is_some_and(|it| it.since + UNWITNESSED <= now);
         let may_replace = |other: &&Member| is_lost || is_overdue && other.0 == me;
         let table = &self.state.jobs.table;
-        let is_forfeited = |number, job: &Job| {
+        let is_forfeited = |held: &Held, job: &Job| {
             let pools = self.state.index.workers_for(&job.group, &job.topic);
             let mut others = pools.flat_map(|pool| &pool.members).filter(may_replace);
-            table.attempts(number).expiry(job) <= date
-                || others.any(|it| self.may_take(*it, (job.is_public, job.is_private), cx))
+            table.attempts(held.number).expiry(job) <= date
+                || is_silent
+                    && others.any(|it| self.may_take(*it, (job.is_public, job.is_private), cx))
         };
-        let is_forfeited = |number| {
-            table
-                .leased(number)
-                .is_some_and(|it| is_forfeited(number, it))
-        };
-        let leases = worker.leases.iter().filter(|_| is_silent).copied();
-        leases.filter(|held| is_forfeited(held.number)).collect()
+        let leases = worker.leases.iter().copied();
+        let leases = leases.filter(|held| is_silent || held.silent_at.is_some_and(|at| at <= now));
+        let is_forfeited =
+            |held: &Held| (table.leased(held.number)).is_some_and(|job| is_forfeited(held, job));
+        leases.filter(is_forfeited).collect()
     }
 
     /// Returns the leases of a member that answers, whose copies it has not acknowledged and may

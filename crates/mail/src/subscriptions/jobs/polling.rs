@@ -265,6 +265,9 @@ impl<P: Host> Layer<'_, P> {
             witnessed: Duration::ZERO,
         };
         worker.silence.get_or_insert(first).polled = now;
+        for held in worker.leases.iter_mut().filter(|it| it.is_private) {
+            held.silent_at.get_or_insert(first.silent_at);
+        }
         let kinds = [false, true].into_iter().zip(worker.polls());
         let polls = kinds.filter(|(_, is_due)| *is_due).map(|(is_private, _)| {
             // A copy that is still on its way would be reported as lost.

@@ -49,6 +49,9 @@ pub(super) struct Held {
     /// Whether the worker has said that its application has read it.
     pub(super) is_begun: bool,
     pub(super) is_private: bool,
+    /// From when the private polls for it count as unanswered. Answers to plain ones end the
+    /// worker's [`Silence`], but say nothing about it.
+    pub(super) silent_at: Option<Time>,
 }
 
 /// A job that was taken from a worker.
