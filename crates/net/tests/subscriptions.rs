@@ -105,10 +105,21 @@ impl Scene {
     }
 
     fn missed(&mut self, net: &Net, reason: &str) -> usize {
-        self.metric(
-            net,
-            &format!("publications_dropped_total{{reason=\"{reason}\"}}"),
-        )
+        let [dropped, missed] = ["dropped", "missed"].map(|name| {
+            let start = format!("publications_{name}_total{{reason=\"{reason}\"}}");
+            self.metric(net, &start)
+        });
+        // The older metric keeps the reasons that it had in 0.1.3.
+        let later = [
+            "cancelled",
+            "closed",
+            "former_member",
+            "no_subscriber",
+            "unconfirmed",
+            "undeliverable",
+        ];
+        assert_eq!(missed, if later.contains(&reason) { 0 } else { dropped });
+        dropped
     }
 
     /// Returns the sum of the metrics whose lines begin so.

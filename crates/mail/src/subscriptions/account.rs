@@ -20,6 +20,7 @@ pub(super) enum Miss {
     DeadLetter,
     Ended,
     Expired,
+    Former,
     Lapsed,
     Lost,
     Misdirected,
@@ -44,6 +45,7 @@ impl Miss {
             Self::DeadLetter => "dead_letter",
             Self::Ended => "ended",
             Self::Expired => "expired",
+            Self::Former => "former_member",
             Self::Lapsed => "lapsed",
             Self::Lost => "lost",
             Self::Misdirected => "misdirected",
@@ -62,13 +64,21 @@ impl Miss {
     /// Returns whether it counts in `publications_missed` and has a line in the log file. Programs
     /// rely on the reasons that those had in 0.1.3, so later ones are only in the full account.
     pub(super) const fn is_released(self) -> bool {
-        !matches!(
+        matches!(
             self,
-            Self::Cancelled
-                | Self::Closed
-                | Self::NoSubscriber
-                | Self::Unconfirmed
-                | Self::Undeliverable
+            Self::Absent
+                | Self::DeadLetter
+                | Self::Ended
+                | Self::Expired
+                | Self::Lapsed
+                | Self::Lost
+                | Self::Misdirected
+                | Self::Refused
+                | Self::Skipped
+                | Self::TooLong
+                | Self::Unknown
+                | Self::Unsubscribed
+                | Self::Visitor
         )
     }
 
@@ -80,6 +90,7 @@ impl Miss {
             Self::DeadLetter => "workers lost the job too often",
             Self::Ended => "the subscription has ended, or its peer was removed",
             Self::Expired => "they expired before a subscriber or a worker had taken them",
+            Self::Former => "a subscriber has not been heard under this peer's invitation",
             Self::Lapsed => "the subscriber stopped answering, and is not `durable`",
             Self::Lost => "they were lost on the way, and only durable ones are sent again",
             Self::Misdirected => "the topic has only another kind of receiver",

@@ -1,11 +1,11 @@
 //! Finding the subscriptions that match a publication.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use peerglass_core::Cx;
 
-use super::index::Index;
+use super::index::{Access, Index};
 use super::publishing::{Audience, Target};
 use super::wire::{Interest, Member};
 use super::{Host, Layer, Publish};
@@ -18,7 +18,15 @@ use crate::talk::Draft;
 struct Matches {
     alone: Vec<usize>,
     groups: BTreeMap<Arc<str>, Vec<usize>>,
-    omits_visitor: bool,
+    omitted: Omitted,
+}
+
+/// The subscriptions that match a publication and may not get it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Omitted {
+    pub(super) has_visitor: bool,
+    /// The subscriptions of former members, and the groups that have no other member.
+    pub(super) former: usize,
 }
 
 impl<P: Host> Layer<'_, P> {
@@ -27,7 +35,7 @@ impl<P: Host> Layer<'_, P> {
         let (me, layer) = (self.mail.identity.key(), &*self.state);
         let own = layer.own.interests().map(move |it| (me, it));
         let others = layer.links.interests();
-        own.chain(others.filter(|(who, _)| self.mail.people.is_current(*who)))
+        own.chain(others.filter(|(who, _)| self.mail.people.has(*who)))
     }
 
     pub(super) fn interest_of(&self, (who, id): Member) -> Option<&Interest> {
@@ -50,11 +58,21 @@ impl<P: Host> Layer<'_, P> {
         // It differs at each start, or a program that publishes once would always choose the same.
         let start = self.mail.identity.card(false).number.to_be_bytes();
         let salt = Id::of(&[&start]).number() as u64;
-        let all = (self.interests()).map(|(who, it)| ((who, it.id), it, self.is_visitor(who)));
+        let all = (self.interests()).map(|(who, it)| ((who, it.id), it, self.access(who)));
         let mut index = Index::new(all, salt);
         index.revision = revision;
         let before = core::mem::replace(&mut self.state.index, index);
         self.on_new_index(&before);
+    }
+
+    fn access(&self, who: Public) -> Access {
+        if who != self.mail.identity.key() && !self.mail.people.is_current(who) {
+            Access::None
+        } else if self.is_visitor(who) {
+            Access::Public
+        } else {
+            Access::All
+        }
     }
 
     pub(super) fn is_visitor(&self, who: Public) -> bool {
@@ -84,12 +102,12 @@ impl<P: Host> Layer<'_, P> {
         interest.is_open && has_path && !self.is_dead(who, cx)
     }
 
-    /// Returns the audiences of a publication, and whether a visitor is left out.
+    /// Returns the audiences of a publication, and the subscriptions that it leaves out.
     pub(super) fn audiences(
         &mut self,
         publish: &Publish,
         cx: &mut Cx<'_, P>,
-    ) -> (Vec<Audience>, bool) {
+    ) -> (Vec<Audience>, Omitted) {
         self.find_audiences(publish, false, cx)
     }
 
@@ -100,7 +118,7 @@ impl<P: Host> Layer<'_, P> {
         publish: &Publish,
         is_narrow: bool,
         cx: &mut Cx<'_, P>,
-    ) -> (Vec<Audience>, bool) {
+    ) -> (Vec<Audience>, Omitted) {
         let matches = self.match_pools(publish);
         let mut alone = Vec::from_iter(self.targets(&matches.alone, &publish.draft, cx));
         let me = self.mail.identity.key();
@@ -126,16 +144,23 @@ impl<P: Host> Layer<'_, P> {
         audiences.retain(|audience| !audience.is_empty());
         // The last of the shared room goes to those that would otherwise fail the publication.
         audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_lapse));
-        (audiences, matches.omits_visitor)
+        (audiences, matches.omitted)
     }
 
     fn match_pools(&mut self, publish: &Publish) -> Matches {
         self.refresh_index();
         let (index, mut matches) = (&self.state.index, Matches::default());
+        let mut former_groups = BTreeSet::new();
         for number in index.matching(&publish.draft.topic) {
             let pool = index.pool(number);
             match &pool.group {
-                _ if pool.is_visitor && !publish.is_public => matches.omits_visitor = true,
+                _ if pool.access == Access::Public && !publish.is_public => {
+                    matches.omitted.has_visitor = true;
+                }
+                None if pool.access == Access::None => matches.omitted.former += pool.members.len(),
+                Some(group) if pool.access == Access::None => {
+                    former_groups.insert(group);
+                }
                 Some(group) => matches
                     .groups
                     .entry(Arc::clone(group))
@@ -144,6 +169,8 @@ impl<P: Host> Layer<'_, P> {
                 None => matches.alone.push(number),
             }
         }
+        former_groups.retain(|group| !matches.groups.contains_key(*group));
+        matches.omitted.former += former_groups.len();
         matches
     }
 

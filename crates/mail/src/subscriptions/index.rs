@@ -25,10 +25,20 @@ pub(super) struct Pool {
     pub(super) pattern: Arc<str>,
     pub(super) group: Option<Arc<str>>,
     pub(super) is_worker: bool,
-    pub(super) is_visitor: bool,
+    pub(super) access: Access,
     pub(super) members: Vec<Member>,
     /// The members of a group by their last turns, as far as [`Index::next_in_turn`] has seen.
     order: BTreeSet<(Option<u64>, u64, Member)>,
+}
+
+/// Which publications the peer of a subscription gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Access {
+    All,
+    /// A visitor gets the public ones.
+    Public,
+    /// A former member gets none, and is no worker. It is indexed to count what it misses.
+    None,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -40,20 +50,21 @@ struct Node {
 }
 
 impl Index {
-    /// Indexes subscriptions, each with whether its peer is a visitor. `salt` orders the members
-    /// that have had no turn.
+    /// Indexes subscriptions, each with the access of its peer. `salt` orders the members that
+    /// have had no turn.
     pub(super) fn new<'a>(
-        subscriptions: impl Iterator<Item = (Member, &'a Interest, bool)>,
+        subscriptions: impl Iterator<Item = (Member, &'a Interest, Access)>,
         salt: u64,
     ) -> Self {
         let mut pools = BTreeMap::<_, Vec<Member>>::new();
-        for (member, interest, is_visitor) in subscriptions {
-            let is_worker = interest.prefetch > 0 && interest.queue.is_some();
-            let key = (&interest.pattern, &interest.queue, is_worker, is_visitor);
+        for (member, interest, access) in subscriptions {
+            let is_worker =
+                interest.prefetch > 0 && interest.queue.is_some() && access != Access::None;
+            let key = (&interest.pattern, &interest.queue, is_worker, access);
             pools.entry(key).or_default().push(member);
         }
         let mut index = Self::default();
-        for ((pattern, group, is_worker, is_visitor), members) in pools {
+        for ((pattern, group, is_worker, access), members) in pools {
             // Contacts are not trusted to have checked it, and its length bounds the trie's depth.
             if check_pattern(pattern).is_err() {
                 continue;
@@ -67,7 +78,7 @@ impl Index {
                 pattern: pattern.as_str().into(),
                 group: group.as_deref().map(Arc::from),
                 is_worker,
-                is_visitor,
+                access,
                 order: takers.map(|it| (None, it.1 ^ salt, *it)).collect(),
                 members,
             });
@@ -147,7 +158,7 @@ mod tests {
             let interest = |(id, pattern)| Interest { id, pattern, ..Interest::default() };
             let interests = Vec::from_iter((0..).zip(patterns).map(interest));
             let who = Public::from_bytes([1; 32]);
-            let index = Index::new(interests.iter().map(|it| ((who, it.id), it, false)), 0);
+            let index = Index::new(interests.iter().map(|it| ((who, it.id), it, Access::All)), 0);
             let pools = index.matching(&topic).into_iter().map(|it| index.pool(it));
             let mut found = Vec::from_iter(pools.flat_map(|it| &it.members).map(|it| it.1));
             found.sort_unstable();

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::Cx;
 
 use super::account::Miss;
+use super::audience::Omitted;
 use super::batch::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
@@ -85,7 +86,7 @@ impl<P: Host> Layer<'_, P> {
         let length = publish.draft.length();
         // Calls wait for whole audiences, so only one that need not wait can look at less.
         let is_narrow = self.state.waiting.len() == 0;
-        let (mut audiences, omits_visitor) = self.find_audiences(publish, is_narrow, cx);
+        let (mut audiences, omitted) = self.find_audiences(publish, is_narrow, cx);
         let mut plan = self.plan_copies(tag, &audiences, length, cx.config());
         if is_narrow && !(plan.full.is_empty() && plan.lapsing.is_empty()) {
             (audiences, _) = self.audiences(publish, cx);
@@ -105,47 +106,54 @@ impl<P: Host> Layer<'_, P> {
             }
             _ => Ok(self.apply_plan(plan, publish, cx)),
         };
-        self.note_omissions(publish, audiences.is_empty(), omits_visitor, cx);
+        self.note_omissions(publish, audiences.is_empty(), omitted, cx);
         reply(tag, Reply::Published(result), cx);
     }
 
-    /// Counts a publication that has left out a visitor or has reached no subscriber.
+    /// Counts a publication that has left out subscriptions or has reached no subscriber.
     pub(super) fn note_omissions(
         &mut self,
         publish: &Publish,
         is_unheard: bool,
-        omits_visitor: bool,
+        omitted: Omitted,
         cx: &mut Cx<'_, P>,
     ) {
         let (topic, count) = (&publish.draft.topic, publish.transient.len().max(1));
+        let (visitors, former) = (usize::from(omitted.has_visitor), omitted.former);
         if !is_unheard {
-            let omitted = if omits_visitor { count } else { 0 };
-            return self.state.note_missed(Miss::Visitor, topic, omitted, cx);
+            (self.state).note_missed(Miss::Visitor, topic, count * visitors, cx);
+            return (self.state).note_missed(Miss::Former, topic, count * former, cx);
         }
-        let unknown = self.state.links.unknown().find(|it| !self.is_visitor(*it));
-        let (miss, why) = if omits_visitor {
+        let unheard =
+            |why: &str| format!("a publication to {topic:?} has reached no subscriber, {why}");
+        if visitors + former > 0 {
             let why = "because only visitors subscribe to it: publish it with `public`, or `add` \
                        them as contacts";
-            (Miss::Visitor, why.to_owned())
-        } else if let Some(who) = unknown {
-            let why = format!(
-                "and the contact {} has never stated its subscriptions: publish again when it is \
-                 online, or use `send`",
-                who.short()
-            );
-            (Miss::Unknown, why)
+            (self.state).warn_missed(Miss::Visitor, topic, count * visitors, cx, || unheard(why));
+            let why = "because its subscribers have not been heard under this invitation: give it \
+                       to them, and publish again when they are online";
+            return (self.state)
+                .warn_missed(Miss::Former, topic, count * former, cx, || unheard(why));
+        }
+        let unknown = self.state.links.unknown().find(|it| !self.is_visitor(*it));
+        if let Some(who) = unknown {
+            self.state.warn_missed(Miss::Unknown, topic, count, cx, || {
+                unheard(&format!(
+                    "and the contact {} has never stated its subscriptions: publish again when it \
+                     is online, or use `send`",
+                    who.short()
+                ))
+            });
         } else if let Some(who) = self.mail.people.stranger_that_wrote() {
-            let why = format!(
-                "and the stranger {} has written to this peer: `add` it if it is a subscriber",
-                who.short()
-            );
-            (Miss::NoSubscriber, why)
+            (self.state).warn_missed(Miss::NoSubscriber, topic, count, cx, || {
+                unheard(&format!(
+                    "and the stranger {} has written to this peer: `add` it if it is a subscriber",
+                    who.short()
+                ))
+            });
         } else {
-            return self.state.note_missed(Miss::NoSubscriber, topic, count, cx);
-        };
-        self.state.warn_missed(miss, topic, count, cx, || {
-            format!("a publication to {topic:?} has reached no subscriber, {why}")
-        });
+            self.state.note_missed(Miss::NoSubscriber, topic, count, cx);
+        }
     }
 
     fn plan_copies(

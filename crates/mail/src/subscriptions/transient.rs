@@ -185,7 +185,7 @@ impl<P: Host> Layer<'_, P> {
     /// be refused goes to all or to none.
     fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, P>) {
         let Call { publish, deadline } = &mut pending.call;
-        let (mut audiences, omits_visitor) = self.audiences(publish, cx);
+        let (mut audiences, omitted) = self.audiences(publish, cx);
         if let Some(owed) = &pending.owed {
             audiences.retain(|it| owed.contains(&AudienceId::of(it)));
             let ended = owed.len().saturating_sub(audiences.len()) * publish.transient.len();
@@ -240,7 +240,7 @@ impl<P: Host> Layer<'_, P> {
             }
         }
         if pending.owed.is_none() {
-            self.note_omissions(publish, audiences.is_empty(), omits_visitor, cx);
+            self.note_omissions(publish, audiences.is_empty(), omitted, cx);
         }
         if full.is_empty() {
             return reply(pending.tag, Reply::Published(Ok(pending.count)), cx);

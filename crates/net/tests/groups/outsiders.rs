@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use peerglass_net::subscriptions::Subscribe;
+use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::{State, Strangers};
 
 use super::*;
@@ -102,6 +102,45 @@ fn what_is_published_under_another_invitation_never_reaches_an_earlier_member() 
     assert_eq!(publish(&mut world, "old.key", "again").0, 1);
     assert_eq!(read(&mut world, &eve), ["for all", "again"]);
     assert_eq!(read(&mut world, &bob), ["for all", "secret", "secret"]);
+}
+
+#[test]
+fn what_a_member_misses_until_it_has_the_new_invitation_is_counted() {
+    let mut world = world(1);
+    let subscribe = |world: &mut World, net: &Net, options: Subscribe| {
+        world.run(net.subscribe(options)).unwrap().unwrap()
+    };
+    let shared = || Subscribe::new("news").durable("shared").queue("readers");
+    let [_alice, bob, carol] =
+        ["alice", "bob", "carol"].map(|it| open_in(&mut world, it, "old.key"));
+    let _before = [
+        subscribe(&mut world, &bob, Subscribe::new(">").durable("all")),
+        subscribe(&mut world, &bob, shared()),
+        subscribe(&mut world, &carol, shared()),
+    ];
+    world.run_for(SECOND * 10);
+    world.crash("bob");
+    let alice = open_in(&mut world, "alice", "new.key");
+    world.run_for(SECOND * 10);
+    let publish = |world: &mut World, publication: Publication| {
+        let copies = world.run(alice.publish_with(publication)).unwrap().unwrap();
+        let drained = world.run(alice.drain()).unwrap().unwrap();
+        (copies, Vec::from_iter(drained.missed().clone()))
+    };
+    let news = || Publication::new("news", "text");
+    let missed = |count: u64| vec![("former_member", count)];
+    WARNINGS.take();
+    assert_eq!(publish(&mut world, news()), (0, missed(2)));
+    let warnings = WARNINGS.take();
+    let is_named = |line: &String| line.contains("reason=former_member count=2");
+    assert!(warnings.iter().any(is_named), "{warnings:?}");
+    assert_eq!(publish(&mut world, news().transient()), (0, missed(4)));
+    let _carol = open_in(&mut world, "carol", "new.key");
+    world.run_for(SECOND * 10);
+    assert_eq!(publish(&mut world, news()), (1, missed(5)));
+    let _bob = open_in(&mut world, "bob", "new.key");
+    world.run_for(SECOND * 10);
+    assert_eq!(publish(&mut world, news()), (2, missed(5)));
 }
 
 #[test]
