@@ -18,6 +18,8 @@
 //!
 //! The end of a round is a *mark* if it will be answered: by a `GOT`, or by the acknowledgement of
 //! its message. An answer accounts for all before its mark that the mark cannot have overtaken.
+//! If a message that was taken for lost is acknowledged without a retransmission, the path
+//! reorders, as a mix network does. The reaction is then undone, as in Eifel (RFC 4015).
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -79,6 +81,10 @@ pub(crate) struct Congestion {
     queue_limit: Option<u64>,
     /// The total of bytes sent at the last halving. Further losses among those have its cause.
     halved: u64,
+    /// The last message that was taken for lost, until it is sent again.
+    suspect: Option<u64>,
+    /// Whether messages have overtaken each other since `measured`, so that a gap is no loss.
+    is_reordering: bool,
     /// Since when round trips have shown that the link is full.
     full_since: Option<Time>,
 }
@@ -188,6 +194,7 @@ impl Congestion {
 
     /// Notes that the last frame will be answered.
     pub(crate) fn mark(&mut self, frame: RoundEnd) {
+        self.suspect.take_if(|parcel| *parcel == frame.parcel);
         if self.marks.len() == MAX_MARKS
             && let Some(oldest) = self.marks.pop_front()
         {
@@ -207,6 +214,21 @@ impl Congestion {
         self.marks.iter().any(|mark| mark.frame.parcel == parcel)
     }
 
+    /// Counts the unanswered rounds of a parcel towards the rate. [`Self::forget`] must follow.
+    pub(crate) fn count_delivered(&mut self, parcel: u64) {
+        let marks = self.marks.iter().filter(|it| it.frame.parcel == parcel);
+        self.delivered += marks.map(|it| it.bytes).sum::<u64>();
+    }
+
+    /// Removes the rounds of a parcel from the bytes in flight, without counting a loss.
+    pub(crate) fn forget(&mut self, parcel: u64) {
+        self.marks.retain(|mark| {
+            let is_kept = mark.frame.parcel != parcel;
+            self.in_flight -= if is_kept { 0 } else { mark.bytes };
+            is_kept
+        });
+    }
+
     /// Handles an answer. Returns the bytes that were delivered in its round trip, and that time.
     pub(crate) fn acknowledge(
         &mut self,
@@ -214,6 +236,11 @@ impl Congestion {
         has_arrived: impl Fn(u32) -> bool,
         now: Time,
     ) -> Option<(usize, Duration)> {
+        if self.suspect.take_if(|it| *it == parcel).is_some() {
+            self.is_reordering = true;
+            self.losses = self.losses.saturating_sub(1);
+            self.queue_limit = None;
+        }
         let is_answered = |it: &RoundEnd| it.parcel == parcel && has_arrived(it.unit);
         let at = self.marks.iter().rposition(|it| is_answered(&it.frame))?;
         let mark @ Mark { frame, .. } = self.marks[at];
@@ -243,14 +270,21 @@ impl Congestion {
                 continue;
             }
             self.in_flight -= bytes;
-            match is_answered(&frame) || frame.is_delayed && !last.is_delayed {
-                true => self.delivered += bytes,
-                false => has_loss = true,
+            let may_be_late = frame.is_delayed && (!last.is_delayed || self.is_reordering);
+            if is_answered(&frame) || may_be_late {
+                self.delivered += bytes;
+                continue;
+            }
+            has_loss = true;
+            if frame.is_delayed && frame.sent.is_some() && frame.parcel != last.parcel {
+                self.suspect = Some(frame.parcel);
             }
         }
         for mark in overtaken.into_iter().rev() {
             self.marks.push_front(mark);
         }
+        // The answer to a later copy would not show that the first has arrived.
+        self.suspect = self.suspect.filter(|parcel| !self.awaits(*parcel));
         has_loss
     }
 
@@ -287,6 +321,7 @@ impl Congestion {
         // The path may have become longer, and its queue too.
         if now >= self.measured + REMEASURE.0.max(shortest * REMEASURE.1) {
             (self.is_draining, self.measured) = (true, now);
+            self.is_reordering = false;
             self.losses = self.losses.saturating_sub(1);
             self.queue_limit = self.queue_limit.map(|it| (it + it / 4).min(MAX_WINDOW));
         }

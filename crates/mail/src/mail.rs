@@ -612,7 +612,7 @@ impl Protocol for Mail {
             person.paths.iter().for_each(|known| visit(known.path.peer));
             person.pending.path.iter().for_each(|path| visit(path.peer));
             person.pipes.keys().for_each(|path| visit(path.peer));
-            let heads = person.lanes.iter().flat_map(|lane| &lane.head);
+            let heads = person.queues.iter().flat_map(|queue| &queue.head);
             heads.for_each(|head| visit(head.path.peer));
             let flights = person.flights.values();
             flights

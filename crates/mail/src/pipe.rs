@@ -1,4 +1,4 @@
-//! [`Pipe`]: the congestion window of a path. [`Lane`]: transient publications that wait for one.
+//! [`Pipe`]: the congestion window of a path. [`BatchQueue`]: transient publications for one.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -11,7 +11,7 @@ use crate::flight::Flight;
 use crate::labels::Label;
 use crate::paths::Path;
 
-/// A lane with this many bytes takes no further publications. They wait in their calls, where they
+/// A queue with this many bytes takes no further publications. They wait in their calls, where they
 /// can still be skipped.
 const MAX_QUEUED: usize = 16 << 10;
 
@@ -36,9 +36,9 @@ pub(crate) struct Pipe {
 
 /// The plain or the private batches for one contact. They leave in order, by one path at a time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lane {
+pub(crate) struct BatchQueue {
     /// The batches that have not left completely, and their bytes.
-    pub(crate) queue: VecDeque<Batch>,
+    pub(crate) batches: VecDeque<Batch>,
     bytes: usize,
     /// The first of them, sealed for the path that was the best when its turn came.
     pub(crate) head: Option<Head>,
@@ -74,7 +74,7 @@ pub(crate) struct Head {
     pub(crate) sent: usize,
 }
 
-/// The wait for the last rounds on a path that a lane leaves, in case no answer covers them.
+/// The wait for the last rounds on a path that a queue leaves, in case no answer covers them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Switch {
     pub(crate) due: Time,
@@ -82,7 +82,7 @@ pub(crate) struct Switch {
     pub(crate) is_last: bool,
 }
 
-impl Lane {
+impl BatchQueue {
     /// Returns the bytes that have not left.
     pub(crate) fn queued(&self) -> usize {
         let sent = self.head.as_ref().map_or(0, |head| head.sent);
@@ -100,17 +100,17 @@ impl Lane {
 
     pub(crate) fn push(&mut self, batch: Batch) {
         self.bytes += batch.body.len();
-        self.queue.push_back(batch);
+        self.batches.push_back(batch);
     }
 
     /// Removes the first batch.
     pub(crate) fn pop(&mut self) {
-        self.bytes -= self.queue.pop_front().map_or(0, |batch| batch.body.len());
+        self.bytes -= self.batches.pop_front().map_or(0, |batch| batch.body.len());
         self.head = None;
     }
 
     pub(crate) fn clear(&mut self) {
-        (self.queue, self.bytes, self.head) = (VecDeque::new(), 0, None);
+        (self.batches, self.bytes, self.head) = (VecDeque::new(), 0, None);
     }
 }
 
@@ -145,5 +145,16 @@ impl Pipe {
             .take_if(|end| self.congestion.has_settled(*end));
         (self.answered, self.waited, self.deadline) = (now, Duration::ZERO, None);
         sample
+    }
+
+    /// Takes a parcel out of the window, because no answer to it is expected any more.
+    pub(crate) fn forget(&mut self, parcel: u64) {
+        self.congestion.forget(parcel);
+        let settled = self
+            .awaited
+            .take_if(|end| self.congestion.has_settled(*end));
+        if settled.is_some() {
+            self.deadline = None;
+        }
     }
 }

@@ -138,3 +138,21 @@ fn a_path_that_becomes_longer_is_filled_again() {
     let usage = saturate(2_500_000, 1 << 30, delay);
     assert!(usage.used > 0.75, "{usage:?}");
 }
+
+#[test]
+fn a_forgotten_parcel_leaves_the_window_and_holds_up_no_other_lane() {
+    let mut congestion = Congestion::default();
+    for (parcel, priority) in [(0, Priority::Bulk), (1, Priority::Normal)] {
+        congestion.send(UNIT, Limits::fast(1), Time::ZERO);
+        congestion.mark(RoundEnd {
+            lane: (priority, false),
+            may_overtake: true,
+            ..end(parcel, 0, Time::ZERO)
+        });
+    }
+    congestion.acknowledge(1, |_| true, Time::from_millis(1));
+    assert!(!congestion.has_settled(2 * UNIT as u64));
+    congestion.forget(0);
+    assert!(congestion.has_settled(2 * UNIT as u64));
+    assert_eq!((congestion.in_flight, congestion.losses), (0, 0));
+}

@@ -15,7 +15,6 @@ use peerglass_core::Cx;
 use super::Mail;
 use super::holding::hold_id;
 use super::receiving::Origin;
-use super::sending::AT_ONCE;
 use crate::flight::What;
 use crate::headers::Priority;
 use crate::keys::Public;
@@ -25,6 +24,8 @@ use crate::paths::Wish;
 use crate::seal::{is_sealed_for, sealed_len};
 use crate::talk::State;
 
+/// The most deferred parcels for a contact that are put back in line at a time.
+const RESUMED_AT_ONCE: usize = 20;
 /// Maximum size of a parcel apart from the message in it: a card, ids and lengths.
 const OVERHEAD: usize = 2048;
 
@@ -127,7 +128,7 @@ impl Mail {
             && let Some(flight) = person.flights.get(&id).filter(|flight| !flight.is_first)
             && let What::Draft(number) = flight.what
         {
-            person.flights.remove(&id);
+            person.remove_flight(id);
             person.deferred.push_back((id, number));
         }
     }
@@ -138,7 +139,7 @@ impl Mail {
         let Some(person) = person.filter(|person| !person.deferred.is_empty()) else {
             return;
         };
-        let count = person.deferred.len().min(AT_ONCE);
+        let count = person.deferred.len().min(RESUMED_AT_ONCE);
         for (id, number) in person.deferred.drain(..count).collect::<Vec<_>>() {
             self.put_back(who, id, What::Draft(number));
         }

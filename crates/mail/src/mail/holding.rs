@@ -23,13 +23,14 @@ use peerglass_core::Cx;
 
 use super::Mail;
 use super::people::Person;
-use super::sending::AT_ONCE;
 use crate::flight::LARGE;
 use crate::keys::Public;
 use crate::outbox::{Draft, Turn};
 use crate::parcel::{Id, Item, Kind, Refusal};
 use crate::talk::State;
 
+/// The most requests to hold a message that are pending at one friend.
+const MAX_PENDING_HOLDS: usize = 20;
 /// Maximum number of announcements between two repetitions.
 const LONGEST_BACKOFF: u32 = 30;
 /// A repetition takes no further message once it has this many bytes.
@@ -145,7 +146,7 @@ impl Mail {
     fn room_at(&self, friend: Public) -> usize {
         let waiting = self.waiting_for(friend);
         let pending = waiting.filter(|(_, draft)| draft.kind == Kind::Hold);
-        AT_ONCE.saturating_sub(pending.count())
+        MAX_PENDING_HOLDS.saturating_sub(pending.count())
     }
 
     fn ask_to_hold(&mut self, friend: Public, who: Public, turn: Turn, cx: &mut Cx<'_, Self>) {

@@ -350,7 +350,7 @@ impl Mail {
             && let Some(flight) = person.flights.get_mut(&id).filter(|it| it.parcel == parcel)
         {
             if flight.what == What::Live && !self.requests.is_open(id, cx.now()) {
-                person.flights.remove(&id);
+                person.remove_flight(id);
             } else if flight.rests() {
                 // The receiver is silent, and the link is better spent on others.
                 flight.dequeue();

@@ -14,11 +14,12 @@ use super::receiving::PendingAcks;
 use super::room::{Credit, Refused};
 use crate::card::Card;
 use crate::flight::Flight;
+use crate::headers::Lane;
 use crate::keys::Public;
 use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
-use crate::pipe::{Lane, Pipe};
+use crate::pipe::{BatchQueue, Pipe};
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event, Strangers};
 
@@ -91,8 +92,8 @@ pub(crate) struct Person {
     pub(super) due: BTreeSet<Turn>,
     /// Forwarded letters that they cannot take yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
-    /// The path of the latest message, whose window the next one waits for.
-    pub(super) sending: Option<Path>,
+    /// The path of the latest message of each lane, whose window the next one waits for.
+    pub(super) sending: BTreeMap<Lane, Path>,
     /// `None`: the contact's inbox is not known to be full.
     pub(super) credit: Option<Credit>,
     pub(super) refused: Refused,
@@ -101,7 +102,7 @@ pub(crate) struct Person {
     pub(super) flights: BTreeMap<Id, Flight>,
     pub(super) pipes: BTreeMap<Path, Pipe>,
     /// The plain and the private transient publications that have not left.
-    pub(super) lanes: [Lane; 2],
+    pub(super) queues: [BatchQueue; 2],
     pub(super) pending: PendingAcks,
     pub(super) alarm: Alarm,
 }
@@ -136,13 +137,13 @@ impl Person {
             open: BTreeSet::new(),
             due: BTreeSet::new(),
             deferred: VecDeque::new(),
-            sending: None,
+            sending: BTreeMap::new(),
             credit: None,
             refused: Refused::default(),
             live: VecDeque::new(),
             flights: BTreeMap::new(),
             pipes: BTreeMap::new(),
-            lanes: Default::default(),
+            queues: Default::default(),
             pending: PendingAcks::default(),
             alarm: Alarm::default(),
         }

@@ -257,7 +257,7 @@ impl Mail {
                 && let Some(person) = self.people.get_mut(served.from)
             {
                 person.live.retain(|other| *other != id);
-                person.flights.remove(&id);
+                person.remove_flight(id);
             }
         }
     }
@@ -325,7 +325,7 @@ impl Mail {
         };
         if let Some(person) = self.people.get_mut(asked.to) {
             person.live.retain(|other| *other != id);
-            person.flights.remove(&id);
+            person.remove_flight(id);
         }
         let why = match asked.since {
             Some(_) => Unanswered::MayHaveRun,
@@ -490,7 +490,7 @@ impl Mail {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.people.select_active(|it| {
             it.live.iter().chain(it.flights.keys()).any(is_answer)
-                || it.lanes.iter().any(|lane| !lane.queue.is_empty())
+                || it.queues.iter().any(|queue| !queue.batches.is_empty())
                 || it
                     .pipes
                     .iter()
@@ -522,7 +522,7 @@ impl Mail {
             _ => return,
         };
         if let Some(person) = self.people.get_mut(from) {
-            person.finish_flight(to, cx.now());
+            person.finish_request(to);
         }
         let answer = answer.map_err(|why| match why {
             Failure::Refused(why) => Unanswered::Refused(why),

@@ -83,9 +83,9 @@ impl Mail {
             return;
         };
         person.credit = Some(Credit::default());
-        person
-            .flights
-            .retain(|id, _| flights.iter().all(|it| it.0 != *id));
+        for (id, _) in &flights {
+            person.remove_flight(*id);
+        }
         for (id, what) in flights {
             self.put_back(who, id, what);
         }

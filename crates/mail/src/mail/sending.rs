@@ -37,9 +37,6 @@ use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Change, Path, Wish};
 use crate::talk::{Config, Event, State};
 
-/// The number of short messages of one priority that may always be in flight to a contact.
-pub(super) const AT_ONCE: usize = 20;
-
 impl Mail {
     /// Sends what can be sent to somebody now.
     pub(super) fn pump(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
@@ -119,8 +116,17 @@ impl Mail {
             if let Some(next) = self.next_for(who, cx) {
                 return Some(next);
             }
-            let person = self.people.get(who).filter(|it| !it.due.is_empty())?;
-            if !self.send_next_round(who, person.sending?, cx) {
+            let person = self.people.get(who)?;
+            let is_due = |lane| {
+                person
+                    .due
+                    .range((lane, 0)..=(lane, u64::MAX))
+                    .next()
+                    .is_some()
+            };
+            let due = person.sending.iter().filter(|(lane, _)| is_due(**lane));
+            let paths = Vec::from_iter(due.map(|(_, path)| *path));
+            if !paths.iter().any(|it| self.send_next_round(who, *it, cx)) {
                 return None;
             }
         }
@@ -271,10 +277,11 @@ impl Mail {
             step.with("carrier", carrier_name(path, config))
         });
         self.send_round(who, id, path, false, cx);
-        if let Some(person) = self.people.get_mut(who).filter(|_| is_message) {
-            person.sending = Some(path);
-            let turn = person.flights.get(&id).map_or(0, |flight| flight.turn);
-            person.pipes.entry(path).or_default().admitted = turn;
+        if let Some(person) = self.people.get_mut(who).filter(|_| is_message)
+            && let Some(flight) = person.flights.get(&id)
+        {
+            person.sending.insert(flight.lane(), path);
+            person.pipes.entry(path).or_default().admitted = flight.turn;
         }
     }
 
@@ -446,7 +453,7 @@ impl Mail {
         if state.is_final()
             && let Some(person) = self.people.get_mut(to)
         {
-            person.flights.remove(&id);
+            person.remove_flight(id);
             person.backoff = Backoff::default();
             for is_large in [false, true] {
                 person.open.remove(&((priority, is_large), number));
@@ -471,12 +478,15 @@ impl Mail {
 
     /// Puts everything in flight back in line, to be encrypted for the contact's new key.
     pub(super) fn seal_anew(&mut self, who: Public) {
-        let flights = match self.people.get_mut(who) {
-            Some(person) => core::mem::take(&mut person.flights),
-            None => return,
+        let Some(person) = self.people.get_mut(who) else {
+            return;
         };
-        for (id, flight) in flights {
-            self.put_back(who, id, flight.what);
+        let flights = Vec::from_iter(person.flights.iter().map(|(id, it)| (*id, it.what)));
+        for (id, _) in &flights {
+            person.remove_flight(*id);
+        }
+        for (id, what) in flights {
+            self.put_back(who, id, what);
         }
     }
 }

@@ -3,17 +3,20 @@
 use core::time::Duration;
 
 use peerglass_core::{Peer, Protocol};
+use peerglass_mail::{Command, Event};
 
 use crate::pair::{ALICE, BOB, Pair};
 
 /// The short messages that fit into the window of an unknown path.
 const FIRST_WINDOW: usize = 64;
+/// The most that any window admits.
+const MAX_FLIGHTS: usize = 256;
 
-/// Queues 200 messages, and returns how many frames leave while none arrives.
+/// Queues 300 messages, and returns how many frames leave while none arrives.
 fn burst(pair: &mut Pair, text: &'static str) -> usize {
     pair.machines[ALICE].is_muted = true;
     pair.machines[ALICE].sent.clear();
-    (0..200).for_each(|_| pair.say(text));
+    (0..300).for_each(|_| pair.say(text));
     pair.step(10, Duration::from_millis(1));
     pair.machines[ALICE].sent.len()
 }
@@ -33,7 +36,8 @@ fn after_a_pause() -> Pair {
 
 #[test]
 fn the_window_widens_with_the_rate_and_starts_again_after_a_pause() {
-    assert!(burst(&mut after_prompt_acknowledgements(), "short") >= 128);
+    let frames = burst(&mut after_prompt_acknowledgements(), "short");
+    assert!((128..=MAX_FLIGHTS).contains(&frames), "{frames}");
     assert_eq!(burst(&mut after_a_pause(), "short"), FIRST_WINDOW);
 }
 
@@ -47,6 +51,72 @@ fn a_loss_halves_the_window() {
     pair.settle();
     pair.run(3);
     assert_eq!(burst(&mut pair, "short"), FIRST_WINDOW / 2);
+}
+
+#[test]
+fn the_widest_window_admits_a_bounded_number_of_messages() {
+    let mut pair = Pair::new();
+    // Long frames allow a window that has room for all.
+    pair.config.carriers[0].frame = 64 << 10;
+    (0..200).for_each(|_| pair.say("short"));
+    pair.step(30, Duration::from_millis(1));
+    assert_eq!(burst(&mut pair, "short"), MAX_FLIGHTS);
+}
+
+#[test]
+fn a_cancelled_message_is_no_loss() {
+    let mut pair = after_a_pause();
+    pair.machines[ALICE].is_muted = true;
+    pair.say("cancelled");
+    let mut told = pair.machines[ALICE].person.told.iter().rev();
+    let cancel = told.find_map(|event| match *event {
+        Event::Progress { to, id, .. } => Some(Command::Cancel { to, id }),
+        _ => None,
+    });
+    pair.command(ALICE, cancel.unwrap());
+    pair.machines[ALICE].is_muted = false;
+    pair.say("short");
+    pair.settle();
+    pair.run(3);
+    assert_eq!(burst(&mut pair, "short"), FIRST_WINDOW);
+}
+
+#[test]
+fn an_answer_that_overtakes_an_acknowledgement_is_no_loss() {
+    let mut pair = after_a_pause();
+    (0..2).for_each(|_| pair.request());
+    pair.step(1, Duration::ZERO);
+    let told = pair.machines[BOB].person.told.iter().rev();
+    let numbers = Vec::from_iter(told.filter_map(|event| match event {
+        Event::Asked { number, .. } => Some(*number),
+        _ => None,
+    }));
+    assert_eq!(numbers.len(), 2);
+    for number in numbers {
+        // It is too long to take the acknowledgements along.
+        let answer = Ok(vec![0; 800].into());
+        pair.command(BOB, Command::Answer { number, answer });
+    }
+    pair.settle();
+    pair.run(3);
+    assert_eq!(burst(&mut pair, "short"), FIRST_WINDOW);
+}
+
+#[test]
+fn messages_that_overtake_each_other_are_no_loss() {
+    let mut pair = after_a_pause();
+    for _ in 0..3 {
+        pair.machines[ALICE].is_muted = true;
+        pair.machines[ALICE].sent.clear();
+        (0..2).for_each(|_| pair.say("short"));
+        pair.machines[ALICE].is_muted = false;
+        for frame in pair.machines[ALICE].sent.clone().into_iter().rev() {
+            pair.deliver(BOB, frame);
+            pair.step(4, Duration::from_millis(1));
+        }
+    }
+    pair.run(3);
+    assert_eq!(burst(&mut pair, "short"), FIRST_WINDOW);
 }
 
 #[test]
@@ -65,7 +135,7 @@ fn a_timeout_retransmits_only_the_reserve_and_the_rest_follows() {
     assert_eq!(pair.machines[ALICE].sent.len(), FIRST_WINDOW + 20);
     pair.machines[ALICE].is_muted = false;
     pair.run(5);
-    assert_eq!(pair.machines[BOB].person.letters().count(), 400);
+    assert_eq!(pair.machines[BOB].person.letters().count(), 500);
 }
 
 /// Lets Bob's announcement come from a new address, and closes the old one.

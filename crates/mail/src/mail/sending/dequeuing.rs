@@ -6,7 +6,6 @@
 
 use peerglass_core::Cx;
 
-use super::AT_ONCE;
 use crate::flight::{Flight, MIN_COST, What};
 use crate::headers::{Lane, Priority};
 use crate::keys::Public;
@@ -17,7 +16,7 @@ use crate::parcel::Id;
 use crate::paths::Path;
 
 /// The bytes that a lane may always have in flight.
-const RESERVE: usize = AT_ONCE * MIN_COST;
+const RESERVE: usize = 10 << 10;
 /// The window admits no more messages than this, because each input looks at all in flight.
 const MAX_FLIGHTS: usize = 256;
 
@@ -31,11 +30,11 @@ impl Mail {
     ) -> Option<Turn> {
         let person = self.people.get(who)?;
         let turn @ (lane, _) = *person.due.range(((priority, false), 0)..).next()?;
-        (lane.0 == priority && self.admits(who, lane, person.sending, cx)).then_some(turn)
+        (lane.0 == priority && self.admits(who, lane, None, cx)).then_some(turn)
     }
 
-    /// Returns the oldest flight that rests and can go on. One that needs a private path waits for
-    /// that without holding up others.
+    /// Returns the oldest resting flight of the most urgent lane that can go on. One that needs a
+    /// private path waits for that without holding up others.
     pub(super) fn next_resting(&self, who: Public, cx: &Cx<'_, Self>) -> Option<Id> {
         let person = self.people.get(who).filter(|it| !it.is_silent())?;
         let resting = person.flights.iter().filter(|(_, it)| it.rests());
@@ -45,14 +44,14 @@ impl Mail {
         resting.sort_by_key(|(_, it)| (it.lane(), it.what));
         resting.dedup_by_key(|(_, it)| (it.lane(), self.is_forward(it.what)));
         let has_room = |it: &Flight| {
-            self.admits(who, it.lane(), person.sending, cx)
+            self.admits(who, it.lane(), None, cx)
                 || self.is_forward(it.what) && self.has_spare_slot(person)
         };
         let (id, _) = resting.into_iter().find(|(_, it)| has_room(it))?;
         Some(*id)
     }
 
-    /// Returns whether another message of a lane may take a path.
+    /// Returns whether another message of a lane may take a path. `None`: that of its latest.
     pub(super) fn admits(
         &self,
         who: Public,
@@ -63,6 +62,7 @@ impl Mail {
         let Some(person) = self.people.get(who).filter(|it| !it.is_silent()) else {
             return false;
         };
+        let path = path.or_else(|| person.sending.get(&lane).copied());
         // Requests have limits of their own.
         let flights = person.flights.values();
         let mut flights = flights.filter(|it| it.what != What::Live && !it.rests());
@@ -91,27 +91,47 @@ mod tests {
     use crate::credits::tests::machine::Machine;
     use crate::flight::FIRST;
     use crate::frame::UNIT;
+    use crate::talk::{Carrier, Tier};
     use crate::{Command, Draft, endpoint};
+
+    const WINDOW: usize = FIRST * UNIT / MIN_COST;
+
+    /// Sends 80 short messages for each priority and privacy, to a contact with a plain and a
+    /// private path. Returns how many of each priority are in flight.
+    fn in_flight(kinds: &[(Priority, bool)]) -> [usize; 3] {
+        let (mut host, other) = Machine::pair();
+        host.config.carriers.truncate(1);
+        host.config.carriers.push(Carrier {
+            is_private: true,
+            ..Carrier::new("tor", Tier::Relayed)
+        });
+        let (to, peer) = (other.key(), Peer(1));
+        for path in [1, 0].map(|carrier| Some(Path { carrier, peer })) {
+            host.call(|it, cx| it.with_mail(cx, |mail, cx| mail.alive(to, path, true, cx)));
+        }
+        for (priority, is_private) in kinds.iter().flat_map(|it| [*it; 80]) {
+            let draft = Draft {
+                is_private,
+                ..Draft::default()
+            };
+            let send = Command::Send { tag: 0, to, draft };
+            host.command(endpoint::Command::Mail(send, priority.into()));
+        }
+        let people = host.endpoint.mail.people.get(to);
+        let flights = || people.iter().flat_map(|it| it.flights.values());
+        Priority::ALL.map(|priority| flights().filter(|it| it.priority == priority).count())
+    }
 
     #[test]
     fn priorities_share_the_window_and_keep_their_reserves() {
-        let (mut host, other) = Machine::pair();
-        let (to, carrier, peer) = (other.key(), 0, Peer(1));
-        let path = Some(Path { carrier, peer });
-        host.call(|it, cx| it.with_mail(cx, |mail, cx| mail.alive(to, path, true, cx)));
-        for priority in Priority::ALL.into_iter().rev().flat_map(|it| [it; 80]) {
-            let (tag, draft) = (0, Draft::default());
-            let send = Command::Send { tag, to, draft };
-            host.command(endpoint::Command::Mail(send, priority.into()));
-        }
-        let flights = &host.endpoint.mail.people.get(to).unwrap().flights;
-        let count = |priority| {
-            flights
-                .values()
-                .filter(|it| it.priority == priority)
-                .count()
-        };
-        let window = FIRST * UNIT / MIN_COST;
-        assert_eq!(Priority::ALL.map(count), [AT_ONCE, AT_ONCE, window]);
+        let kinds = [Priority::Bulk, Priority::Normal, Priority::Urgent].map(|it| (it, false));
+        let reserve = RESERVE / MIN_COST;
+        assert_eq!(in_flight(&kinds), [reserve, reserve, WINDOW]);
+    }
+
+    #[test]
+    fn lanes_on_different_paths_each_keep_to_their_window() {
+        let kinds = [(Priority::Normal, true), (Priority::Bulk, false)];
+        assert_eq!(in_flight(&kinds), [0, WINDOW, WINDOW]);
     }
 }

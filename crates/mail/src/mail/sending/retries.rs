@@ -36,8 +36,7 @@ impl Mail {
         let lost = self.lost_flights(who, now);
         if !lost.is_empty() && !self.fall_silent(who, cx) {
             for id in lost {
-                let path = self.people.get(who).and_then(|it| it.sending);
-                if self.may_repeat(who, id, path, cx) {
+                if self.may_repeat(who, id, None, cx) {
                     self.try_again(who, id, cx);
                 }
             }
@@ -45,8 +44,8 @@ impl Mail {
         self.pump(who, cx);
     }
 
-    /// Returns whether a flight may be sent again by `path`. Otherwise it rests until the window
-    /// admits it. A late acknowledgement still counts.
+    /// Returns whether a flight may be sent again by `path`, or else by that of its lane. Otherwise
+    /// it rests until the window admits it. A late acknowledgement still counts.
     fn may_repeat(&mut self, who: Public, id: Id, path: Option<Path>, cx: &Cx<'_, Self>) -> bool {
         let flight = self.people.get(who).and_then(|it| it.flights.get(&id));
         let is_admitted =
@@ -150,7 +149,7 @@ impl Mail {
         if what == What::Live && !(is_resumed && self.requests.is_open(id, cx.now())) {
             // It states its age, so it is encrypted again, unless no caller waits for it.
             if let Some(person) = self.people.get_mut(who) {
-                person.flights.remove(&id);
+                person.remove_flight(id);
                 person.live.push_back(id);
             }
             return true;
@@ -167,7 +166,7 @@ impl Mail {
         } else if let Some(person) = self.people.get_mut(who) {
             if wish.barred != 0 {
                 // As a flight that rests, it would hold up those that the routes do carry.
-                person.flights.remove(&id);
+                person.remove_flight(id);
                 self.put_back(who, id, what);
                 return true;
             }
@@ -254,7 +253,7 @@ impl Mail {
             .values()
             .flat_map(|pipe| [pipe.deadline, pipe.resumes])
             .flatten();
-        let switches = person.lanes.iter().filter_map(|it| Some(it.switch?.due));
+        let switches = person.queues.iter().filter_map(|it| Some(it.switch?.due));
         let next = pipes.chain(switches).chain(next).min();
         if let Some(next) = next.filter(|next| *next < Time::MAX) {
             person.alarm.set(next, Timer::Person(who), cx);

@@ -3,13 +3,13 @@
 //! ```text
 //!   outbox ──▶ flights ─────┐ by priority,      ┌────────┐
 //!                ▲          ├─ and in turn ───▶ │ window │ ──▶ pacer ──▶ carrier
-//!   batches ─────│─▶ lanes ─┘                   └────────┘
+//!   batches ─────│─▶ queues ┘                   └────────┘
 //!                └── lost units ◀───── GOT ─────────┘
 //! ```
 //!
 //! Both are [`Flight`]s. A batch of transient publications differs in that it waits in memory, in
 //! order, and that none of its lost units is sent again. Its path is chosen when it is the first of
-//! its lane. The subscriber drops what is overtaken, so a lane changes its path only when the
+//! its queue. The subscriber drops what is overtaken, so a queue changes its path only when the
 //! earlier batches have arrived or are overdue.
 //!
 //! Whatever has no round outstanding may send one even if the window is full. Nothing starves
@@ -31,7 +31,7 @@ use crate::mail::pacer::Share;
 use crate::mail::people::Person;
 use crate::parcel::{Channel, Id, Item};
 use crate::paths::{Path, Wish};
-use crate::pipe::{Batch, Head, Lane, Outlet, Pipe, Switch};
+use crate::pipe::{Batch, BatchQueue, Head, Outlet, Pipe, Switch};
 use crate::talk::Config;
 
 /// A frame of a batch counts at least as this part of a full one. Unlike messages, batches have no
@@ -43,7 +43,7 @@ const ABANDONED: Duration = Duration::from_secs(10);
 /// What sends the next round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
-    Lane(usize),
+    Queue(usize),
     Flight(Id),
 }
 
@@ -59,33 +59,33 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let number = usize::from(is_private);
-        let Some(lane) = self.lane_mut(to, number) else {
+        let Some(queue) = self.queue_mut(to, number) else {
             return false;
         };
-        lane.push(Batch {
+        queue.push(Batch {
             body,
             publications,
             is_answered,
             has_waited: false,
         });
-        if lane.head.is_none() && self.choose_head(to, number, cx).is_none() {
+        if queue.head.is_none() && self.choose_head(to, number, cx).is_none() {
             return false;
         }
         self.feed(to, cx);
         true
     }
 
-    fn lane_mut(&mut self, who: Public, number: usize) -> Option<&mut Lane> {
-        Some(&mut self.people.get_mut(who)?.lanes[number])
+    fn queue_mut(&mut self, who: Public, number: usize) -> Option<&mut BatchQueue> {
+        Some(&mut self.people.get_mut(who)?.queues[number])
     }
 
-    /// Makes the first batch of a lane its head, and returns its path. Those without a path are
+    /// Makes the first batch of a queue its head, and returns its path. Those without a path are
     /// dropped, and their streams count them.
     fn choose_head(&mut self, who: Public, number: usize, cx: &mut Cx<'_, Self>) -> Option<Path> {
         loop {
-            let lane = self.lane_mut(who, number)?;
-            let (channel, body) = (Channel::Transient, lane.queue.front()?.body.clone());
-            let current = lane.head.as_ref().map(|head| head.path);
+            let queue = self.queue_mut(who, number)?;
+            let (channel, body) = (Channel::Transient, queue.batches.front()?.body.clone());
+            let current = queue.head.as_ref().map(|head| head.path);
             let items = vec![Item::Control { channel, body }];
             let wish = Wish {
                 is_private: number == 1,
@@ -106,17 +106,17 @@ impl Mail {
                     sent: 0,
                 })
             });
-            let lane = self.lane_mut(who, number)?;
+            let queue = self.queue_mut(who, number)?;
             if head.is_some() {
-                lane.head = head;
+                queue.head = head;
                 return path;
             }
-            lane.pop();
+            queue.pop();
             self.upcalls.has_freed_outlet = true;
         }
     }
 
-    /// Returns the state of a contact's lane, and of the path that it uses.
+    /// Returns the state of a contact's queue, and of the path that it uses.
     pub(crate) fn outlet(
         &self,
         to: Public,
@@ -125,23 +125,23 @@ impl Mail {
         config: &Config,
     ) -> Outlet {
         let found = self.people.get(to).and_then(|person| {
-            let lane = &person.lanes[usize::from(is_private)];
-            Some((lane, lane.path?, person.pipes.get(&lane.path?)?))
+            let queue = &person.queues[usize::from(is_private)];
+            Some((queue, queue.path?, person.pipes.get(&queue.path?)?))
         });
-        let Some((lane, path, pipe)) = found else {
+        let Some((queue, path, pipe)) = found else {
             return Outlet::default();
         };
         let mut outlet = Outlet {
-            is_full: lane.is_full(),
+            is_full: queue.is_full(),
             congested_for: pipe.congestion.full_for(now).max(pipe.waited),
-            progressed: pipe.answered.max(lane.progressed),
+            progressed: pipe.answered.max(queue.progressed),
             slack: self.pacer.limits(path, config).slack * 2,
         };
         if !outlet.slack.is_zero() {
             let backlog = self.pacer.backlog(path);
-            let time = self.pacer.time_for(path, lane.queued() + backlog);
+            let time = self.pacer.time_for(path, queue.queued() + backlog);
             outlet.congested_for = outlet.congested_for.max(time);
-            if backlog > 0 || lane.switch.is_some() {
+            if backlog > 0 || queue.switch.is_some() {
                 outlet.progressed = now;
             }
         }
@@ -150,20 +150,20 @@ impl Mail {
 
     pub(crate) fn has_queued_batches(&self, to: Public, is_private: bool) -> bool {
         let person = self.people.get(to);
-        person.is_some_and(|it| !it.lanes[usize::from(is_private)].queue.is_empty())
+        person.is_some_and(|it| !it.queues[usize::from(is_private)].batches.is_empty())
     }
 
-    /// Returns whether transient publications wait in a lane.
+    /// Returns whether transient publications wait in a queue.
     pub(crate) fn has_queued_publications(&self) -> bool {
-        let lanes = self.people.known.values().flat_map(|it| &it.lanes);
-        let mut batches = lanes.flat_map(|lane| &lane.queue);
+        let queues = self.people.known.values().flat_map(|it| &it.queues);
+        let mut batches = queues.flat_map(|queue| &queue.batches);
         batches.any(|batch| batch.publications > 0)
     }
 
-    /// Returns how many for a contact have not left completely, from a lane or from the pacer.
+    /// Returns how many for a contact have not left completely, from a queue or from the pacer.
     pub(crate) fn unsent_publications(&self, to: Public, now: Time) -> usize {
         self.people.get(to).map_or(0, |person| {
-            let batches = person.lanes.iter().flat_map(|lane| &lane.queue);
+            let batches = person.queues.iter().flat_map(|queue| &queue.batches);
             let queued = batches.map(|batch| batch.publications);
             queued.sum::<usize>() + self.pacer.publications(to, now)
         })
@@ -174,8 +174,8 @@ impl Mail {
         core::mem::take(&mut self.upcalls.has_freed_outlet)
     }
 
-    /// Sends rounds by the paths in use, and by those that lanes then change to. Sets the contact's
-    /// alarm.
+    /// Sends rounds by the paths in use, and by those that queues then change to. Sets the
+    /// contact's alarm.
     pub(super) fn feed(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get(who) else {
             return;
@@ -189,34 +189,34 @@ impl Mail {
         self.set_alarm(who, cx);
     }
 
-    /// Moves a lane to the path of its head, and returns that, unless it could overtake a batch.
+    /// Moves a queue to the path of its head, and returns that, unless it could overtake a batch.
     fn switch_path(&mut self, who: Public, number: usize, cx: &Cx<'_, Self>) -> Option<Path> {
         let (now, person) = (cx.now(), self.people.get_mut(who)?);
-        let lane = &mut person.lanes[number];
-        let switch = lane.switch.take();
-        let next = (lane.head.as_ref().map(|it| it.path)).filter(|it| lane.path != Some(*it))?;
-        if let Some((path, pipe)) = lane.path.and_then(|it| Some((it, person.pipes.get(&it)?))) {
+        let queue = &mut person.queues[number];
+        let switch = queue.switch.take();
+        let next = (queue.head.as_ref().map(|it| it.path)).filter(|it| queue.path != Some(*it))?;
+        if let Some((path, pipe)) = queue.path.and_then(|it| Some((it, person.pipes.get(&it)?))) {
             let is_paced = self.pacer.has_queue(path);
-            if !(lane.is_counted && pipe.congestion.has_settled(lane.turn)) {
+            if !(queue.is_counted && pipe.congestion.has_settled(queue.turn)) {
                 let slack = self.pacer.limits(path, cx.config()).slack;
                 let timeout = person.paths.timeout(path, cx.config()) + slack;
                 let mut switch = switch.unwrap_or(Switch {
-                    due: if is_paced { now } else { lane.left } + timeout,
+                    due: if is_paced { now } else { queue.left } + timeout,
                     is_last: !is_paced,
                 });
                 if switch.due <= now && !switch.is_last {
                     (switch.due, switch.is_last) = (now + timeout, self.pacer.backlog(path) == 0);
                 }
                 if now < switch.due {
-                    lane.switch = Some(switch);
+                    queue.switch = Some(switch);
                     return None;
                 }
             }
             // The probes that have waited for this are not late.
             let progressed = if is_paced { now } else { pipe.answered };
-            lane.progressed = lane.progressed.max(progressed);
+            queue.progressed = queue.progressed.max(progressed);
         }
-        (lane.path, lane.turn, lane.is_counted) = (Some(next), 0, true);
+        (queue.path, queue.turn, queue.is_counted) = (Some(next), 0, true);
         person.pipes.entry(next).or_default();
         Some(next)
     }
@@ -228,14 +228,14 @@ impl Mail {
         if let Some(person) = self.people.get_mut(who)
             && let Some(pipe) = person.pipes.get_mut(&path)
         {
-            let has_batch = person.lanes.iter().any(|lane| lane.is_ready(path));
+            let has_batch = person.queues.iter().any(|queue| queue.is_ready(path));
             let is_waiting = |it: &Flight| it.has_unsent() || it.rests();
             let opens = pipe.congestion.opens_at(limits, cx.now());
             pipe.resumes = opens.filter(|at| *at > cx.now()).filter(|_| {
                 has_batch || !person.due.is_empty() || person.flights.values().any(is_waiting)
             });
-            let lanes = person.lanes.iter_mut().filter(|it| it.path == Some(path));
-            for last in lanes.filter_map(|it| it.queue.back_mut()) {
+            let queues = person.queues.iter_mut().filter(|it| it.path == Some(path));
+            for last in queues.filter_map(|it| it.batches.back_mut()) {
                 last.has_waited = true;
             }
             if pipe.deadline.is_none() && (pipe.awaited.is_some() || has_batch) {
@@ -258,7 +258,7 @@ impl Mail {
         let limits = self.pacer.limits(path, cx.config());
         match self.next_in_turn(who, path, limits, cx.now()) {
             Some((.., Source::Flight(id))) => self.send_round(who, id, path, false, cx),
-            Some((.., Source::Lane(number))) => self.send_batch_round(who, number, limits, cx),
+            Some((.., Source::Queue(number))) => self.send_batch_round(who, number, limits, cx),
             None => return false,
         }
         true
@@ -290,7 +290,7 @@ impl Mail {
     ) -> Option<(Priority, u64, Source)> {
         let person = self.people.get(who)?;
         let has_work =
-            !person.flights.is_empty() || person.lanes.iter().any(|it| it.is_ready(path));
+            !person.flights.is_empty() || person.queues.iter().any(|it| it.is_ready(path));
         let pipe = person.pipes.get(&path).filter(|_| has_work)?;
         let is_open = pipe.congestion.is_open(limits, now);
         let flights = person.flights.iter().filter(|(_, flight)| {
@@ -299,13 +299,14 @@ impl Mail {
         });
         let flights =
             flights.map(|(id, flight)| (flight.priority, flight.turn, Source::Flight(*id)));
-        let lanes = person.lanes.iter().enumerate().filter(|(_, lane)| {
-            lane.is_ready(path)
+        let queues = person.queues.iter().enumerate().filter(|(_, queue)| {
+            queue.is_ready(path)
                 && (is_open || pipe.awaited.is_none())
                 && self.pacer.takes_batches(path)
         });
-        let lanes = lanes.map(|(number, lane)| (Priority::Normal, lane.turn, Source::Lane(number)));
-        flights.chain(lanes).min()
+        let queues =
+            queues.map(|(number, queue)| (Priority::Normal, queue.turn, Source::Queue(number)));
+        flights.chain(queues).min()
     }
 
     /// Sends the next round of a flight. `is_probe`: earlier rounds have had no answer.
@@ -352,7 +353,7 @@ impl Mail {
         }
     }
 
-    /// Sends the next round of a lane that is ready.
+    /// Sends the next round of a queue that is ready.
     fn send_batch_round(
         &mut self,
         who: Public,
@@ -363,9 +364,9 @@ impl Mail {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
-        let lane = &mut person.lanes[number];
-        let was_full = lane.is_full();
-        let (Some(head), Some(batch)) = (&mut lane.head, lane.queue.front()) else {
+        let queue = &mut person.queues[number];
+        let was_full = queue.is_full();
+        let (Some(head), Some(batch)) = (&mut queue.head, queue.batches.front()) else {
             return;
         };
         let (now, path, parcel) = (cx.now(), head.path, head.flight.parcel);
@@ -377,12 +378,12 @@ impl Mail {
         );
         let mut round = head.flight.round(units, limits, now);
         let is_over = !head.flight.has_unsent();
-        (lane.left, lane.is_counted) = (now, batch.is_answered || !is_over);
-        if lane.is_counted {
+        (queue.left, queue.is_counted) = (now, batch.is_answered || !is_over);
+        if queue.is_counted {
             let cost = round.cost.max(limits.frame * UNIT / MIN_SHARE);
-            lane.turn = congestion.send(cost, limits, now);
+            queue.turn = congestion.send(cost, limits, now);
             // Closing waits for the answer to the end of the queue.
-            let is_last = is_over && batch.has_waited && lane.queue.len() == 1;
+            let is_last = is_over && batch.has_waited && queue.batches.len() == 1;
             if congestion.unmarked() >= units * UNIT || !was_open || is_last {
                 round.ask(if was_open { 1 } else { ASKING });
                 congestion.mark(RoundEnd {
@@ -393,7 +394,7 @@ impl Mail {
                     lane: (Share::IN_ORDER.priority, true),
                     may_overtake: self.pacer.is_busy(path),
                 });
-                pipe.awaited = Some(lane.turn);
+                pipe.awaited = Some(queue.turn);
                 self.batches.insert(parcel, (who, path));
             }
         }
@@ -404,9 +405,9 @@ impl Mail {
         if is_over {
             self.pacer
                 .note_contents(path, (who, parcel, batch.publications));
-            lane.pop();
+            queue.pop();
         }
-        self.upcalls.has_freed_outlet |= was_full && !lane.is_full();
+        self.upcalls.has_freed_outlet |= was_full && !queue.is_full();
         for frame in round.frames {
             send(path, frame, cx);
         }
@@ -454,16 +455,16 @@ impl Mail {
                 pipe.awaited = None;
                 pipe.waited += pipe.timeout;
                 let limit = ABANDONED.max(person.paths.patience(*path, cx.config()) * 2);
-                let lanes = (0..2).filter(|number| person.lanes[*number].is_ready(*path));
-                unanswered.extend(lanes.map(|number| (number, *path, pipe.waited >= limit)));
+                let queues = (0..2).filter(|number| person.queues[*number].is_ready(*path));
+                unanswered.extend(queues.map(|number| (number, *path, pipe.waited >= limit)));
             }
         }
         for (number, path, is_abandoned) in unanswered {
             if self.choose_head(who, number, cx) == Some(path)
                 && is_abandoned
-                && let Some(lane) = self.lane_mut(who, number)
+                && let Some(queue) = self.queue_mut(who, number)
             {
-                lane.clear();
+                queue.clear();
                 self.upcalls.has_freed_outlet = true;
             }
         }
@@ -473,15 +474,16 @@ impl Mail {
     pub(in crate::mail) fn sweep_pipes(&mut self, now: Time) {
         for person in self.people.known.values_mut() {
             let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDONED;
-            let is_recent = |lane: &Lane| lane.head.is_some() || now < lane.left + ABANDONED;
+            let is_recent =
+                |queue: &BatchQueue| queue.head.is_some() || now < queue.left + ABANDONED;
             person.pipes.retain(|path, pipe| {
                 is_used(pipe)
                     || self.pacer.backlog(*path) > 0
                     || person.flights.values().any(|it| it.path == Some(*path))
-                    || (person.lanes.iter()).any(|it| it.path == Some(*path) && is_recent(it))
+                    || (person.queues.iter()).any(|it| it.path == Some(*path) && is_recent(it))
             });
-            for lane in &mut person.lanes {
-                lane.path.take_if(|path| !person.pipes.contains_key(path));
+            for queue in &mut person.queues {
+                queue.path.take_if(|path| !person.pipes.contains_key(path));
             }
         }
         self.batches.retain(|parcel, (who, path)| {
@@ -509,11 +511,31 @@ impl Person {
         Some((bytes, rtt))
     }
 
-    /// Removes a flight that has arrived, and frees its part of the window.
-    pub(in crate::mail) fn finish_flight(&mut self, id: Id, now: Time) -> Option<Flight> {
-        let flight = self.flights.remove(&id)?;
+    /// Removes a flight that is acknowledged, which also accounts for those before it.
+    pub(super) fn finish_flight(&mut self, id: Id, now: Time) -> Option<Flight> {
+        let flight = self.flights.get(&id)?;
         if let Some(pipe) = flight.path.and_then(|path| self.pipes.get_mut(&path)) {
             pipe.acknowledge(flight.parcel, |_| true, now);
+        }
+        self.remove_flight(id)
+    }
+
+    /// Removes a request that has its answer. That may overtake the acknowledgements of earlier
+    /// flights, and includes the handler's time, so it shows neither a loss nor a round trip.
+    pub(in crate::mail) fn finish_request(&mut self, id: Id) {
+        if let Some(flight) = self.flights.get(&id)
+            && let Some(pipe) = flight.path.and_then(|path| self.pipes.get_mut(&path))
+        {
+            pipe.congestion.count_delivered(flight.parcel);
+        }
+        self.remove_flight(id);
+    }
+
+    /// Removes a flight, and frees its part of every window without counting a loss.
+    pub(in crate::mail) fn remove_flight(&mut self, id: Id) -> Option<Flight> {
+        let flight = self.flights.remove(&id)?;
+        for pipe in self.pipes.values_mut() {
+            pipe.forget(flight.parcel);
         }
         Some(flight)
     }
