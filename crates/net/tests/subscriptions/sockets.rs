@@ -177,6 +177,10 @@ async fn check_fault(
     if matches!(fault, Fault::ClosePublisher | Fault::StopPublisher) {
         publisher.closed().await;
         publisher = open(&folder, "publisher", transport).await;
+        // Transient ones have ended with the first process, so only its account covers them.
+        if !is_transient {
+            count_drops(&publisher);
+        }
     }
     if is_transient {
         // Once a later one has arrived, the earlier ones cannot.
@@ -214,8 +218,23 @@ async fn every_publication_is_accounted_for_when_a_peer_stops_or_a_connection_br
     let stops = stops.map(|fault| [(WEBSOCKET, fault), (LIBP2P, fault)]);
     let faults = stops.into_iter().flatten().chain([(WEBSOCKET, Reset)]);
     let kinds = [(durable(), false), (durable(), true), (worker(2), false)];
-    let cases = faults.flat_map(|fault| kinds.clone().map(|kind| (fault, kind)));
-    for ((transport, fault), (options, is_transient)) in cases.step_by(sized(2, 1)) {
+    // The sample has each transport, fault and kind, and the transient cases that must drop.
+    let sample = [
+        (WEBSOCKET, ClosePublisher, 0),
+        (LIBP2P, ClosePublisher, 1),
+        (WEBSOCKET, ClosePublisher, 2),
+        (LIBP2P, StopPublisher, 0),
+        (WEBSOCKET, StopPublisher, 1),
+        (LIBP2P, StopPublisher, 2),
+        (WEBSOCKET, StopSubscriber, 0),
+        (LIBP2P, StopSubscriber, 2),
+        (WEBSOCKET, Reset, 0),
+        (WEBSOCKET, Reset, 1),
+        (WEBSOCKET, Reset, 2),
+    ];
+    let all = faults.flat_map(|(transport, fault)| [0, 1, 2].map(|kind| (transport, fault, kind)));
+    for (transport, fault, kind) in all.filter(|case| sized(sample.contains(case), true)) {
+        let (options, is_transient) = kinds[kind].clone();
         check_fault(transport, options, is_transient, fault).await;
     }
 }
