@@ -353,6 +353,9 @@ impl Settings {
 
     /// Starts the peer from the state in its file, or with a new identity.
     ///
+    /// If the call is cancelled while it reads a long backlog, the file stays in use until that is
+    /// read.
+    ///
     /// # Errors
     ///
     /// Fails if the settings are invalid, the file cannot be used, or a transport cannot start.
