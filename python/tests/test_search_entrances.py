@@ -87,6 +87,12 @@ def test_python_hunts_raft_as_the_command_does() -> None:
     assert found.run.count("kind == sent")
 
 
+def test_a_crash_keeps_the_disk_unless_that_is_among_the_faults() -> None:
+    lab = pg.Scenario.from_file(RAFT)
+    found = lab.hunt(runs=300, kinds=["crash", "disk"])
+    assert found.broken and not lab.hunt(runs=max(found.runs, 30), kinds=["crash"])
+
+
 def test_what_a_search_cannot_do_is_refused() -> None:
     raft = pg.Scenario(protocol="raft", peers=3)
     with pytest.raises(pg.PeerglassError, match="no Python function"):

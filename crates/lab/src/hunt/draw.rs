@@ -70,6 +70,7 @@ impl Drawing {
                 let fault = Dice {
                     scenario: &drawn,
                     own,
+                    keeps_disks: kinds.is_some_and(|kinds| !kinds.contains(&FaultKind::Disk)),
                     rng: &mut rng,
                 }
                 .fault(&honest, self.byzantine);
@@ -142,6 +143,8 @@ struct Dice<'a> {
     scenario: &'a Scenario,
     /// Faults from here on were drawn.
     own: usize,
+    /// Whether every crash leaves the saved state, as in the model checker.
+    keeps_disks: bool,
     rng: &'a mut Rng,
 }
 
@@ -162,7 +165,7 @@ impl Dice<'_> {
         };
         let what = match kind {
             Draw::Crash => PeerTrouble::Crash {
-                keep_state: self.coin(),
+                keep_state: self.coin() || self.keeps_disks,
             },
             Draw::Restart => return self.restart(),
             Draw::Freeze => PeerTrouble::Freeze,
@@ -230,7 +233,7 @@ impl Dice<'_> {
             .iter()
             .filter(gone)
             .collect();
-        let keep_state = self.coin();
+        let keep_state = self.coin() || self.keeps_disks;
         match self.rng.pick(&crashes) {
             Some(FaultSpec {
                 at,
