@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from peerglass import _native, _saving
 from peerglass._native import PeerglassError
-from peerglass._story import shown
+from peerglass._story import beginning, shown
 
 FORMAT, VERSION = "peerglass-counterexample", 1
 
@@ -37,20 +37,22 @@ class Counterexample(NamedTuple):
     invariant: str | None
     replays: bool
     """Whether peers were run again instead of copied, which draws other random numbers."""
+    violated_from: int
+    """The nanoseconds after which the run violates an at-rest invariant."""
 
-    def misfits(self, invariants: Sequence[str], asks: Iterable[tuple[int, Any]]) -> list[str]:
+    def differences(self, invariants: Sequence[str], asks: Iterable[tuple[int, Any]]) -> list[str]:
         """Returns a gap for each difference from a scenario with these invariants and commands."""
         reasons, left = [], list(asks)
         if self.invariant is not None and self.invariant not in invariants:
-            reasons.append(f"the scenario has no invariant `{self.invariant}`")
+            renamed = "if it has a new name, change `invariant` in the file"
+            reasons.append(f"the scenario has no invariant `{self.invariant}`: {renamed}")
         for event, text in zip(json.loads(self.script), self.inputs, strict=True):
             if event["what"] == "ask":
                 own = next((at for at, it in enumerate(left) if it[0] == event["peer"]), None)
                 if own is None or text not in (None, shown(left.pop(own)[1])):
-                    reasons.append(f"p{event['peer']} has other asks")
+                    reasons.append(f"p{event['peer']} has other asks: use those of the saved run")
                     break
-        remedy = "use the scenario in which it was found, or hunt again"
-        return [f"the counterexample no longer fits, because {it}: {remedy}" for it in reasons]
+        return [f"the counterexample no longer fits, because {it}" for it in reasons]
 
 
 def of_answer(answer: Mapping[str, Any]) -> Counterexample:
@@ -68,7 +70,14 @@ def of_answer(answer: Mapping[str, Any]) -> Counterexample:
     sent = _beginnings(shown(message) for it in path for _, message in it["sent"])
     inputs, invariant = _by_event(json.loads(script), texts), _invariant(answer["says"])
     return Counterexample(
-        answer["peers"], model, script, inputs, sent, invariant, answer["replays"]
+        answer["peers"],
+        model,
+        script,
+        inputs,
+        sent,
+        invariant,
+        answer["replays"],
+        answer["violated_from"],
     )
 
 
@@ -81,8 +90,7 @@ def _by_event(events: list[dict[str, Any]], texts: Iterable[str | None]) -> list
 
 
 def _beginnings(texts: Iterable[str]) -> list[str]:
-    """Cuts each text after two words, which name the kind of a message."""
-    return sorted({re.findall(r"^(?:[\W\d]*[^\W\d]+){0,2}", text)[0] for text in texts})
+    return sorted(set(map(beginning, texts)))
 
 
 def _invariant(says: str) -> str | None:
@@ -90,9 +98,10 @@ def _invariant(says: str) -> str | None:
 
 
 def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
-    """Writes one event in each line. `story` is only for readers."""
+    """Writes one event in each line. `story` is for readers."""
     head = {"format": FORMAT, "version": VERSION, "peers": example.peers, "model": example.model}
     head |= {"invariant": example.invariant, "replays": example.replays, "sent": example.sent}
+    head["violated_from_ns"] = example.violated_from
     events = [
         event if text is None else event | {"input": text}
         for event, text in zip(json.loads(example.script), example.inputs, strict=True)
@@ -142,8 +151,12 @@ def _parse(text: str) -> Counterexample:
     texts = [invariant, *inputs]
     if not _are_texts(sent) or not _are_texts([it for it in texts if it is not None]):
         raise ValueError("its `invariant`, `sent` or an `input` is damaged")
-    replays = saved.get("replays") is True
-    return Counterexample(peers, dict(saved["model"]), script, inputs, sent, invariant, replays)
+    replays, time = saved.get("replays") is True, saved.get("violated_from_ns", 0)
+    if type(time) is not int or not 0 <= time < 2**64:
+        raise ValueError("its `violated_from_ns` is damaged")
+    return Counterexample(
+        peers, dict(saved["model"]), script, inputs, sent, invariant, replays, time
+    )
 
 
 def _are_texts(value: Any) -> bool:

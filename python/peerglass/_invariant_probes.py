@@ -1,58 +1,105 @@
-"""Finds invariants that are no plain functions of the world, or that cannot fail.
+"""Finds invariants that are no plain functions of the world.
 
-An invariant with a *memory* changes a variable that it also reads, as in "the term never falls".
-A search calls it on states of different runs, and once for each, which accuses correct protocols
-and misses bugs. One that only counts or collects has no memory in this sense.
+An invariant has a *memory* if its verdict depends on the states that it has seen, as in "the term
+never falls". A search calls it on states of different runs, and once for each, which accuses
+correct protocols and misses bugs. Caches and collectors change variables too, but no verdict.
 """
 
 from __future__ import annotations
 
-import ast
-import dis
 import functools
 import inspect
-import itertools
 import sys
-import textwrap
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
-from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
 from peerglass import _probes
-from peerglass._native import PeerglassError
+from peerglass.protocol import World
 
-_WRITERS = {"add", "append", "appendleft", "extend", "update", "write"}
-_LOADS = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_NAME")
 _MAX_PLACES = 10_000
+_KEPT_WORLDS = 100
+_COMPARED_WORLDS = 16
+"""The variables are compared after each of the first worlds, because they may change back."""
 
 Place = tuple[Callable[[], list[Any]], Callable[[list[Any]], object]]
 """Reads the contents of a variable or a container, and puts them back."""
 
 
-class Memory:
-    """A snapshot of all that some invariants read besides the world."""
+class Variables:
+    """A snapshot of all that an invariant reads besides the world."""
 
-    def __init__(self, laws: Iterable[Any]) -> None:
-        self._places = [(law, read, write, read()) for law in laws for read, write in _places(law)]
-        self._changed: set[str] = set()
+    def __init__(self, invariant: Any) -> None:
+        self.invariant = invariant
+        self._places = [(read, write, read()) for read, write in _places(invariant)]
+        self._has_changed = False
 
-    def changed(self) -> list[str]:
-        """Returns the names of the invariants whose variables any call has seen changed."""
-        places = self._places
-        self._changed |= {name_of(law) for law, read, _, old in places if not _is_same(read(), old)}
-        return sorted(self._changed)
+    def have_changed(self) -> bool:
+        """Returns whether this call or an earlier one has seen them differ from the snapshot."""
+        self._has_changed = self._has_changed or any(
+            not _is_same(read(), old) for read, _, old in self._places
+        )
+        return self._has_changed
 
     def restore(self) -> None:
-        for _, read, write, old in self._places:
+        for read, write, old in self._places:
             if not _is_same(read(), old):
                 write(old)
 
+    @contextmanager
+    def preserved(self) -> Iterator[None]:
+        """Undoes the block's changes, so that an experiment leaves no trace in the user's data."""
+        present = Variables(self.invariant)
+        present._places += [(read, write, read()) for read, write, _ in self._places]
+        try:
+            yield
+        finally:
+            present.restore()
 
-def name_of(law: Any) -> str:
+
+class Observer:
+    """A further invariant, which always holds. It keeps worlds in which the others have held."""
+
+    __name__ = "observer"
+
+    def __init__(self, invariants: Iterable[Any]) -> None:
+        self.watched = [Variables(it) for it in invariants]
+        self.worlds: list[World] = []
+
+    def __call__(self, world: World) -> None:
+        if len(self.worlds) < _KEPT_WORLDS:
+            self.worlds.append(world)
+            for variables in self.watched if len(self.worlds) <= _COMPARED_WORLDS else ():
+                variables.have_changed()
+
+    def after(self, invariants: Sequence[Any]) -> list[Any]:
+        """Returns `invariants`, followed by itself if it watches any."""
+        return [*invariants, self] if self.watched else [*invariants]
+
+    def depends_on_order(self, variables: Variables) -> bool:
+        """Returns whether an invariant fails if it sees the same worlds in another order."""
+        with variables.preserved():
+            order = (it for world in reversed(self.worlds) for it in (self.worlds[0], world))
+            return any(_is_violated(variables.invariant, world) for world in order)
+
+
+def _is_violated(invariant: Any, world: World) -> bool:
+    try:
+        verdict = invariant(world)
+    except Exception as why:
+        # The search has skipped one that raises anything else, as for reading `world.now`.
+        return isinstance(why, AssertionError)
+    holds = verdict[0] if isinstance(verdict, tuple) and len(verdict) == 2 else verdict
+    # By name, because NumPy has its own.
+    return type(holds).__name__ in ("bool", "bool_") and not holds
+
+
+def name_of(invariant: Any) -> str:
     """Returns the name by which reports call an invariant."""
-    return str(getattr(law, "__name__", None) or type(law).__name__)
+    return str(getattr(invariant, "__name__", None) or type(invariant).__name__)
 
 
 def _is_same(new: list[Any], old: list[Any]) -> bool:
@@ -62,22 +109,16 @@ def _is_same(new: list[Any], old: list[Any]) -> bool:
     )
 
 
-def _places(law: Any) -> Iterator[Place]:
-    values: list[Any] = [law]
-    for function in _functions(law):
+def _places(invariant: Any) -> Iterator[Place]:
+    values: list[Any] = [invariant]
+    for function in _functions(invariant):
         code, cells = function.__code__, function.__closure__ or ()
-        variables = [
-            *(_item(function.__globals__, it) for it in _probes.names(code) if _reads(code, it)),
-            *(
-                _cell(it)
-                for name, it in zip(code.co_freevars, cells, strict=True)
-                if _reads(code, name)
-            ),
-        ]
+        variables = [_item(function.__globals__, name) for name in _probes.names(code)]
+        variables += map(_cell, cells)
         yield from variables
         values += (value for read, _ in variables for value in read())
         parameters = inspect.signature(function, follow_wrapped=False).parameters.values()
-        values += (it.default for it in parameters if _reads(code, it.name))
+        values += (it.default for it in parameters)
     seen = set[int]()
     for value in values:
         if id(value) not in seen and len(seen) < _MAX_PLACES:
@@ -146,68 +187,24 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _is_users(code: Any) -> bool:
-    package = str(code.__module__).partition(".")[0]
-    return package == "__main__" or package not in {"peerglass", *sys.stdlib_module_names}
+    """Returns whether a class or function is the user's. A library's attributes are its caches."""
+    module = str(code.__module__)
+    file = Path(getattr(sys.modules.get(module), "__file__", None) or "")
+    return module == "__main__" or (
+        module.partition(".")[0] not in {"peerglass", *sys.stdlib_module_names}
+        and not {"site-packages", "dist-packages"} & {*file.parts}
+    )
 
 
-def _functions(law: Any) -> list[FunctionType]:
+def _functions(invariant: Any) -> list[FunctionType]:
     """Returns the user's code behind an invariant, with what that calls in its module."""
-    while isinstance(law, functools.partial):
-        law = law.func
-    first = getattr(law, "__func__", law) if inspect.isroutine(law) else type(law).__call__
+    while isinstance(invariant, functools.partial):
+        invariant = invariant.func
+    first = (
+        getattr(invariant, "__func__", invariant)
+        if inspect.isroutine(invariant)
+        else type(invariant).__call__
+    )
     if not isinstance(first, FunctionType):
         return []
     return [it for it in _probes.used_by([first]) if isinstance(it, FunctionType) and _is_users(it)]
-
-
-@functools.lru_cache(maxsize=4096)
-def _reads(code: CodeType, name: str) -> bool:
-    """Returns whether `code` does more with a variable than to add to it."""
-    instructions = list(dis.get_instructions(code))
-    for index, load in enumerate(instructions):
-        names = load.argval if isinstance(load.argval, tuple) else (load.argval,)
-        if not load.opname.startswith(_LOADS) or name not in names:
-            continue
-        rest = instructions[index + 1 :]
-        end = next(
-            it
-            for it in rest
-            if it.opname.startswith(("STORE", "POP", "RETURN", "RAISE", "RERAISE"))
-        )
-        is_stored = end.opname in ("STORE_SUBSCR", "STORE_ATTR") or end.argval == name
-        if not is_stored and not (isinstance(rest[0].argval, str) and rest[0].argval in _WRITERS):
-            return True
-    return any(_reads(it, name) for it in code.co_consts if isinstance(it, CodeType))
-
-
-def refuse_without_asserts(laws: Iterable[Any]) -> None:
-    """Raises if `python -O` has removed an `assert` from one of `laws`."""
-    for law in laws if sys.flags.optimize else ():
-        if any(map(_has_lost_asserts, _functions(law))) or _is_ours(law):
-            raise PeerglassError(
-                f"the invariant `{name_of(law)}` cannot fail, because -O or PYTHONOPTIMIZE removes "
-                "`assert`: run Python without it"
-            )
-
-
-def _is_ours(law: Any) -> bool:
-    return isinstance(law, FunctionType) and not _is_users(law) and _has_lost_asserts(law)
-
-
-def _has_lost_asserts(function: FunctionType) -> bool:
-    instructions = list(dis.get_instructions(function))
-    # pytest rewrites the asserts of test modules, and they stay.
-    if any(str(it.argval).startswith("@py") for it in instructions):
-        return False
-    try:
-        tree = ast.parse(textwrap.dedent(inspect.getsource(function)))
-    except (OSError, SyntaxError):
-        # Without its source, a function that neither raises nor returns anything has asserted.
-        ends = [
-            it.opname == "RAISE_VARARGS"
-            or (it.opname == "RETURN_CONST" and it.argval is not None)
-            or (it.opname == "RETURN_VALUE" and (last.opname, last.argval) != ("LOAD_CONST", None))
-            for last, it in itertools.pairwise(instructions)
-        ]
-        return not any(ends)
-    return any(isinstance(it, ast.Assert) for it in ast.walk(tree))

@@ -202,7 +202,7 @@ def outside_inputs(
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
         for name, value in shared_state(protocols).items()
-        if snapshot.get(name) != value and not _is_present(variables.get(name))
+        if snapshot.get(name) != value and not _is_time_or_cx(variables.get(name))
     ]
 
 
@@ -211,7 +211,7 @@ def _all_variables(protocols: Sequence[type[Protocol]]) -> dict[str, Any]:
     return {name: value for owner in owners for name, value in _variables(owner).items()}
 
 
-def _is_present(value: Any) -> bool:
+def _is_time_or_cx(value: Any) -> bool:
     """Returns whether `value` is a time or a `cx`, or a container of just one."""
     items = value.values() if isinstance(value, dict) else value
     if not isinstance(value, dict | list):

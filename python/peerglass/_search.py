@@ -6,6 +6,7 @@ import difflib
 import json
 import math
 import operator
+import sys
 import tomllib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -15,11 +16,11 @@ from typing import TYPE_CHECKING, Any
 
 from peerglass import _arguments, _counterexample, _native, _platform, _probes, units
 from peerglass._global_rngs import SearchRngs
-from peerglass._invariant_probes import Memory, name_of
+from peerglass._invariant_probes import Observer, Variables, name_of
 from peerglass._native import PeerglassError
 from peerglass._outcome import Setup
 from peerglass._story import in_lines
-from peerglass.found import in_words, lasted
+from peerglass.found import duration_in_words, in_words
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, LawBroken, World
 from peerglass.run import Run
@@ -32,9 +33,14 @@ FAULTS = ("lost", "copied", "crash", "early", "partition", "healing-partition")
 SIMULATED_FAULTS = ("freeze", "slow", "clock", "throttle", "disk", "byzantine")
 """The further kinds of a hunt of a built-in protocol."""
 
+WITHOUT_ASSERTS = (
+    "-O or PYTHONOPTIMIZE removes `assert`, so invariants may be unable to fail: run Python "
+    "without it"
+)
+
 _DEFAULT_DURATION = "30 s"
-_LONG_RUN_EVENTS = {True: 200_000, False: 5_000}
-"""The most events of a run of the whole duration, by whether the user has chosen that duration."""
+_LONG_RUN_EVENTS, _GRADED_RUN_EVENTS = 200_000, 5_000
+"""The most events of a run of the whole duration. A grader calls handlers in another process."""
 
 
 @dataclass
@@ -53,6 +59,7 @@ class Request:
     reach: str | None = None
     script: str | None = None
     texts: tuple[list[str | None], list[str]] | None = None
+    violated_from: int = 0
     duration: tuple[int, int] = (0, 0)
     ask_times: Sequence[tuple[int, int]] = ()
     replays: bool | None = None
@@ -61,7 +68,6 @@ class Request:
     permanent_crashes: bool = False
     is_max_min: bool = False
     rngs: SearchRngs | None = None
-    _memory: Memory | None = None
     _start: float = 0
     _tell: Progress | None = None
     _told: float = 0
@@ -73,10 +79,11 @@ class Request:
         if self.rngs and elapsed >= self._told + 0.1:
             self._told = elapsed
             self.rngs.outside(self._tell, min(share, 1))
-        if self._memory and count.bit_count() == 1 and self._memory.changed():
-            return False
         # The engine enforces the limit on states, because it does not count all of them.
         return elapsed < self.seconds and count < (self.runs or math.inf)
+
+    def has_time_left(self) -> bool:
+        return monotonic() - self._start < self.seconds
 
 
 def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
@@ -151,7 +158,9 @@ def run(
         answer = _of_class(scenario, request, protocol)
     protocol.outcome.warn_of_spared()
     if raised := answer.get("raised"):
-        raise _with_events(raised, answer, name)
+        raise _with_events(
+            raised, answer, name == "check" and not _probes.stand_ins(protocol.classes)
+        )
     answer |= {
         "request": request,
         "peers": scenario["peers"],
@@ -159,9 +168,12 @@ def run(
         "invariants": [*map(name_of, (*scenario._laws, *scenario._at_rest))],
         "has_rest_laws": bool(scenario._at_rest),
     }
-    is_short = answer["lasted"] is not None and answer["lasted"] < request.duration[0]
-    if is_short and "says" not in answer and "duration" in scenario._keys and name == "hunt":
-        answer["gaps"].append(f"{lasted(answer)}, because of its many events: lower `duration`")
+    long_runs, whole_runs, *_ = answer["long_runs"]
+    # The default duration is not the user's demand, so the report only states a cut.
+    if long_runs and not whole_runs and "says" not in answer and "duration" in scenario._keys:
+        answer["gaps"].append(duration_in_words(answer))
+    if sys.flags.optimize and answer["invariants"]:
+        answer = _with_gaps(answer, [WITHOUT_ASSERTS])
     if interrupt := answer.get("interrupt"):
         interrupt.add_note(in_words(answer))
         raise interrupt
@@ -177,10 +189,11 @@ def recheck(scenario: Scenario, example: _counterexample.Counterexample) -> dict
         )
     texts, replays = (example.inputs, example.sent), example.replays or None
     request = Request("recheck", script=example.script, texts=texts, replays=replays)
+    request.violated_from = example.violated_from
     answer = run(scenario, request, example.model, False)
     if "says" not in answer:
         asks = [(ask.peer, ask.command) for _, ask in _asks_in_order(scenario)]
-        answer["gaps"] += example.misfits(answer["invariants"], asks)
+        answer["gaps"] += example.differences(answer["invariants"], asks)
     return answer
 
 
@@ -204,10 +217,12 @@ def _complete(
     # It decides which messages travel on streams.
     request.is_max_min = keys.get("network", {}).get("bandwidth") == "max-min"
     duration = min(units.nanoseconds(keys["duration"]), 2**63)
-    request.duration = duration, _LONG_RUN_EVENTS["duration" in scenario._keys]
+    is_graded = bool(_probes.stand_ins(protocol.classes))
+    is_cut_early = is_graded and "duration" not in scenario._keys
+    request.duration = duration, _GRADED_RUN_EVENTS if is_cut_early else _LONG_RUN_EVENTS
     request.ask_times = [(units.nanoseconds(it.at), it.peer) for _, it in _asks_in_order(scenario)]
     # The grader gives advice on a state that cannot be copied.
-    if request.method == "check" or _probes.stand_ins(protocol.classes):
+    if request.method == "check" or is_graded:
         request.replays = False
         _probes.refuse_slots(protocol.classes)
     elif _probes.with_slots(protocol.classes):
@@ -215,29 +230,76 @@ def _complete(
 
 
 def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str, Any]:
-    """Searches, and starts over if an invariant turns out to have a memory."""
-    memory = Memory([*scenario._laws, *scenario._at_rest, *filter(None, [request.goal])])
-    is_check = request.method == "check"
-    answer = _attempt(scenario, replace(request, _memory=None if is_check else memory), protocol)
-    names = memory.changed()
-    if not names or answer.get("interrupt"):
-        return answer
-    request, gaps = replace(request, reset=memory.restore), answer.get("gaps", [])
-    if not is_check:
-        answer = _attempt(scenario, request, protocol)
-    else:
-        gaps = gaps + [
-            f"the invariant `{name}` remembers earlier states, and the model checker visits each "
-            "only once: use `hunt`, or emit events and state it with `peer.events`"
-            for name in names
-        ]
-        if "says" in answer:
-            again = _attempt(scenario, replace(request, script=answer["script"]), protocol)
-            if again.get("says") != answer["says"] or len(again["path"]) != len(answer["path"]):
-                found = ("says", "path", "reached", "cycle")
-                answer = {key: it for key, it in answer.items() if key not in found}
-    memory.restore()
-    return _with_gaps(answer, gaps)
+    """Searches. A random search starts over if an invariant turns out to have a memory."""
+    always, at_rest = Observer(scenario._laws), Observer(scenario._at_rest)
+    observed = protocol._replace(
+        laws=always.after(protocol.laws), at_rest=at_rest.after(protocol.at_rest)
+    )
+    watched = [*always.watched, *at_rest.watched, *map(Variables, filter(None, [request.goal]))]
+    memories: list[Variables] = []
+
+    def reset() -> None:
+        for memory in memories:
+            memory.restore()
+
+    try:
+        while True:
+            answer = _attempt(scenario, request, observed)
+            changed = [it for it in watched if it not in memories and it.have_changed()]
+            if answer.get("interrupt") or not isinstance(answer.get("raised"), Exception | None):
+                return answer
+            accusers = [it for it in changed if _accuses(it, scenario, request, protocol, answer)]
+            # Without copies, the peers of the observed worlds have changed since.
+            ordered = [
+                it
+                for observer in (() if answer["replays"] else (always, at_rest))
+                for it in observer.watched
+                if it in changed and it not in accusers and observer.depends_on_order(it)
+            ]
+            if not accusers + ordered:
+                return answer
+            memories += accusers + ordered
+            if request.method == "check":
+                return _with_memory_gaps(answer, memories, is_unfounded=bool(accusers))
+            request = replace(request, reset=reset, _start=monotonic(), _told=0)
+    finally:
+        reset()
+
+
+def _accuses(
+    variables: Variables,
+    scenario: Scenario,
+    request: Request,
+    protocol: Setup,
+    answer: Mapping[str, Any],
+) -> bool:
+    """Returns whether an invariant fails in `answer` only because it has seen other runs."""
+    is_named = f"`{name_of(variables.invariant)}`" in answer.get("says", "").partition(":")[0]
+    # A livelock of the model checker need not recur.
+    if not is_named or (request.method == "check" and answer["cycle"] is not None):
+        return False
+
+    def reset() -> None:
+        variables.restore()
+        if request.reset:
+            request.reset()
+
+    duration = max(request.duration[0], answer["violated_from"]), request.duration[1]
+    again = replace(request, script=answer["script"], texts=None, duration=duration, reset=reset)
+    with variables.preserved():
+        return "says" not in _attempt(scenario, replace(again, replays=answer["replays"]), protocol)
+
+
+def _with_memory_gaps(
+    answer: dict[str, Any], memories: Sequence[Variables], is_unfounded: bool
+) -> dict[str, Any]:
+    gaps = [
+        f"the invariant `{name_of(it.invariant)}` remembers earlier states, and the model checker "
+        "visits each only once: use `hunt`, or emit events and state it with `peer.events`"
+        for it in memories
+    ]
+    dropped = ("says", "path", "reached", "cycle") if is_unfounded else ()
+    return _with_gaps({key: it for key, it in answer.items() if key not in dropped}, gaps)
 
 
 def _attempt(scenario: Scenario, request: Request, protocol: Setup) -> dict[str, Any]:
@@ -250,7 +312,7 @@ def _attempt(scenario: Scenario, request: Request, protocol: Setup) -> dict[str,
         answer["run"] = Run(Path(holder.name), _holder=holder)
     else:
         holder.cleanup()
-    answer["interludes"] = json.loads(answer["interludes"])
+    answer["global_events"] = json.loads(answer["global_events"])
     hidden = _probes.our_private_names(protocol.classes) if answer.get("path") else set[str]()
     for event in answer.get("path", ()):
         event["changed"] = [it for it in event["changed"] if it[0] not in hidden]
@@ -296,16 +358,16 @@ def _of_built_in(scenario: Scenario, request: Request, text: str, file: Path) ->
     }
 
 
-def _with_events(raised: BaseException, answer: Mapping[str, Any], method: str) -> BaseException:
+def _with_events(raised: BaseException, answer: Mapping[str, Any], can_hunt: bool) -> BaseException:
     """Adds to an exception of a handler or an invariant the events that led there."""
     path = answer["path"]
     if isinstance(raised, Exception) and path:  # not Ctrl-C
-        raised.add_note("\n".join(["after", *in_lines(path, answer["interludes"])]))
+        raised.add_note("\n".join(["after", *in_lines(path, answer["global_events"])]))
     has_crashed = any(event["what"] == "crash" for event in path)
     is_of_law = not any(note.startswith("raised in") for note in getattr(raised, "__notes__", ()))
     if has_crashed and is_of_law and isinstance(raised, AttributeError):
         raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the invariant")
-    if answer["lacks_copies"] and method == "check":
+    if answer["lacks_copies"] and can_hunt:
         raised.add_note("`hunt` needs no copy of a state")
     return raised
 

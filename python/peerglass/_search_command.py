@@ -18,7 +18,7 @@ from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.protocol import Protocol
 from peerglass.scenario import Scenario
 
-_USAGE, _NOT_REACHED, _VIOLATED, _INTERRUPTED = 2, 3, 4, 130
+_FAILED, _USAGE, _NOT_REACHED, _VIOLATED, _INTERRUPTED = 1, 2, 3, 4, 130
 _DEFAULT_PEERS = 3
 
 
@@ -41,16 +41,32 @@ def main(arguments: Sequence[str]) -> int:
             search = getattr(scenario, method)
             found = search(**{key: it for key, it in given.items() if it is not None})
         return _report(found, case, options)
-    except PeerglassError as why:
-        print(f"error: {why}", *getattr(why, "__notes__", ()), sep="\n", file=sys.stderr)
+    except SystemExit:
+        remedy = "move that under `if __name__ == '__main__':`"
+        print(f"error: {file} calls `sys.exit`: {remedy}", file=sys.stderr)
         return _USAGE
     except KeyboardInterrupt as stopped:
         print("interrupted", *getattr(stopped, "__notes__", ()), sep="\n", file=sys.stderr)
         return _INTERRUPTED
-    except Exception:
-        traceback.print_exc()
-        # A handler that raises is a finding, as a panic is.
-        return _USAGE if scenario is None else _VIOLATED
+    except Exception as why:
+        return _report_error(why, scenario is not None, options)
+
+
+def _report_error(why: Exception, is_loaded: bool, options: dict[str, Any]) -> int:
+    notes, is_ours = getattr(why, "__notes__", []), isinstance(why, PeerglassError)
+    if is_ours:
+        print(f"error: {why}", *notes, sep="\n", file=sys.stderr)
+    else:
+        traceback.print_exception(why)
+    events = [line for note in notes if note.startswith("after\n") for line in note.split("\n")[1:]]
+    is_of_handler = any(note.startswith("raised in") for note in notes)
+    # A handler or an invariant that raises is a finding, as a panic is.
+    if is_loaded and (is_of_handler or (events and not is_ours)):
+        if options["json"]:
+            says = f"{type(why).__name__}: {why}"
+            print(json.dumps({"says": says, "events": events, "gaps": [], "case": None}))
+        return _VIOLATED
+    return _USAGE if is_ours or not is_loaded else _FAILED
 
 
 def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
@@ -63,7 +79,9 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
         return Scenario(value, peers=peers or _DEFAULT_PEERS)
     value = value() if callable(value) else value
     if not isinstance(value, Scenario):
-        raise PeerglassError(f"{file} gives a {type(value).__name__}: name a Scenario instead")
+        raise PeerglassError(
+            f"{file} gives a value of type {type(value).__name__}: name a Scenario instead"
+        )
     return value.but(peers=peers) if peers else value
 
 
@@ -104,22 +122,7 @@ def _report(found: Found, case: Path, options: dict[str, Any]) -> int:
     if is_saved:
         found.save(case)
     if options["json"]:
-        fields = (
-            "invariants",
-            "covered",
-            "complete",
-            "gaps",
-            "assumed",
-            "clocks",
-            "states",
-            "runs",
-        )
-        result = {name: getattr(found, name) for name in fields} | {
-            "says": found._answer.get("says"),
-            "events": found._lines() if has_case else [],
-            "case": {"file": str(case)} if is_saved else None,
-        }
-        print(json.dumps(result))
+        print(json.dumps(found._summary() | {"case": {"file": str(case)} if is_saved else None}))
     else:
         print(f"{found}\n     case     {case}" if is_saved else found)
     if has_case and not is_saved:

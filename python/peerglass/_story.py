@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from peerglass._native import Peer
 
 Event = Mapping[str, Any]
-Interludes = Iterable[tuple[int, Mapping[str, Any]]]
+GlobalEvents = Iterable[tuple[int, Mapping[str, Any]]]
 """Changes of the partition and waits, each with the number of events before it."""
 
 _MIN_IDLE = 3
@@ -28,10 +28,10 @@ class _Line(NamedTuple):
 
 
 def in_lines(
-    path: Sequence[Event], interludes: Interludes = (), loop: int | None = None
+    path: Sequence[Event], global_events: GlobalEvents = (), loop: int | None = None
 ) -> list[str]:
     """Formats a counterexample. No folded line hides the last event, or the start of the `loop`."""
-    lines = _fold_rounds(list(_fold_idle(_lines(path, interludes, loop), path)), path)
+    lines = _fold_rounds(list(_fold_idle(_lines(path, global_events, loop), path)), path)
     return [f"{_numbers(it.events):>3}  {it.what:<40} {it.does}".rstrip() for it in lines]
 
 
@@ -39,18 +39,20 @@ def _numbers(events: range) -> str:
     return "-".join(str(it + 1) for it in sorted({*events[:1], *events[-1:]}))
 
 
-def _lines(path: Sequence[Event], interludes: Interludes, loop: int | None) -> Iterator[_Line]:
-    waiting, down = deque(interludes), set[int]()
+def _lines(path: Sequence[Event], global_events: GlobalEvents, loop: int | None) -> Iterator[_Line]:
+    waiting, down = deque(global_events), set[int]()
     for index in range(len(path) + 1):
         while waiting and waiting[0][0] == index:
-            yield _interlude(waiting.popleft()[1])
+            yield _global_event(waiting.popleft()[1])
         if index == len(path):
             return
         event = path[index]
         if event["what"] in ("start", "crash"):
             (down.add if event["what"] == "crash" else down.discard)(event["peer"])
         fault = f"   fault: {event['surprise']}" if event["surprise"] else ""
-        shape = (event["what"], event["peer"], event.get("from"), fault, len(event["sent"]))
+        messages = [event["value"], *(message for _, message in event["sent"])]
+        kinds = [beginning(shown(it)) for it in messages], [it.name for it in event["told"]]
+        shape = (event["what"], event["peer"], event.get("from"), fault, kinds)
         yield _Line(
             range(index, index + 1),
             _what(event, event["peer"] in down),
@@ -59,7 +61,7 @@ def _lines(path: Sequence[Event], interludes: Interludes, loop: int | None) -> I
         )
 
 
-def _interlude(act: Mapping[str, Any]) -> _Line:
+def _global_event(act: Mapping[str, Any]) -> _Line:
     if act["what"] == "wait":
         return _Line(range(0), f"{act['nanos'] / 1e9:g} s pass")
     if act["what"] == "heal":
@@ -165,6 +167,11 @@ def _does(event: Event) -> str:
     told = [f"reports {shown(event)}" for event in event["told"]]
     changed = [f"{name} {shown(old)} -> {shown(new)}" for name, old, new in event["changed"]]
     return ", ".join(sent + told + changed)
+
+
+def beginning(text: str) -> str:
+    """Cuts a message's text after two words, which name its kind."""
+    return re.findall(r"^(?:[\W\d]*[^\W\d]+){0,2}", text)[0]
 
 
 def shown(value: Any) -> str:

@@ -15,6 +15,7 @@ from peerglass.replay import Replay
 from peerglass.run import Run
 
 _INDEPENDENT_CLOCKS = "independent: one may be slow, or stop while others run"
+_UNTRIED = "the `at_rest` invariants were never evaluated: no run becomes quiescent"
 _EQUAL_CLOCKS = "all run at the same rate, except under a fault"
 
 
@@ -102,6 +103,17 @@ class Found:
     def _lines(self) -> list[str]:
         return _events(self._answer)
 
+    def _summary(self) -> dict[str, Any]:
+        """Returns what the commands print as JSON."""
+        names = ("invariants", "covered", "complete", "assumed", "clocks", "states", "runs")
+        says = self._answer.get("says")
+        return {name: getattr(self, name) for name in names} | {
+            "gaps": [*self.gaps, *([_UNTRIED] if _is_untried(self._answer) and not says else [])],
+            "duration": None if says else duration_in_words(self._answer),
+            "says": says,
+            "events": self._lines() if says else [],
+        }
+
     def _example(self) -> _counterexample.Counterexample:
         self._require_path()
         return _counterexample.of_answer(self._answer)
@@ -151,23 +163,28 @@ def in_words(answer: Mapping[str, Any]) -> str:
         verdict = "no violation found; searched only" if gaps else "no invariant is violated in"
         lines = [f"{goal}{verdict} {covered}"]
     lines += [f"invariants: {names}"] if names else []
-    if answer.get("lasted") is not None:
-        lines.append(f"duration: {lasted(answer)}")
+    if duration := duration_in_words(answer):
+        lines.append(f"duration: {duration}")
     lines += [f"clocks: {_clocks(answer)}", f"assumed: {answer['assumed']}"]
     lines += [f"the search is incomplete: {gap}" for gap in gaps]
     if not names and not request.goal:
         lines.append("no invariants were given: the search looked only for exceptions")
     if _is_untried(answer):
-        lines.append("the `at_rest` invariants were never evaluated: no run becomes quiescent")
+        lines.append(_UNTRIED)
     return "\n".join(lines)
 
 
-def lasted(answer: Mapping[str, Any]) -> str:
-    """Says how much of the scenario's duration the longest run has covered."""
-    part, whole = answer["lasted"] / 1e9, answer["request"].duration[0] / 1e9
-    if part < whole:
-        return f"no run has lasted for more than {part:g} s of the scenario's {whole:g} s"
-    return f"further runs have lasted for the scenario's {whole:g} s, with all clocks in step"
+def duration_in_words(answer: Mapping[str, Any]) -> str | None:
+    """Says how much of the scenario's duration the long runs have covered, if there were any."""
+    runs, whole, longest, cut = answer.get("long_runs", (0, 0, 0, None))
+    if not runs:
+        return None
+    duration = f"the scenario's {answer['request'].duration[0] / 1e9:g} s"
+    why = f", because {cut}" if cut else ""
+    if not whole:
+        return f"no run has lasted for more than {longest / 1e9:g} s of {duration}{why}"
+    others = f"; the others were cut{why}" if cut else ""
+    return f"{whole} of {runs} further runs have lasted for {duration}, with clocks in step{others}"
 
 
 def _clocks(answer: Mapping[str, Any]) -> str:
@@ -181,6 +198,8 @@ def _is_untried(answer: Mapping[str, Any]) -> bool:
 
 def _faults(answer: Mapping[str, Any]) -> dict[str, int]:
     counts = answer["injected"]
+    if counts and "healing-partition" in answer["request"].kinds:
+        counts = counts | {"partition": counts["partition"] - counts["healing-partition"]}
     return {kind: counts[kind] for kind in answer["request"].kinds if kind in counts}
 
 
@@ -219,7 +238,7 @@ def _story(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             f"     livelock events {stall + 1} to {last} make no progress, nor do later ones"
         )
-    changes = [act for _, act in answer.get("interludes", ()) if act["what"] != "wait"]
+    changes = [act for _, act in answer.get("global_events", ()) if act["what"] != "wait"]
     if changes and changes[-1].get("lasting"):
         lines.append(f"     lasting  all messages {links(changes[-1])} are lost for ever")
         lines.append(
@@ -232,4 +251,4 @@ def _events(answer: Mapping[str, Any]) -> list[str]:
     if "case" in answer:
         return answer["lines"]
     loop = answer["stall"] if answer["cycle"] is None else answer["cycle"]
-    return in_lines(answer["path"], answer["interludes"], loop)
+    return in_lines(answer["path"], answer["global_events"], loop)

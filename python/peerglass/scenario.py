@@ -27,7 +27,6 @@ from peerglass import (
     slips,
 )
 from peerglass._global_rngs import GlobalRngs
-from peerglass._invariant_probes import refuse_without_asserts
 from peerglass._iterables import in_order, listed_within
 from peerglass._native import Peer, PeerglassError
 from peerglass._on_demand import OnDemandRun
@@ -593,7 +592,8 @@ class Scenario:
         `seed` decides who is in a random group; the default is the scenario's own.
         """
         text = self.to_toml()
-        refuse_without_asserts(self._laws + self._at_rest)
+        if sys.flags.optimize and (self._laws or self._at_rest):
+            warnings.warn(_search.WITHOUT_ASSERTS, stacklevel=3)
         return text, self._file, self._protocol and self._setup(self._protocol, text, seed)
 
     def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:

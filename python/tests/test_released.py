@@ -168,7 +168,7 @@ def test_a_saved_counterexample_shows_its_bug_until_that_is_fixed(
 ) -> None:
     monkeypatch.syspath_prepend(FIFTH / "python")
     lab = importlib.import_module("faulty").LABS[sample.stem]
-    assert lab(False).recheck(sample)
+    assert lab(False).recheck(sample).broken
     assert not lab(True).recheck(sample)
 
 

@@ -59,6 +59,45 @@ def test_the_commands_search_a_class_as_python_does(method: str, limit: list[str
     assert (said["invariants"], said["case"]) == (["paid_once"], None)
 
 
+def test_the_default_seeds_count_if_they_are_given() -> None:
+    flags = ["--seeds", "0..100", "--seconds", "600", "--kinds", "lost"]
+    assert command(0, "hunt", "bank.py", *flags)["runs"] == 100
+
+
+def test_a_failure_to_save_is_no_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pg.Found, "save", lambda *_: Path("no/file").touch())
+    options = {"method": "check", "json": False, "peers": None, "arguments": {}}
+    assert _search_command.main([json.dumps(options), "bank.py"]) == 1
+
+
+BEATS = """
+def beat(self, cx):
+    for _ in range(100):
+        cx.emit("beat")
+    cx.wake_in(1)
+Bank.start, Bank.on_timer = beat, lambda self, timer, cx: beat(self, cx)
+lab = pg.Scenario(Bank, peers=1, at_rest=[lambda world: True])
+"""
+
+
+@pytest.mark.parametrize(
+    ("more", "method", "field", "says"),
+    [
+        (BEATS, "check", "gaps", "never evaluated"),
+        (BEATS, "hunt", "duration", "10 s of the scenario's 30 s, because runs were cut at"),
+        ("Bank.on_command = lambda self, amount, cx: 1 / 0", "check", "says", "ZeroDivisionError"),
+    ],
+)
+def test_the_json_has_the_whole_verdict(
+    more: str, method: str, field: str, says: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    Path("bank.py").write_text(BANK + more, "utf-8")
+    limits = {"states": 50} if method == "check" else {"seed": 1, "runs": 1}
+    options = {"method": method, "json": True, "peers": None, "arguments": limits}
+    _search_command.main([json.dumps(options), "bank.py"])
+    assert says in str(json.loads(capsys.readouterr().out)[field])
+
+
 def test_python_checks_raft_as_the_command_does() -> None:
     lab = pg.Scenario.from_file(RAFT).but(peers=3, faults=[], workload=[])
     found = lab.check(1, kinds=["healing-partition"], events=6)
@@ -103,8 +142,9 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         raft.check(kinds=["freeze"])
     with pytest.raises(pg.PeerglassError, match="is Python"):
         pg.Scenario.from_file("bank.py")
-    for words, why in [(["sim"], "with Python"), (["hunt", "--keep-going"], "does not apply")]:
-        assert why in command(2, *words, "bank.py")
+    assert "with Python" in command(2, "sim", "bank.py")
+    for flag in ("--keep-going", "--shrink=9"):
+        assert "does not apply" in command(2, "hunt", flag, "bank.py")
 
 
 @pytest.mark.parametrize(
@@ -116,10 +156,12 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         ("other = lab", "bank.py", 2, "choose one, as in bank.py:lab"),
         ("del lab, Bank", "bank.py", 2, "defines no Scenario"),
         ("", "bank.py:nothing", 2, "defines no `nothing`"),
-        ("scenario = 1", "bank.py", 2, "gives a int"),
+        ("scenario = 1", "bank.py", 2, "gives a value of type int"),
         ("", "missing.py", 2, "cannot read missing.py"),
         ("1 / 0", "bank.py", 2, "ZeroDivisionError"),
         ("Bank.on_command = lambda self, amount, cx: 1 / 0", "bank.py", 4, "ZeroDivisionError"),
+        ("Bank.on_command = lambda self, amount, cx: cx.send(9, 1)", "bank.py", 4, "p9"),
+        ("raise SystemExit", "bank.py", 2, "calls `sys.exit`"),
         ("raise KeyboardInterrupt", "bank.py", 130, "interrupted"),
         ("open('bank.found.json', 'w').close()", "bank.py", 4, "was not saved"),
     ],

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import importlib
 import json
+from collections import defaultdict
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -69,6 +70,89 @@ def test_a_duration_that_no_run_reaches_is_a_gap() -> None:
 
     found = pg.Scenario(Chatty, peers=2, duration=2000).hunt(runs=1, max_faults=0)
     assert found and "1001 s of the scenario's 2000 s" in found.gaps[0]
+
+
+def test_the_default_duration_is_reached_too() -> None:
+    class Fast(Heartbeat):
+        modulus = 1800
+
+        def start(self, cx: pg.Context) -> None:
+            self.number, self.newest = 0, -1
+            cx.wake_in(0.01)
+
+        def on_timer(self, timer: str, cx: pg.Context) -> None:
+            cx.wake_in(0.01)
+            if cx.me == 0:
+                cx.send(1, self.number)
+                self.number = (self.number + 1) % self.modulus
+
+    lab = pg.Scenario(Fast, peers=2, at_rest=[rising], progress_within=1)
+    assert lab.hunt(runs=1, max_faults=0).broken
+
+
+class Hoards(pg.Protocol):
+    item = ""
+
+    def start(self, cx: pg.Context) -> None:
+        self.ticks, self.log = 0, ""
+        cx.wake_in(1)
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        self.ticks, self.log = self.ticks + 1, self.log + self.item
+        cx.wake_in(1)
+
+
+def test_a_long_run_keeps_to_the_time_and_the_memory() -> None:
+    lab = pg.Scenario(Hoards, peers=1, duration=1000)
+    assert "raise `seconds`" in lab.hunt(seconds=1e-6, kinds=[]).gaps[0]
+    assert "or memory" in lab.but(parameters={"item": "x" * 1000}).hunt(runs=1, kinds=[]).gaps[0]
+
+
+def test_a_message_storm_is_not_blamed_on_the_duration() -> None:
+    class Storm(Hoards):
+        def on_timer(self, timer: None, cx: pg.Context) -> None:
+            super().on_timer(timer, cx)
+            if self.ticks == 500:
+                cx.send(0, None)
+
+        def on_message(self, sender: pg.Peer, message: None, cx: pg.Context) -> None:
+            cx.send(0, None)
+
+    found = pg.Scenario(Storm, peers=1, duration=1000).hunt(runs=1, kinds=[])
+    assert "messages never stop" in found.gaps[0]
+
+
+def test_shrinking_a_long_run_keeps_to_its_budget() -> None:
+    invariants = [lambda world: world.peers[0].state.ticks < 15_000]
+    found = pg.Scenario(Hoards, peers=1, duration=20_000, invariants=invariants).hunt(kinds=[])
+    assert len(found.path) == 15_001
+
+
+def test_a_recheck_lasts_until_the_saved_violation() -> None:
+    class Chatty(Heartbeat):
+        def on_message(self, sender: pg.Peer, number: int, cx: pg.Context) -> None:
+            super().on_message(sender, number, cx)
+            for _ in range(10):
+                cx.emit("beat")
+
+    lab = pg.Scenario(Heartbeat, peers=2, at_rest=[trusted])
+    file = lab.but(duration=300).hunt(runs=1, max_faults=0).save("bug.json")
+    assert lab.recheck(file).broken and lab.but(duration=250).recheck(file).broken
+    assert not lab.but(parameters={"modulus": 10**9}).recheck(file)
+    cut = lab.but(protocol=Chatty).recheck(file)
+    assert cut.broken is None and "runs were cut" in cut.gaps[0]
+
+
+def test_rounds_with_other_reports_are_not_folded() -> None:
+    class Counts(Hoards):
+        def on_timer(self, timer: None, cx: pg.Context) -> None:
+            super().on_timer(timer, cx)
+            cx.emit("commit" if self.ticks == 25 else "tick")
+
+    invariants = [lambda world: world.peers[0].state.ticks < 50]
+    lab = pg.Scenario(Counts, peers=1, duration=60, invariants=invariants)
+    text = str(lab.hunt(runs=1, kinds=[]))
+    assert "reports commit" in text and "more rounds like" in text
 
 
 def test_an_ask_comes_at_its_time() -> None:
@@ -218,6 +302,14 @@ class Monitor:
         self.highest = world.peers[0].state.term
 
 
+class Updated(Monitor):
+    update = Monitor.in_object
+
+
+def in_method(world: pg.World, monitor: Updated = Updated()) -> None:  # noqa: B008
+    monitor.update(world)
+
+
 def in_class(world: pg.World) -> None:
     assert world.peers[0].state.term >= Monitor.highest
     Monitor.highest = world.peers[0].state.term
@@ -230,6 +322,7 @@ def in_class(world: pg.World) -> None:
         in_default,
         in_closure(),
         Monitor().in_object,
+        in_method,
         in_class,
         functools.update_wrapper(functools.partial(remember, {}), remember),
     ],
@@ -245,36 +338,75 @@ def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any) -> None:
     assert checked.broken is None and "remembers" in checked.gaps[0]
 
 
-def test_an_invariant_that_only_collects_has_no_memory() -> None:
-    terms, calls = set[int](), [0]
+def test_a_memory_that_returns_to_its_first_value_is_seen() -> None:
+    last = 0
 
-    def collect(world: pg.World) -> None:
-        terms.add(world.peers[0].state.term)
-        calls[0] += 1
+    def by_one(world: pg.World) -> None:
+        nonlocal last
+        assert world.peers[0].state.term <= last + 1
+        last = world.peers[0].state.term
 
-    assert not pg.Scenario(Terms, peers=2, asks=[pg.ask(0, None)], invariants=[collect]).check(0)
-    assert terms == {0, 1} and calls[0] > 1
+    class Alone(Terms):
+        def on_command(self, command: None, cx: pg.Context) -> None:
+            self.term += 1
+
+    lab = pg.Scenario(Alone, peers=2, asks=[pg.ask(it, None) for it in (0, 0, 1)])
+    checked = lab.but(invariants=[by_one]).check(0)
+    assert checked.broken is None and "remembers" in checked.gaps[0]
+
+
+def test_a_memory_is_seen_even_if_it_accuses_no_state() -> None:
+    class Toggles(Terms):
+        def start(self, cx: pg.Context) -> None:
+            self.term = 0
+            cx.wake_in(1)
+
+        def on_timer(self, timer: None, cx: pg.Context) -> None:
+            self.term = 1 - self.term
+            cx.wake_in(1)
+
+    lab = pg.Scenario(Toggles, peers=1, invariants=[in_closure()])
+    assert "remembers" in lab.check(0).gaps[0] and lab.hunt(runs=5, kinds=[]).broken
+
+
+@pytest.mark.parametrize("limit", [1, 9])
+@pytest.mark.parametrize(("method", "options"), [("hunt", {"runs": 50}), ("check", {})])
+def test_caches_and_collectors_keep_their_data(method: str, options: Any, limit: int) -> None:
+    cache, seen, by_term = dict[int, bool](), list[int](), defaultdict[int, list[int]](list)
+
+    def collect(world: pg.World) -> bool:
+        term = world.peers[0].state.term
+        by_term[term].append(len(seen))
+        if term not in seen:
+            seen.append(term)
+        if term not in cache:
+            cache[term] = term <= limit
+        return cache[term]
+
+    lab = pg.Scenario(Terms, peers=2, asks=[pg.ask(0, None)] * 2, invariants=[collect])
+    found = getattr(lab, method)(max_faults=0, **options)
+    assert not found.gaps and bool(found.broken) == (limit == 1)
+    assert seen == [*cache] == [*by_term] == [0, 1, 2]
+    # One call for each state, in which p1's term is at most that of p0.
+    assert found.broken or [*map(len, by_term.values())] == [1, 2, 3]
 
 
 OPTIMIZED = """
 import peerglass as pg
-def asserts(world):
-    assert False
-lab = pg.Scenario(pg.Protocol, peers=1, invariants=[asserts])
-for call in (lab.check, lab.hunt, lab.simulate):
-    try:
-        call()
-    except pg.PeerglassError as why:
-        print(why)
+class Checks:
+    def verify(self):
+        assert False
+lab = pg.Scenario(pg.Protocol, peers=1, invariants=[lambda world, it=Checks(): it.verify()])
+print(lab.check().gaps, lab.hunt(runs=1).gaps)
 print(lab.but(invariants=[lambda world: False]).check().broken)
 """
 
 
-@pytest.mark.parametrize("has_source", [True, False])
-def test_an_invariant_without_its_asserts_is_refused(has_source: bool) -> None:
-    Path("optimized.py").write_text(OPTIMIZED, "utf-8")
-    said = python("-O", *(["optimized.py"] if has_source else ["-c", OPTIMIZED])).stdout
-    assert said.count("`asserts` cannot fail") == 3 and "returned False" in said
+def test_without_asserts_a_search_has_a_gap_and_a_simulation_warns() -> None:
+    said = python("-O", "-c", OPTIMIZED).stdout
+    assert said.count("removes `assert`") == 2 and "returned False" in said
+    simulate = OPTIMIZED.partition("print")[0] + "lab.simulate()"
+    assert "removes `assert`" in python("-O", "-c", simulate).stderr
 
 
 class Bank(pg.Protocol):
@@ -365,6 +497,32 @@ def test_a_deep_bug_is_found_again_among_new_messages_and_timers() -> None:
     for form in (Path, as_released):
         again = lab.but(protocol=Noisy).recheck(form(file))
         assert again.broken and again.runs == 1
+
+
+@pytest.mark.parametrize("kind", ["pay", "transfer"])
+def test_a_counterexample_of_other_messages_does_not_pass(kind: str) -> None:
+    class Changed(Bank):
+        """It answers no payment, so that the saved run cannot go on."""
+
+        def on_command(self, amount: int, cx: pg.Context) -> None:
+            cx.send(1, ("hello",))
+            cx.send(1, (kind, 0))
+
+    class Returns(Bank):
+        def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+            super().on_message(sender, message, cx)
+            cx.send(sender, message)
+
+    again = bank(Changed).recheck(bank(Returns).hunt(runs=50, kinds=[]))
+    assert again.broken is None and "if it finds nothing, the test" in again.gaps[0]
+
+
+def test_a_renamed_invariant_can_be_renamed_in_the_file() -> None:
+    file = bank().hunt(runs=500, kinds=["copied"]).save("bug.json")
+    renamed = bank().but(invariants=[lambda world: True])
+    assert "change `invariant` in the file" in renamed.recheck(file).gaps[0]
+    file.write_text(file.read_text("utf-8").replace('"paid_once"', '"<lambda>"'), "utf-8")
+    assert not renamed.recheck(file)
 
 
 @pytest.mark.parametrize(

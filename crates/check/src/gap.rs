@@ -46,10 +46,11 @@ pub enum Gap {
     Livelock,
     /// There are too many peers to try every partition, so none was tried.
     Partitions,
-    /// No random run has lasted for [`Hunt::duration`](crate::hunt::Hunt::duration).
+    /// A run had too many events, or too large states, to last for
+    /// [`Hunt::duration`](crate::hunt::Hunt::duration).
     Duration,
     /// A recorded counterexample does not fit the protocol any more.
-    Misfit,
+    Outdated,
 }
 
 impl Gap {
@@ -100,10 +101,11 @@ impl fmt::Display for Gap {
                 f,
                 "partitions of more than {MAX_PEERS} peers were not tried: use fewer peers, or hunt"
             ),
-            Gap::Duration => f.write_str("no run has lasted for the scenario's duration"),
-            Gap::Misfit => f.write_str(
+            Gap::Duration => f.write_str("a long run was cut at its limit of events or memory"),
+            Gap::Outdated => f.write_str(
                 "the counterexample no longer fits, because the protocol sends other messages: \
-                 hunt again, and save a new one",
+                 replace the file with what `hunt` finds, or if it finds nothing, the test with \
+                 that hunt",
             ),
         }
     }

@@ -34,9 +34,28 @@ impl<S: System> Local<S> {
         }
     }
 
+    /// Estimates its memory, as the number of bytes that it hashes.
+    pub(crate) fn size(&self) -> usize {
+        let mut counter = ByteCounter(0);
+        self.hash(&mut counter);
+        counter.0
+    }
+
     fn fields(&self) -> impl Eq + Hash {
         let plain = (self.up, self.asked, self.has_missed_ask, self.clock);
         (plain, &self.state, &self.timers, &self.told)
+    }
+}
+
+struct ByteCounter(usize);
+
+impl Hasher for ByteCounter {
+    fn finish(&self) -> u64 {
+        self.0 as u64
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len();
     }
 }
 

@@ -6,14 +6,14 @@ use crate::system::{Surprise, System};
 /// What happens between the events of a run: a change of the partition, or a wait. Each has the
 /// number of events before it.
 #[doc(hidden)]
-pub type Interludes = Vec<(usize, Act)>;
+pub type GlobalEvents = Vec<(usize, Act)>;
 
 /// The events of a run.
 pub(crate) struct Trace<S: System> {
     pub(crate) path: Vec<Moment<S>>,
     /// One for each event.
     pub(crate) details: Vec<Detail>,
-    pub(crate) interludes: Interludes,
+    pub(crate) global_events: GlobalEvents,
 }
 
 impl<S: System> Default for Trace<S> {
@@ -21,21 +21,21 @@ impl<S: System> Default for Trace<S> {
         Self {
             path: Vec::new(),
             details: Vec::new(),
-            interludes: Vec::new(),
+            global_events: Vec::new(),
         }
     }
 }
 
 impl<S: System> Trace<S> {
-    pub(crate) fn interlude(&mut self, act: Act) {
-        self.interludes.push((self.path.len(), act));
+    pub(crate) fn global_event(&mut self, act: Act) {
+        self.global_events.push((self.path.len(), act));
     }
 
     /// Keeps the first `events`.
     pub(crate) fn truncate(&mut self, events: usize) {
         self.path.truncate(events);
         self.details.truncate(events);
-        self.interludes.retain(|(before, _)| *before <= events);
+        self.global_events.retain(|(before, _)| *before <= events);
     }
 }
 

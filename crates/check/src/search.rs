@@ -263,10 +263,11 @@ impl<S: System> Search<'_, '_, S> {
             report,
             gaps,
             details: trace.details,
-            interludes: trace.interludes,
+            global_events: trace.global_events,
             cycle,
             stall: None,
-            lasted: None,
+            long_runs: report::LongRuns::default(),
+            violated_from: core::time::Duration::ZERO,
             has_rested: self.has_rested,
             injected: self.injected,
             runs: 0,
@@ -297,7 +298,7 @@ impl<S: System> Search<'_, '_, S> {
         if let Some(broken) = probed.report.broken.filter(is_short) {
             explored.report.broken = Some(broken);
             (explored.details, explored.script) = (probed.details, probed.script);
-            explored.interludes = probed.interludes;
+            explored.global_events = probed.global_events;
         }
         Ok(explored)
     }

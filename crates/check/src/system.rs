@@ -152,6 +152,12 @@ pub trait System {
         Ok(false)
     }
 
+    /// Returns whether a random search has time to continue a long run.
+    #[doc(hidden)]
+    fn has_time_left(&self) -> Result<bool, Self::Error> {
+        Ok(true)
+    }
+
     /// Returns the text by which a saved counterexample names a message.
     #[doc(hidden)]
     fn message_text(&self, message: &Self::Message) -> String {

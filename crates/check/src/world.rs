@@ -274,6 +274,11 @@ impl<'s, S: System> World<'s, S> {
         &self.packets.all[number as usize]
     }
 
+    /// Returns every message that any run has sent.
+    pub(crate) fn messages(&self) -> impl Iterator<Item = &S::Message> {
+        self.packets.all.iter().map(|packet| &packet.message)
+    }
+
     /// The system before anybody has come up.
     pub(crate) fn empty(&mut self) -> Row {
         let unstarted = self.locals.number(Local::new());
@@ -345,7 +350,7 @@ impl<'s, S: System> World<'s, S> {
         let mut all = self.options(row, &[]);
         all.retain(|what| match what {
             Happening::Fire { .. } | Happening::CutOff { .. } => false,
-            Happening::Deliver { packet, .. } => self.doomed(row).all(|it| it != *packet),
+            Happening::Deliver { packet, .. } => self.crossing(row).all(|it| it != *packet),
             _ => true,
         });
         for (peer, number) in (0..).zip(&row.peers) {
@@ -359,7 +364,7 @@ impl<'s, S: System> World<'s, S> {
 
     /// Everything that may happen to the system: first what is ordinary.
     pub(crate) fn happenings(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
-        match self.doomed(row).next() {
+        match self.crossing(row).next() {
             Some(packet) => vec![Happening::Drop { packet }],
             None => self.options(row, surprises),
         }

@@ -319,17 +319,17 @@ pub(crate) struct CompareArgs {
     pub(crate) threads: Option<u16>,
 }
 
-pub(crate) const DEFAULT_SEEDS: &str = "0..100";
+pub(crate) const DEFAULT_SHRINK: u32 = 500;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
     /// The scenario file, or FILE.py[:NAME] with a Python scenario or protocol
     #[arg(value_name = "SCENARIO")]
     pub(crate) scenario: PathBuf,
-    /// Range of seeds to run, from A up to but not including B. A Python protocol gets B - A runs
-    /// from the seed A, and by default 60 seconds instead
-    #[arg(long, value_name = "A..B", default_value = DEFAULT_SEEDS)]
-    pub(crate) seeds: Seeds,
+    /// Range of seeds to run, from A up to but not including B. Default: 0..100. A Python protocol
+    /// gets B - A runs from the seed A, and by default 60 seconds instead
+    #[arg(long, value_name = "A..B")]
+    pub(crate) seeds: Option<Seeds>,
     /// Stop after this many seconds, instead of after the default seeds
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     pub(crate) seconds: Option<u32>,
@@ -357,7 +357,7 @@ pub(crate) struct HuntArgs {
     #[arg(long)]
     pub(crate) keep_going: bool,
     /// Maximum number of runs spent on shrinking; 0 writes the failing case as found
-    #[arg(long, value_name = "RUNS", default_value_t = 500)]
+    #[arg(long, value_name = "RUNS", default_value_t = DEFAULT_SHRINK)]
     pub(crate) shrink: u32,
     /// File for the failing case; must not exist. Default: SCENARIO.hunt-SEED.toml in the current
     /// directory

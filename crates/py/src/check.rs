@@ -54,12 +54,14 @@ pub(crate) struct Students {
     reads_clock: bool,
     /// Whether a handler has read the clock although `reads_clock` is false.
     lacks_clock: Cell<bool>,
-    /// The living peers, if states are not copied.
+    /// The peers' objects, if states are not copied.
     replays: Option<Replays>,
     /// Whether a state or a timer could not be copied.
     lacks_copies: Cell<bool>,
     /// Clears the memory of the invariants, if they have one.
     reset: Option<Py<PyAny>>,
+    /// Returns whether the search is within its time limit.
+    has_time_left: Py<PyAny>,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
     /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
@@ -115,13 +117,15 @@ pub(crate) fn search(
         handler.is_ok_and(|handler| !handler.is(&inherited))
     };
     let method = request.method(class.progress_within)?;
+    let (limits, model) = request.limits()?;
     let mut system = Students {
-        model: request.limits()?.1,
+        model,
+        has_time_left: request.has_time_left.clone_ref(py),
         replays: None,
         lacks_copies: Cell::new(false),
         reset: request.reset.as_ref().map(|it| it.clone_ref(py)),
         stream_threshold: request.stream_threshold(),
-        fault_of_packets: request.fault_of_packets(),
+        fault_of_packets: request.fault_of_packets(&limits.kinds),
         global_rngs: GlobalRngs::new(request.rngs.clone_ref(py)),
         class: Arc::clone(&class),
         asks: of,
@@ -144,16 +148,19 @@ pub(crate) fn search(
     if request.replays == Some(true) {
         system.use_replays();
     }
-    let (found, interludes) = match system.search(py, &request, &method) {
+    let (found, global_events) = match system.search(py, &request, &method) {
         Ok(mut explored) => {
             system.check_shared(&snapshot)?;
-            let interludes = core::mem::take(&mut explored.interludes);
-            (system.answer(py, explored, &method, &folder)?, interludes)
+            let global_events = core::mem::take(&mut explored.global_events);
+            (
+                system.answer(py, explored, &method, &folder)?,
+                global_events,
+            )
         }
         Err(Aborted {
             mut failed,
             details,
-            interludes,
+            global_events,
             ..
         }) => {
             hide_internals(&mut failed.path);
@@ -163,10 +170,10 @@ pub(crate) fn search(
             // A peer that cannot repeat its calls has no states to show.
             let path = system.path(py, &failed.path, &details);
             found.set_item("path", path.unwrap_or_default())?;
-            (found, interludes)
+            (found, global_events)
         }
     };
-    found.set_item("interludes", to_json(&interludes))?;
+    found.set_item("global_events", to_json(&global_events))?;
     found.set_item("replays", system.replays.is_some())?;
     Ok(found)
 }
@@ -188,7 +195,7 @@ fn hide_internals(path: &mut [Moment<Students>]) {
 impl Students {
     fn use_replays(&mut self) {
         self.replays = Some(Replays::default());
-        // Living objects change, and cannot be shown twice.
+        // The objects change, and cannot be shown twice.
         *self.shown.get_mut() = None;
         // The search tests in its states that an ask which ends has been made.
         (1..=self.class.asks.len() as u32).for_each(|ask| self.class.note_issued(ask));
@@ -346,8 +353,6 @@ impl Students {
         let gaps = explored.gaps.iter().filter_map(|gap| match gap {
             // The other searches never claim to have tried every value.
             Gap::Random | Gap::Clock if !is_exhaustive => None,
-            // The package knows whether the user has chosen the duration.
-            Gap::Duration => None,
             Gap::Random => Some(format!(
                 "{gap}: cx.choose with at most 8 options is tried in full"
             )),
@@ -372,7 +377,15 @@ impl Students {
             ("healing-partition", all.partition - all.lasting),
         ];
         found.set_item("injected", BTreeMap::from(injected))?;
-        found.set_item("lasted", explored.lasted.map(|time| time.as_nanos()))?;
+        let long = explored.long_runs;
+        let cut = long.cut.map(|gap| match gap {
+            Gap::Interrupted => "the time limit was reached: raise `seconds`".to_owned(),
+            Gap::Livelock => "messages never stop arriving, so no time passes".to_owned(),
+            Gap::Duration | Gap::Emitted => format!("{gap}: lower `duration`"),
+            _ => gap.to_string(),
+        });
+        let long = (long.all, long.whole, long.longest.as_nanos(), cut);
+        found.set_item("long_runs", long)?;
         found.set_item("states", report.states)?;
         found.set_item("calls", report.calls)?;
         found.set_item("runs", explored.runs)?;
@@ -393,6 +406,7 @@ impl Students {
             found.set_item("cycle", explored.cycle)?;
             found.set_item("script", to_json(&explored.script))?;
             found.set_item("stall", explored.stall)?;
+            found.set_item("violated_from", explored.violated_from.as_nanos())?;
         }
         Ok(found)
     }

@@ -1,5 +1,7 @@
 //! The result of a random search.
 
+use core::time::Duration;
+
 use super::runner::{Runner, Stop, Totals};
 use crate::gap::Gap;
 use crate::path::Trace;
@@ -27,9 +29,10 @@ pub(super) fn conclude<S: System>(
     if CUT_PART * cut.values().sum::<u64>() >= *runs {
         runner.world.gaps.extend(cut.keys());
     }
-    if stop.is_none() && (runner.totals.lasted).is_some_and(|it| it < runner.options.duration) {
-        runner.world.gaps.insert(Gap::Duration);
-    }
+    let violated_from = match &stop {
+        Some(Stop::Stuck(stuck)) => stuck.since,
+        _ => Duration::ZERO,
+    };
     let mut trace = match &stop {
         Some(stop) => runner.trace(&cues, stop),
         None => Trace::default(),
@@ -62,10 +65,11 @@ pub(super) fn conclude<S: System>(
         report,
         gaps: core::mem::take(&mut runner.world.gaps),
         details: trace.details,
-        interludes: trace.interludes,
+        global_events: trace.global_events,
         cycle,
         stall,
-        lasted: totals.lasted,
+        long_runs: totals.long_runs,
+        violated_from,
         has_rested: totals.has_rested,
         injected: totals.injected,
         runs: totals.runs,

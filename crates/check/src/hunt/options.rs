@@ -25,10 +25,13 @@ pub struct Hunt {
     pub patience: Duration,
     /// If it is not zero, the search also makes runs that last so long, with all clocks in step.
     /// They do not count as runs.
+    #[doc(hidden)]
     pub duration: Duration,
     /// The time and the peer of each ask in those runs.
+    #[doc(hidden)]
     pub asks: Vec<(Duration, u32)>,
     /// The most events of one of those runs.
+    #[doc(hidden)]
     pub max_events: usize,
     /// Whether the simulator can replay the runs: time then passes only at a peer whose timer
     /// fires, and handlers get no salt.

@@ -9,8 +9,10 @@
 //! 3. if the protocol acts differently or draws random numbers: the same with other numbers, and
 //!    random runs with the script's faults.
 //!
-//! If places have shifted and some events cannot happen, the result has [`Gap::Misfit`].
+//! If some events cannot happen, and places have shifted or kinds of messages have been replaced,
+//! the result has [`Gap::Outdated`].
 
+use core::time::Duration;
 use std::collections::BTreeSet;
 
 use peerglass_core::Rng;
@@ -41,6 +43,8 @@ pub struct Recorded {
     pub inputs: Vec<Option<String>>,
     /// All messages that were sent.
     pub sent: Vec<String>,
+    /// The time from which an at-rest invariant was violated. Each run lasts at least so long.
+    pub violated_from: Duration,
 }
 
 /// Repeats `recorded`, and runs like it. Of `options`, the faults are ignored.
@@ -56,19 +60,30 @@ pub fn recheck<'l, S: System>(
     always: Law<'l, S>,
     at_rest: Option<Law<'l, S>>,
 ) -> Result<Exploration<S>, Aborted<S>> {
-    let options = with_faults_of(&recorded.cues, options.clone());
+    let mut options = with_faults_of(&recorded.cues, options.clone());
+    options.duration = options.duration.max(recorded.violated_from);
     let mut runner = Runner::new(system, &options, always, at_rest);
+    (runner.needed, runner.is_limited) = (recorded.violated_from, true);
     let (mut fit, mut skipped) = (Fit::new(recorded), Vec::new());
     let mut stop = runner.repeat(&recorded.cues, &mut skipped).err();
     runner.count_run();
     if stop.is_none() {
-        stop = fit.follow(&mut runner, None).err().filter(Stop::is_final);
+        stop = fit.follow(&mut runner, None).err();
     }
+    runner.is_limited = false;
     let mut cues = runner.script(stop.as_ref());
     if stop.is_none() && (fit.differs || fit.has_choice || !skipped.is_empty()) {
-        let is_misfit = fit.has_shifted && !fit.skipped.is_empty();
+        let (missed, has_shifted) = (fit.skipped.clone(), fit.has_shifted);
+        let has_new_kind = fit.has_new_kind;
         match vary(&mut runner, &mut fit) {
-            Ok(()) => runner.world.gaps.extend(is_misfit.then_some(Gap::Misfit)),
+            Ok(()) => {
+                let is_outdated = (has_shifted && !missed.is_empty())
+                    || (has_new_kind && lacks_kind(&runner, recorded, &missed));
+                runner
+                    .world
+                    .gaps
+                    .extend(is_outdated.then_some(Gap::Outdated));
+            }
             Err(found) => {
                 let shrunk = shrink(&mut runner, found);
                 (stop, cues) = (Some(shrunk.0), shrunk.1);
@@ -78,6 +93,20 @@ pub fn recheck<'l, S: System>(
     let mut explored = conclude(&mut runner, stop, cues)?;
     explored.skipped = skipped;
     Ok(explored)
+}
+
+/// Returns whether one of the `missed` cues needs a kind of message that no run has sent.
+fn lacks_kind<S: System>(
+    runner: &Runner<'_, '_, S>,
+    recorded: &Recorded,
+    missed: &[usize],
+) -> bool {
+    let texts = (runner.world.messages()).map(|it| runner.world.system.message_text(it));
+    let sent: BTreeSet<String> = texts.map(|text| kind(&text).to_owned()).collect();
+    let is_message = |index: &&usize| recorded.cues[**index].act.clone().origin_mut().is_some();
+    let messages = missed.iter().filter(is_message);
+    let mut inputs = messages.filter_map(|index| recorded.inputs.get(*index)?.as_deref());
+    inputs.any(|text| !sent.contains(kind(text)))
 }
 
 /// Allows as many faults as `cues` have, and of the same kinds.
@@ -138,6 +167,7 @@ struct Fit<'r> {
     differs: bool,
     /// Whether one is at another place.
     has_shifted: bool,
+    has_new_kind: bool,
     has_choice: bool,
 }
 
@@ -149,6 +179,7 @@ impl<'r> Fit<'r> {
             skipped: Vec::new(),
             differs: false,
             has_shifted: false,
+            has_new_kind: false,
             has_choice: false,
         }
     }
@@ -212,6 +243,7 @@ impl<'r> Fit<'r> {
                 break;
             };
             self.differs = true;
+            self.has_new_kind = true;
             runner.perform(Cue::new(flight.to, Act::Deliver(flight.origin), 0, 0))?;
         }
         Ok(())

@@ -13,9 +13,14 @@ use crate::path::Trace;
 use crate::quick::Quick;
 use crate::row::{Key, Row};
 use crate::script::{Act, Cue, Origin, Partition};
-use crate::search::report::Injected;
+use crate::search::report::{Injected, LongRuns};
 use crate::system::{Law, System};
 use crate::world::{Happening, World};
+
+/// A long run is cut once the states in memory have about this many bytes.
+const MAX_BYTES: usize = 200_000_000;
+/// It tests that limit, and the time, after this many cues.
+const CUES_PER_TEST: usize = 256;
 
 /// Why a run ends early.
 pub(super) enum Stop<E> {
@@ -75,6 +80,8 @@ pub(super) struct Run {
     pub(super) has_ticked: bool,
     /// The number of ticks.
     pub(super) ticks: usize,
+    /// Whether it has settled, and goes on only to reach [`Runner::until`].
+    pub(super) has_settled: bool,
 }
 
 /// The sums over all runs.
@@ -89,8 +96,7 @@ pub(super) struct Totals {
     pub(super) has_rested: bool,
     pub(super) has_timers: bool,
     pub(super) has_ticks: bool,
-    /// The most of [`Hunt::duration`] that a run has covered.
-    pub(super) lasted: Option<Duration>,
+    pub(super) long_runs: LongRuns,
     /// The runs that were cut, by their reason.
     pub(super) cut: BTreeMap<Gap, u64>,
 }
@@ -103,6 +109,10 @@ pub(super) struct Runner<'s, 'l, S: System> {
     pub(super) totals: Totals,
     /// The time before which a run does not end when it settles.
     pub(super) until: Duration,
+    /// The time that a repeated run has to reach to show its recorded violation.
+    pub(super) needed: Duration,
+    /// Whether time and memory limit the run. They must not cut one that is known to fail.
+    pub(super) is_limited: bool,
     pub(super) at_rest: Option<Law<'l, S>>,
     always: Law<'l, S>,
     /// The states in which `always` holds.
@@ -133,6 +143,8 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             at_rest,
             always,
             until: Duration::ZERO,
+            needed: Duration::ZERO,
+            is_limited: false,
             judged: HashSet::default(),
             judged_at_rest: HashMap::default(),
             has_memory: false,
@@ -217,10 +229,13 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.finish()
     }
 
-    /// Ends a repeated run. One that is too long for the whole duration has still had its events.
+    /// Ends a repeated run. It may be cut once it has settled, and reached [`Self::needed`].
     pub(super) fn finish(&mut self) -> Result<(), Stop<S::Error>> {
         match self.at_rest.is_some().then(|| self.settle()) {
-            None | Some(Err(Stop::Cut(Some(Gap::Duration)))) => Ok(()),
+            None => Ok(()),
+            Some(Err(Stop::Cut(_))) if self.run.has_settled && self.run.now >= self.needed => {
+                Ok(())
+            }
             Some(ended) => ended,
         }
     }
@@ -291,7 +306,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     pub(super) fn perform(&mut self, mut cue: Cue) -> Result<bool, Stop<S::Error>> {
         (self.run.has_sent, self.run.has_ticked) = (false, false);
         if matches!(cue.act, Act::Partition(_) | Act::Heal | Act::Wait { .. }) {
-            return self.interlude(cue.act).map(|()| true);
+            return self.global_event(cue.act).map(|()| true);
         }
         let Some((what, flight)) = self.happening(&mut cue) else {
             return Ok(false);
@@ -313,10 +328,24 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         }
         self.run.faults.count(what);
         self.judge()?;
+        if self.is_limited && self.run.cues.len().is_multiple_of(CUES_PER_TEST) {
+            self.enforce_limits()?;
+        }
         self.drop_across(old).map(|()| true)
     }
 
-    fn interlude(&mut self, act: Act) -> Result<(), Stop<S::Error>> {
+    fn enforce_limits(&self) -> Result<(), Stop<S::Error>> {
+        let largest = (0..self.peers()).map(|peer| self.local(peer).size()).max();
+        if self.world.locals().saturating_mul(largest.unwrap_or(0)) > MAX_BYTES {
+            return Err(Stop::Cut(Some(Gap::Duration)));
+        }
+        match self.world.system.has_time_left().map_err(Stop::Failed)? {
+            true => Ok(()),
+            false => Err(Stop::Cut(Some(Gap::Interrupted))),
+        }
+    }
+
+    fn global_event(&mut self, act: Act) -> Result<(), Stop<S::Error>> {
         match &act {
             Act::Partition(partition) => {
                 self.run.faults.count_partition(partition.is_lasting);
@@ -330,7 +359,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             _ => self.run.partition = None,
         }
         if let Some(trace) = &mut self.trace {
-            trace.interlude(act.clone());
+            trace.global_event(act.clone());
         }
         self.run.cues.push(Cue::new(0, act, 0, 0));
         self.drop_across(0)
@@ -505,6 +534,7 @@ impl Run {
             has_sent: false,
             has_ticked: false,
             ticks: 0,
+            has_settled: false,
         }
     }
 }

@@ -28,12 +28,14 @@ const CONFIRMING: u32 = 3;
 /// The most timers a peer that a counterexample shows of a run without progress.
 const SHOWN: u32 = 20;
 /// The most messages in a row, and the most events. A run that needs more stays undecided.
-const MAX_MESSAGES: usize = 2000;
+pub(super) const MAX_MESSAGES: usize = 2000;
 const MAX_EVENTS: usize = 50_000;
 
 /// A violation of an at-rest invariant.
 pub(super) struct Stuck {
     pub(super) says: String,
+    /// The time at which it began.
+    pub(super) since: Duration,
     /// The number of cues before the run began to settle.
     pub(super) cues: usize,
     /// The number of events that show the violation, and the first that repeats for ever.
@@ -47,8 +49,9 @@ pub(super) struct Stuck {
 #[derive(Default)]
 struct Streak {
     is_violated: bool,
-    /// The events before it.
+    /// The events and the time before it.
     start: usize,
+    since: Duration,
     /// The events up to its first few timers that send something, which show what goes on.
     events: usize,
     /// The number of those timers, and whether the last timer is one of them.
@@ -98,6 +101,7 @@ impl<S: System> Runner<'_, '_, S> {
             };
             let is_confirmed = !streak.is_violated
                 && (self.at_rest.is_none() || streak.firings >= CONFIRMING * self.peers());
+            self.run.has_settled = is_confirmed;
             if is_confirmed {
                 let is_over =
                     self.until.is_zero() || self.run.now.saturating_add(left) > self.until;
@@ -126,6 +130,7 @@ impl<S: System> Runner<'_, '_, S> {
         Streak {
             is_violated,
             start: self.run.events,
+            since: self.run.now,
             patience: patience.max(self.options.patience),
             ..Streak::default()
         }
@@ -192,6 +197,7 @@ impl<S: System> Runner<'_, '_, S> {
         }
         Ok(Some(Stuck {
             says,
+            since: streak.since,
             cues,
             events,
             cycle,

@@ -28,6 +28,7 @@ pub(super) fn shrink<S: System>(
         stop,
         last_step: steps + MAX_STEPS,
         last_call: runner.world.calls() + MAX_CALLS,
+        tried: 0,
         runner,
     };
     while shrinker.remove() | shrinker.weaken() {}
@@ -50,6 +51,8 @@ struct Shrinker<'r, 's, 'l, S: System> {
     faults: Injected,
     last_step: u64,
     last_call: usize,
+    /// The cues of all attempts. Those that cannot happen take time too.
+    tried: u64,
     is_interrupted: bool,
 }
 
@@ -61,7 +64,7 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
         while length > 1 {
             length = if length > 8 { length / 2 } else { length - 1 };
             let mut start = first;
-            while start < self.cues.len() {
+            while start < self.cues.len() && !self.is_spent() {
                 let cues = self.cues.iter().enumerate();
                 let range = start..start + length;
                 let kept = cues.map(|(at, cue)| (!range.contains(&at)).then(|| cue.clone()));
@@ -78,6 +81,7 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
         let before = self.size();
         for at in (0..self.cues.len()).rev() {
             let act = match self.cues.get(at).map(|cue| &cue.act) {
+                _ if self.is_spent() => break,
                 Some(Act::Copy(origin) | Act::Lose(origin)) => Act::Deliver(*origin),
                 Some(Act::Partition(it)) if it.is_lasting => Act::Partition(Box::new(Partition {
                     is_lasting: false,
@@ -96,15 +100,17 @@ impl<S: System> Shrinker<'_, '_, '_, S> {
         size(self.faults, &self.cues)
     }
 
+    fn is_spent(&self) -> bool {
+        self.is_interrupted
+            || self.tried > MAX_STEPS
+            || self.runner.totals.steps > self.last_step
+            || self.runner.world.calls() > self.last_call
+    }
+
     /// Makes a run with `cues`, and keeps it if it is smaller and fails in the same way.
     fn attempt(&mut self, cues: &[Option<Cue>]) -> bool {
         let runner = &mut *self.runner;
-        if self.is_interrupted
-            || runner.totals.steps > self.last_step
-            || runner.world.calls() > self.last_call
-        {
-            return false;
-        }
+        self.tried += cues.len() as u64;
         let mut ended = runner.follow(cues.iter().map(Option::as_ref), &mut Vec::new());
         if !matches!(self.stop, Stop::Unsafe(_)) {
             ended = ended.and_then(|()| runner.settle());

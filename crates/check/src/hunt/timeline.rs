@@ -9,6 +9,7 @@ use core::time::Duration;
 use peerglass_core::Rng;
 
 use super::runner::{Runner, Stop};
+use super::settle::MAX_MESSAGES;
 use super::strategy::{Kind, any, draw_kinds};
 use crate::gap::Gap;
 use crate::partition::Partition;
@@ -40,14 +41,22 @@ impl Timelines {
         {
             return Ok(());
         }
+        runner.is_limited = true;
         let ended = runner.run_timeline(self.steps > 0 && options.max_faults > 0, &mut self.rng);
+        runner.is_limited = false;
         self.steps += runner.totals.steps - before;
         runner.totals.injected.add(runner.run.faults);
         let lasted = match ended {
             Ok(()) if !runner.world.has_missed_ask(&runner.run.row) => options.duration,
             _ => runner.run.now.min(options.duration),
         };
-        runner.totals.lasted = runner.totals.lasted.max(Some(lasted));
+        let runs = &mut runner.totals.long_runs;
+        runs.all += 1;
+        runs.whole += u64::from(lasted == options.duration);
+        runs.longest = runs.longest.max(lasted);
+        if let Err(Stop::Cut(gap)) = ended {
+            runs.cut = runs.cut.or(gap);
+        }
         ended.or_else(|stop| if stop.is_final() { Err(stop) } else { Ok(()) })
     }
 }
@@ -124,7 +133,16 @@ impl<S: System> Runner<'_, '_, S> {
         pending: &mut Vec<Surprise>,
         rng: &mut Rng,
     ) -> Result<(), Stop<S::Error>> {
+        let mut in_a_row = 0;
         while self.run.events < self.options.max_events {
+            in_a_row = if self.run.flights.is_empty() {
+                0
+            } else {
+                in_a_row + 1
+            };
+            if in_a_row > MAX_MESSAGES {
+                return Err(Stop::Cut(Some(Gap::Livelock)));
+            }
             let due = (self.next_timer()).filter(|it| self.run.now.saturating_add(it.0) <= at);
             let fire = |(_, peer, timer), is_early| (peer, Act::timely(timer, is_early));
             let arriving = (0..self.run.flights.len()).filter(|it| self.can_arrive(*it));

@@ -15,9 +15,9 @@ pub(super) fn of_trace<S: System>(system: &S, trace: &Trace<S>) -> Vec<Cue> {
         sent_to: Vec::new(),
         down: BTreeSet::new(),
     };
-    let mut interludes = trace.interludes.iter().peekable();
+    let mut global_events = trace.global_events.iter().peekable();
     for index in 0..=trace.path.len() {
-        while let Some((_, act)) = interludes.next_if(|(before, _)| *before == index) {
+        while let Some((_, act)) = global_events.next_if(|(before, _)| *before == index) {
             script.push(Cue::new(0, act.clone(), 0, 0));
         }
         if let Some((moment, detail)) = trace.path.get(index).zip(trace.details.get(index)) {

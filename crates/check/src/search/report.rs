@@ -3,8 +3,8 @@
 use core::fmt::{self, Debug};
 use core::time::Duration;
 
-use crate::gap::Gaps;
-use crate::path::{Detail, Interludes, Moment, Trace};
+use crate::gap::{Gap, Gaps};
+use crate::path::{Detail, GlobalEvents, Moment, Trace};
 use crate::script::Cue;
 use crate::system::{Surprise, System};
 use crate::world::Happening;
@@ -31,18 +31,36 @@ pub struct Exploration<S: System> {
     pub injected: Injected,
     /// The number of random runs.
     pub runs: u64,
-    /// How much of [`Hunt::duration`](crate::hunt::Hunt::duration) a run has covered, if time
+    /// The runs for [`Hunt::duration`](crate::hunt::Hunt::duration). There are none unless time
     /// matters to the system.
-    pub lasted: Option<Duration>,
+    #[doc(hidden)]
+    pub long_runs: LongRuns,
+    /// The time from which the counterexample of a random search violates an at-rest invariant.
+    #[doc(hidden)]
+    pub violated_from: Duration,
     /// What happens between the events of the counterexample.
     #[doc(hidden)]
-    pub interludes: Interludes,
+    pub global_events: GlobalEvents,
     /// The counterexample, for [`follow`](crate::hunt::follow).
     #[doc(hidden)]
     pub script: Vec<Cue>,
     /// The indices of the cues that `follow` could not perform.
     #[doc(hidden)]
     pub skipped: Vec<usize>,
+}
+
+/// The runs that were meant to last for a whole duration.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct LongRuns {
+    /// Their number.
+    pub all: u64,
+    /// The number of those that did.
+    pub whole: u64,
+    /// The most time that one has covered.
+    pub longest: Duration,
+    /// Why the first was cut that did not.
+    pub cut: Option<Gap>,
 }
 
 /// A number of faults of each kind.
@@ -113,7 +131,7 @@ pub struct Aborted<S: System> {
     pub details: Vec<Detail>,
     /// What happens between those events.
     #[doc(hidden)]
-    pub interludes: Interludes,
+    pub global_events: GlobalEvents,
 }
 
 impl<S: System> Aborted<S> {
@@ -122,7 +140,7 @@ impl<S: System> Aborted<S> {
         Self {
             failed: Failed { why, path },
             details: trace.details,
-            interludes: trace.interludes,
+            global_events: trace.global_events,
         }
     }
 }

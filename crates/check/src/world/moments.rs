@@ -21,7 +21,7 @@ impl<S: System> World<'_, S> {
                 trace.path.push(moment);
                 trace.details.push(self.detail(what, outcome));
             }
-            None => trace.interlude(match self.partition(next.partition) {
+            None => trace.global_event(match self.partition(next.partition) {
                 Some(partition) => Act::Partition(partition.clone().into()),
                 None => Act::Heal,
             }),

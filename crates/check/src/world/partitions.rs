@@ -21,7 +21,7 @@ impl<S: System> World<'_, S> {
     }
 
     /// Returns the packets that the partition of `row` has yet to drop.
-    pub(super) fn doomed<'r>(&'r self, row: &'r Row) -> impl Iterator<Item = u32> + 'r {
+    pub(super) fn crossing<'r>(&'r self, row: &'r Row) -> impl Iterator<Item = u32> + 'r {
         let crossing = move |partition| {
             let packets = row.packets.iter().copied();
             packets.filter(move |packet| self.crosses(partition, *packet))
@@ -37,7 +37,7 @@ impl<S: System> World<'_, S> {
 
     /// Returns the partitions that can replace that of `row`.
     pub(crate) fn splits(&self, row: &Row) -> impl Iterator<Item = Happening> {
-        let (present, can_split) = (row.partition, self.doomed(row).next().is_none());
+        let (present, can_split) = (row.partition, self.crossing(row).next().is_none());
         let all = (1..).zip(&self.partitions).take_while(move |_| can_split);
         all.filter(move |(number, _)| *number != present)
             .map(|(number, partition)| Happening::Split {

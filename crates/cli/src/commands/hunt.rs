@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fmt;
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use peerglass_runs::Broken;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::args::{DEFAULT_SEEDS, HuntArgs};
+use crate::args::{DEFAULT_SHRINK, HuntArgs};
 use crate::commands::python;
 use crate::commands::sim::{in_words, load, resize};
 use crate::failure::{Code, Failure, While};
@@ -30,6 +31,7 @@ use crate::hint::Hint;
 use crate::output::{Bar, Output, Units, count, name};
 use crate::signals::when_interrupted;
 
+const DEFAULT_SEEDS: Range<u64> = 0..100;
 /// What a hunt of a scenario file assumes.
 const CLOCKS: &str = "clocks run at the same rate, except under a fault";
 
@@ -102,14 +104,14 @@ pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> 
 }
 
 fn in_python(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
-    let seeds = &args.seeds.0;
+    let seeds = seeds(args);
     let options = json!({
         "method": "hunt",
         "json": output.json,
         "peers": args.peers,
         "arguments": {
             "seed": seeds.start,
-            "runs": has_own_seeds(args).then(|| seeds.end - seeds.start),
+            "runs": args.seeds.as_ref().map(|_| seeds.end - seeds.start),
             "seconds": args.seconds,
             "max_faults": args.faults,
             "kinds": args.kinds.as_deref().map(names),
@@ -119,6 +121,7 @@ fn in_python(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
         ("--byzantine", args.byzantine),
         ("--check", args.check != Laws::all()),
         ("--keep-going", args.keep_going),
+        ("--shrink", args.shrink != DEFAULT_SHRINK),
         ("--threads", args.threads.is_some_and(|it| it > 1)),
     ];
     python::search(&args.scenario, args.out.as_deref(), &options, &unsupported)
@@ -128,8 +131,8 @@ pub(crate) fn names(kinds: &[FaultKind]) -> Vec<&'static str> {
     kinds.iter().map(|kind| kind.name()).collect()
 }
 
-fn has_own_seeds(args: &HuntArgs) -> bool {
-    DEFAULT_SEEDS.parse().as_ref() != Ok(&args.seeds)
+fn seeds(args: &HuntArgs) -> Range<u64> {
+    args.seeds.as_ref().map_or(DEFAULT_SEEDS, |it| it.0.clone())
 }
 
 /// Runs the seeds.
@@ -140,10 +143,10 @@ fn search(
     over: &AtomicBool,
     output: Output,
 ) -> Result<Outcome, Failure> {
-    let mut seeds = args.seeds.0.clone();
+    let mut seeds = seeds(args);
     let mut total = seeds.end - seeds.start;
     let mut extent = format!("with {}", count(total, "seed"));
-    if let Some(seconds) = args.seconds.filter(|_| !has_own_seeds(args)) {
+    if let Some(seconds) = args.seconds.filter(|_| args.seeds.is_none()) {
         (seeds.end, total, extent) = (u64::MAX, 0, format!("for {seconds} s"));
     }
     output.say(format_args!(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use peerglass_check::native::{Life, dice};
-use peerglass_check::path::{Detail, Interludes, What};
+use peerglass_check::path::{Detail, GlobalEvents, What};
 use peerglass_check::script::Act;
 use peerglass_check::{Event, Moment, Surprise};
 use peerglass_core::{Describe, Fields, Peer, Protocol};
@@ -29,7 +29,7 @@ pub(super) fn written_down<S>(
     scenario: &Scenario,
     system: &Small<S>,
     path: &[Moment<Small<S>>],
-    (details, interludes): (&[Detail], &Interludes),
+    (details, global_events): (&[Detail], &GlobalEvents),
 ) -> Result<Vec<Turn>, PlanError>
 where
     S: Subject,
@@ -43,10 +43,10 @@ where
 {
     let seed = scenario.seed;
     let mut stage = Stage::new(Arc::clone(study), scenario.clone(), seed, Box::new(Off))?;
-    let (mut order, mut interludes) = (Vec::new(), interludes.iter().peekable());
+    let (mut order, mut global_events) = (Vec::new(), global_events.iter().peekable());
     let mut links = String::new();
     for (moment, detail) in path.iter().zip(details) {
-        while let Some((_, act)) = interludes.next_if(|(before, _)| *before == order.len()) {
+        while let Some((_, act)) = global_events.next_if(|(before, _)| *before == order.len()) {
             if let Act::Partition(partition) = act {
                 links = partition.to_string();
             }

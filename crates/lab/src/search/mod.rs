@@ -262,7 +262,7 @@ where
                 scenario,
                 &system,
                 &run.path,
-                (&explored.details, &explored.interludes),
+                (&explored.details, &explored.global_events),
             )?,
         }),
         None => None,

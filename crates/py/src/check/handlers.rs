@@ -537,6 +537,10 @@ impl System for Students {
         self.reset.as_ref().map_or(Ok(false), reset)
     }
 
+    fn has_time_left(&self) -> PyResult<bool> {
+        Python::attach(|py| self.has_time_left.call0(py)?.is_truthy(py))
+    }
+
     fn message_text(&self, message: &Sent) -> String {
         text_of(&message.data)
     }

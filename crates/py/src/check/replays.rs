@@ -1,7 +1,7 @@
 //! Peers whose state cannot be copied, such as a library's object with a lock or a callback.
 //!
 //! The state of such a peer is the number of a node in a tree of handler calls. Each peer has one
-//! living object, which stands at some node. To reach another, it makes the calls that lead there,
+//! object, which stands at some node. To reach another, it makes the calls that lead there,
 //! if need be as a new object from the root. Every repeated call must do what it did before.
 //!
 //! A peer's random numbers follow from the salt of its start, and from how many of its calls have
@@ -25,7 +25,7 @@ use crate::context::Dice;
 use crate::data::Data;
 use crate::error::PeerglassError;
 
-/// Opens the stand-in of a timer's value, which stays with the living object.
+/// Opens the stand-in of a timer's value, which stays with the peer's object.
 const KEPT_TIMER: &str = "\0timer";
 
 const DIVERGED: &str = "does something else when it gets the same events again. Its state cannot \
@@ -35,7 +35,7 @@ const DIVERGED: &str = "does something else when it gets the same events again. 
 #[derive(Default)]
 pub(super) struct Replays {
     nodes: RefCell<Vec<Rc<Node>>>,
-    living: RefCell<BTreeMap<usize, Living>>,
+    instances: RefCell<BTreeMap<usize, Instance>>,
 }
 
 /// A handler call that has been made.
@@ -58,7 +58,7 @@ enum Stored {
     Unreachable(usize),
 }
 
-struct Living {
+struct Instance {
     node: usize,
     object: Py<PyAny>,
     /// The values of its timers that are no plain constants.
@@ -75,27 +75,27 @@ struct Done {
 impl Replays {
     pub(super) fn clear(&self) {
         self.nodes.take();
-        self.living.take();
+        self.instances.take();
     }
 
     /// Makes a call for the first time.
     pub(super) fn call(&self, system: &Students, call: &Call<'_>) -> PyResult<Outcome<Students>> {
         Python::attach(|py| {
             let parent = call.state.and_then(node_of);
-            let (mut living, seed) = match parent {
+            let (mut instance, seed) = match parent {
                 Some(parent) => {
-                    let living = self.take(py, system, call.peer, parent, None)?;
-                    (living, self.node(parent).seeds[1])
+                    let instance = self.take(py, system, call.peer, parent, None)?;
+                    (instance, self.node(parent).seeds[1])
                 }
                 None => {
                     call.note(Gap::Random);
                     let seed = Rng::new(u64::from(call.salt) << 32 | call.peer as u64).bits();
-                    (Living::new(py, system, call.peer, seed)?, seed)
+                    (Instance::new(py, system, call.peer, seed)?, seed)
                 }
             };
-            let mut done = living.handle(py, system, call, seed)?;
+            let mut done = instance.handle(py, system, call, seed)?;
             let mut nodes = self.nodes.borrow_mut();
-            living.node = nodes.len();
+            instance.node = nodes.len();
             nodes.push(Rc::new(Node {
                 parent,
                 now: call.now,
@@ -103,8 +103,8 @@ impl Replays {
                 seeds: [seed, done.next_seed],
                 digest: digest(&done.outcome),
             }));
-            done.outcome.state = Data::Int(living.node as i64);
-            self.living.borrow_mut().insert(call.peer, living);
+            done.outcome.state = Data::Int(instance.node as i64);
+            self.instances.borrow_mut().insert(call.peer, instance);
             Ok(done.outcome)
         })
     }
@@ -118,9 +118,9 @@ impl Replays {
         (peer, node): (usize, usize),
         steps: Option<&mut Vec<Step>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let living = self.take(py, system, peer, node, steps)?;
-        let object = living.object.bind(py).clone();
-        self.living.borrow_mut().insert(peer, living);
+        let instance = self.take(py, system, peer, node, steps)?;
+        let object = instance.object.bind(py).clone();
+        self.instances.borrow_mut().insert(peer, instance);
         Ok(object)
     }
 
@@ -132,23 +132,23 @@ impl Replays {
         peer: usize,
         node: usize,
         mut steps: Option<&mut Vec<Step>>,
-    ) -> PyResult<Living> {
-        let old = self.living.borrow_mut().remove(&peer);
+    ) -> PyResult<Instance> {
+        let old = self.instances.borrow_mut().remove(&peer);
         let (mut missing, mut next) = (Vec::new(), Some(node));
         while let Some(at) = next.filter(|at| old.as_ref().is_none_or(|it| it.node != *at)) {
             missing.push(self.node(at));
             next = missing.last().and_then(|it| it.parent);
         }
-        let mut living = match old.filter(|_| next.is_some()) {
-            Some(living) => living,
-            None => Living::new(py, system, peer, missing.last().map_or(0, |it| it.seeds[0]))?,
+        let mut instance = match old.filter(|_| next.is_some()) {
+            Some(instance) => instance,
+            None => Instance::new(py, system, peer, missing.last().map_or(0, |it| it.seeds[0]))?,
         };
         for node in missing.iter().rev() {
             let (state, input) = node.input.as_input();
             let mut gaps = Gaps::new();
             let mut call = Call::new(peer, state, node.now, input, &mut gaps);
             call.steps = steps.as_ref().map(|_| RefCell::default());
-            match living.handle(py, system, &call, node.seeds[0]) {
+            match instance.handle(py, system, &call, node.seeds[0]) {
                 Ok(done) if digest(&done.outcome) == node.digest => {
                     if let Some(steps) = &mut steps {
                         **steps = done.steps;
@@ -162,8 +162,8 @@ impl Replays {
                 }
             }
         }
-        living.node = node;
-        Ok(living)
+        instance.node = node;
+        Ok(instance)
     }
 
     fn node(&self, number: usize) -> Rc<Node> {
@@ -171,7 +171,7 @@ impl Replays {
     }
 }
 
-impl Living {
+impl Instance {
     /// Calls the constructor, which may draw random numbers too.
     fn new(py: Python<'_>, system: &Students, peer: usize, seed: u64) -> PyResult<Self> {
         let make = || system.class.object(py, peer as u32, None);
@@ -198,7 +198,7 @@ impl Living {
         let run = || system.run_handler(object, call, timer, Dice::Thrown(Rng::new(seed)));
         let ((deeds, dice), has_drawn) = system.global_rngs.seeded(py, seed, run)?;
         let next_seed = Rng::new(seed).bits();
-        let has_thrown = match dice {
+        let has_used_cx = match dice {
             Dice::Thrown(mut rng) => rng.bits() != next_seed,
             Dice::Tried { .. } => false,
         };
@@ -207,7 +207,7 @@ impl Living {
         Ok(Done {
             outcome,
             steps,
-            next_seed: if has_drawn || has_thrown {
+            next_seed: if has_drawn || has_used_cx {
                 next_seed
             } else {
                 seed

@@ -33,6 +33,8 @@ pub(crate) struct Request {
     /// The texts of their messages and timers, and of all that was sent. Without them, the events
     /// are only repeated as they are.
     texts: Option<(Vec<Option<String>>, Vec<String>)>,
+    /// The nanoseconds after which they violated an at-rest invariant.
+    violated_from: u64,
     /// The scenario's duration in nanoseconds, and the most events of a run that lasts so long.
     duration: (u64, usize),
     /// The nanoseconds and the peer of each ask.
@@ -43,6 +45,7 @@ pub(crate) struct Request {
     pub(super) reset: Option<Py<PyAny>>,
     /// Gets the number of states or runs so far, and returns whether to go on.
     go_on: Py<PyAny>,
+    pub(super) has_time_left: Py<PyAny>,
 }
 
 pub(super) enum Method {
@@ -71,8 +74,8 @@ impl Request {
     }
 
     /// Returns a fault that the search injects into packets, and not into streams.
-    pub(super) fn fault_of_packets(&self) -> Option<&'static str> {
-        let injects = |kind: Surprise| self.max_faults > 0 && self.has(kind.name());
+    pub(super) fn fault_of_packets(&self, kinds: &[Surprise]) -> Option<&'static str> {
+        let injects = |kind: Surprise| self.max_faults > 0 && kinds.contains(&kind);
         if injects(Surprise::Lost) {
             Some("loss")
         } else if injects(Surprise::Copied) {
@@ -80,10 +83,6 @@ impl Request {
         } else {
             (!self.fifo).then_some("reordering")
         }
-    }
-
-    fn has(&self, kind: &str) -> bool {
-        self.kinds.iter().any(|it| it == kind)
     }
 
     pub(super) fn kinds(&self) -> PyResult<Vec<FaultKind>> {
@@ -118,6 +117,7 @@ impl Request {
                 let mut recorded = Recorded::default();
                 recorded.cues = parse(script)?;
                 (recorded.inputs, recorded.sent) = texts.clone();
+                recorded.violated_from = Duration::from_nanos(self.violated_from);
                 Method::Recheck(hunt, recorded)
             }
             (None, _, Some(seed)) => {
