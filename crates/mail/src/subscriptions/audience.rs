@@ -6,7 +6,7 @@ use std::sync::Arc;
 use peerglass_core::Cx;
 
 use super::index::{Access, Index};
-use super::publishing::{Audience, Target};
+use super::publishing::{Audience, Omitted, Target};
 use super::wire::{Interest, Member};
 use super::{Host, Layer, Publish};
 use crate::keys::Public;
@@ -19,14 +19,6 @@ struct Matches {
     alone: Vec<usize>,
     groups: BTreeMap<Arc<str>, Vec<usize>>,
     omitted: Omitted,
-}
-
-/// The subscriptions that match a publication and may not get it.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Omitted {
-    pub(super) has_visitor: bool,
-    /// The subscriptions of former members, and the groups that have no other member.
-    pub(super) former: usize,
 }
 
 impl<P: Host> Layer<'_, P> {

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::Cx;
 
 use super::account::Miss;
-use super::audience::Omitted;
 use super::batch::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
@@ -42,6 +41,14 @@ impl Turns {
     pub(super) fn retain(&mut self, members: &BTreeSet<Member>) {
         self.members.retain(|member, _| members.contains(member));
     }
+}
+
+/// The subscriptions that match a publication and may not get it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Omitted {
+    pub(super) has_visitor: bool,
+    /// The subscriptions of former members, and the groups that have no other member.
+    pub(super) former: usize,
 }
 
 /// A subscription that matches a publication.
