@@ -476,10 +476,12 @@ impl Mail {
             let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDONED;
             let is_recent =
                 |queue: &BatchQueue| queue.head.is_some() || now < queue.left + ABANDONED;
+            // A silent contact's unanswered rounds would count as losses when it returns.
+            let is_heard = !person.is_silent();
             person.pipes.retain(|path, pipe| {
                 is_used(pipe)
                     || self.pacer.backlog(*path) > 0
-                    || person.flights.values().any(|it| it.path == Some(*path))
+                    || is_heard && person.flights.values().any(|it| it.path == Some(*path))
                     || (person.queues.iter()).any(|it| it.path == Some(*path) && is_recent(it))
             });
             for queue in &mut person.queues {
