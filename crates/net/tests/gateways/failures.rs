@@ -7,6 +7,7 @@ use peerglass_core::Rng;
 use peerglass_net::credits::{Allowance, FORWARDED};
 use peerglass_net::gateways::MAX_HOPS;
 use peerglass_net::{Message, State};
+use test_support::sized;
 
 use super::site::{LAN, RADIO, Site, WEB, secs};
 
@@ -65,7 +66,11 @@ fn a_gateway_that_advertises_routes_and_drops_all_frames_is_left_after_three_fai
 
 #[test]
 fn on_slow_links_traffic_leaves_a_killed_gateway_within_30_seconds() {
-    let mut site = Site::new(6);
+    sized(5..8, 0..20).for_each(leave_killed_gateway_on_slow_links);
+}
+
+fn leave_killed_gateway_on_slow_links(seed: u64) {
+    let mut site = Site::new(seed);
     // Alice is told of one route only, so she depends on `fork` to notice.
     let links = [
         ("first", "fork"),
@@ -84,10 +89,11 @@ fn on_slow_links_traffic_leaves_a_killed_gateway_within_30_seconds() {
         site.attach(name, gateway);
     }
     site.acquaint("alice", "bob");
-    site.wait(200);
+    // The first routes use up the allowance for route changes, which would delay a withdrawal.
+    site.wait(600);
     assert!(site.delivers(("alice", "bob"), "first", secs(10)));
     let alice = site.net("alice");
-    let routes = site.run(1, alice.routes()).unwrap();
+    let routes = site.run(1, alice.routes()).expect("it answers");
     let routes: Vec<_> = routes
         .iter()
         .filter(|it| it.to == site.key("bob"))
@@ -96,7 +102,7 @@ fn on_slow_links_traffic_leaves_a_killed_gateway_within_30_seconds() {
     let victim = gateways
         .into_iter()
         .find(|it| site.key(it) == routes[0].via[2]);
-    let victim = victim.unwrap();
+    let victim = victim.expect("the route passes a gateway");
     // The worst moment is just after a keepalive has been answered.
     site.wait(10);
     let wire = site.world.capture();
