@@ -10,20 +10,25 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
+import traceback
+from abc import ABCMeta
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from types import FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
 from peerglass import _probes
+from peerglass._native import PeerglassError
 from peerglass.protocol import World
 
 _MAX_PLACES = 10_000
 _KEPT_WORLDS = 100
 _COMPARED_WORLDS = 16
 """The variables are compared after each of the first worlds, because they may change back."""
+_PLAIN_METACLASSES = (type, ABCMeta)
+"""The grader's stand-ins have another, and fetch their attributes from another process."""
 
 Place = tuple[Callable[[], list[Any]], Callable[[list[Any]], object]]
 """Reads the contents of a variable or a container, and puts them back."""
@@ -43,6 +48,11 @@ class Variables:
             not _is_same(read(), old) for read, _, old in self._places
         )
         return self._has_changed
+
+    def is_source_of(self, error: BaseException) -> bool:
+        """Returns whether `error` was raised within the invariant."""
+        own = [it.__code__ for it in _functions(self.invariant)[:1]]
+        return any(frame.f_code in own for frame, _ in traceback.walk_tb(error.__traceback__))
 
     def restore(self) -> None:
         for read, write, old in self._places:
@@ -90,8 +100,8 @@ def _is_violated(invariant: Any, world: World) -> bool:
     try:
         verdict = invariant(world)
     except Exception as why:
-        # The search has skipped one that raises anything else, as for reading `world.now`.
-        return isinstance(why, AssertionError)
+        # The search has skipped one that reads what its worlds lack, such as `world.now`.
+        return not isinstance(why, PeerglassError)
     holds = verdict[0] if isinstance(verdict, tuple) and len(verdict) == 2 else verdict
     # By name, because NumPy has its own.
     return type(holds).__name__ in ("bool", "bool_") and not holds
@@ -104,7 +114,7 @@ def name_of(invariant: Any) -> str:
 
 def _is_same(new: list[Any], old: list[Any]) -> bool:
     return len(new) == len(old) and all(
-        a is b or (type(a) in (int, float, str) and type(a) is type(b) and a == b)
+        a is b or (type(a) in (int, float, str, bytes) and type(a) is type(b) and a == b)
         for a, b in zip(new, old, strict=True)
     )
 
@@ -123,11 +133,11 @@ def _places(invariant: Any) -> Iterator[Place]:
     for value in values:
         if id(value) not in seen and len(seen) < _MAX_PLACES:
             seen.add(id(value))
-            if place := _contents(value):
+            contents = _contents(value)
+            for place in [contents] if contents else _slots(value):
                 yield place
                 values += place[0]()
-            else:
-                values += _parts(value)
+            values += [] if contents else _parts(value)
 
 
 def _item(table: dict[str, Any], name: str) -> Place:
@@ -146,6 +156,20 @@ def _cell(cell: Any) -> Place:
     return read, lambda old: old and setattr(cell, "cell_contents", old[0])
 
 
+def _slots(value: Any) -> list[Place]:
+    """Returns the attributes that a user's object keeps in `__slots__`."""
+
+    def place(name: str) -> Place:
+        return (
+            lambda: [getattr(value, name)] if hasattr(value, name) else [],
+            lambda old: setattr(value, name, old[0]) if old else delattr(value, name),
+        )
+
+    owners = [it for it in type(value).__mro__ if "__slots__" in vars(it) and _is_users(it)]
+    members = (pair for owner in owners for pair in vars(owner).items())
+    return [place(name) for name, it in members if isinstance(it, MemberDescriptorType)]
+
+
 def _contents(value: Any) -> Place | None:
     """Returns the place that a container or a user's class is."""
 
@@ -162,7 +186,14 @@ def _contents(value: Any) -> Place | None:
         )
     if isinstance(value, list | deque | set):
         return lambda: [*value], refill
-    if type(value) is type and _is_users(value):
+    if isinstance(value, bytearray):
+        return lambda: [bytes(value)], lambda old: value.__setitem__(slice(None), old[0])
+    numpy = sys.modules.get("numpy")
+    if numpy and type(value) is numpy.ndarray and not value.dtype.hasobject:
+        return lambda: [value.tobytes()], lambda old: numpy.copyto(
+            value, numpy.frombuffer(old[0], value.dtype).reshape(value.shape)
+        )
+    if type(value) in _PLAIN_METACLASSES and _is_users(value):
         return (
             lambda: [it for pair in vars(value).items() if pair[0][:2] != "__" for it in pair],
             lambda old: [setattr(value, name, it) for name, it in pairs(old)],
@@ -179,8 +210,7 @@ def _parts(value: Any) -> list[Any]:
     if isinstance(value, MethodType):
         return [value.__self__]
     owner = value if isinstance(value, FunctionType) else type(value)
-    # The grader's stand-ins have a metaclass, and fetch their attributes from another process.
-    is_plain = type(type(value)) is type and not isinstance(value, type | ModuleType)
+    is_plain = type(type(value)) in _PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
     if isinstance(value, SimpleNamespace) or (is_plain and _is_users(owner)):
         return [getattr(value, "__dict__", None)]
     return []

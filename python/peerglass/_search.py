@@ -246,7 +246,8 @@ def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str
         while True:
             answer = _attempt(scenario, request, observed)
             changed = [it for it in watched if it not in memories and it.have_changed()]
-            if answer.get("interrupt") or not isinstance(answer.get("raised"), Exception | None):
+            raised = answer.get("raised")
+            if answer.get("interrupt") or not isinstance(raised, Exception | None):
                 return answer
             accusers = [it for it in changed if _accuses(it, scenario, request, protocol, answer)]
             # Without copies, the peers of the observed worlds have changed since.
@@ -273,7 +274,10 @@ def _accuses(
     protocol: Setup,
     answer: Mapping[str, Any],
 ) -> bool:
-    """Returns whether an invariant fails in `answer` only because it has seen other runs."""
+    """Returns whether an invariant's failure in `answer` may depend on other runs it has seen."""
+    if raised := answer.get("raised"):
+        # There is no script to repeat. A random search that starts over raises a real error again.
+        return request.method != "check" and variables.is_source_of(raised)
     is_named = f"`{name_of(variables.invariant)}`" in answer.get("says", "").partition(":")[0]
     # A livelock of the model checker need not recur.
     if not is_named or (request.method == "check" and answer["cycle"] is not None):
@@ -285,9 +289,15 @@ def _accuses(
             request.reset()
 
     duration = max(request.duration[0], answer["violated_from"]), request.duration[1]
-    again = replace(request, script=answer["script"], texts=None, duration=duration, reset=reset)
+    again = replace(request, script=answer["script"], texts=None, duration=duration)
+    again.replays = answer["replays"]
     with variables.preserved():
-        return "says" not in _attempt(scenario, replace(again, replays=answer["replays"]), protocol)
+        fresh = _attempt(scenario, replace(again, reset=reset), protocol)
+        if "says" not in fresh or not again.replays:
+            return "says" not in fresh
+        # The violation is real, but what it leaves behind would mislead the next search.
+        used = _attempt(scenario, again, protocol)
+        return "says" not in used or len(used["path"]) != len(fresh["path"])
 
 
 def _with_memory_gaps(
@@ -298,6 +308,8 @@ def _with_memory_gaps(
         "visits each only once: use `hunt`, or emit events and state it with `peer.events`"
         for it in memories
     ]
+    if raised := answer.get("raised"):
+        raised.add_note("\n".join(gaps))
     dropped = ("says", "path", "reached", "cycle") if is_unfounded else ()
     return _with_gaps({key: it for key, it in answer.items() if key not in dropped}, gaps)
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import abc
 import functools
 import importlib
 import json
+import threading
 from collections import defaultdict
+from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import numpy as np
 import peerglass as pg
 import pytest
 from programs import python
@@ -310,6 +314,24 @@ def in_method(world: pg.World, monitor: Updated = Updated()) -> None:  # noqa: B
     monitor.update(world)
 
 
+class Abstract(Updated, abc.ABC):
+    pass
+
+
+@dataclass(slots=True)
+class Slotted:
+    highest: int = 0
+    in_slot = Monitor.in_object
+
+
+def in_array(last: Any) -> Any:
+    def never_falls(world: pg.World) -> None:
+        assert world.peers[0].state.term >= last[0]
+        last[0] = world.peers[0].state.term
+
+    return never_falls
+
+
 def in_class(world: pg.World) -> None:
     assert world.peers[0].state.term >= Monitor.highest
     Monitor.highest = world.peers[0].state.term
@@ -323,6 +345,10 @@ def in_class(world: pg.World) -> None:
         in_closure(),
         Monitor().in_object,
         in_method,
+        Abstract().in_object,
+        Slotted().in_slot,
+        in_array(np.zeros(2)),
+        in_array(bytearray(2)),
         in_class,
         functools.update_wrapper(functools.partial(remember, {}), remember),
     ],
@@ -336,6 +362,42 @@ def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any) -> None:
     assert "term 2 -> 1" in str(found) and wrong.recheck(found).broken and not right.recheck(found)
     checked = right.check(0)
     assert checked.broken is None and "remembers" in checked.gaps[0]
+
+
+class Locked(Terms):
+    def start(self, cx: pg.Context) -> None:
+        self.term, self.lock = 0, threading.Lock()
+
+
+def terms(protocol: type[Terms], invariant: Any) -> tuple[pg.Scenario, pg.Scenario]:
+    """Returns a correct scenario and a faulty one."""
+    asks = [pg.ask(peer, None) for peer in (0, 0, 1)]
+    right = pg.Scenario(protocol, peers=2, asks=asks, invariants=[invariant])
+    return right, right.but(parameters={"falls": True})
+
+
+@pytest.mark.parametrize("protocol", [Terms, Locked])
+def test_a_real_violation_leaves_no_memory_for_the_next_search(protocol: type[Terms]) -> None:
+    right, wrong = terms(protocol, in_closure())
+    found = wrong.hunt(runs=100, max_faults=0)
+    assert wrong.recheck(found).broken and not right.recheck(found)
+
+
+@pytest.mark.parametrize("protocol", [Terms, Locked])
+def test_an_invariant_with_a_memory_may_raise_any_error(protocol: type[Terms]) -> None:
+    seen = [0]
+
+    def never_falls(world: pg.World) -> None:
+        if world.peers[0].state.term < seen[-1]:
+            raise ValueError("the term fell")
+        seen.append(world.peers[0].state.term)
+
+    right, wrong = terms(protocol, never_falls)
+    assert not right.hunt(runs=100, max_faults=0)
+    with pytest.raises(ValueError, match="term 2 -> 1"):
+        wrong.hunt(runs=100, max_faults=0)
+    with pytest.raises(ValueError, match="remembers earlier states"):
+        right.but(protocol=Terms).check(0)
 
 
 def test_a_memory_that_returns_to_its_first_value_is_seen() -> None:
