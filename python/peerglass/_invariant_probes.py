@@ -109,7 +109,18 @@ def _is_violated(invariant: Any, world: World) -> bool:
 
 def name_of(invariant: Any) -> str:
     """Returns the name by which reports call an invariant."""
+    if isinstance(invariant, functools.partial) and not hasattr(invariant, "__name__"):
+        return name_of(invariant.func)
     return str(getattr(invariant, "__name__", None) or type(invariant).__name__)
+
+
+def named(invariant: Any) -> Any:
+    """Returns `invariant` with the `__name__` that the engine reads."""
+    if hasattr(invariant, "__name__") or not callable(invariant):
+        return invariant
+    wrapper: Any = functools.partial(invariant)
+    wrapper.__name__ = name_of(invariant)
+    return wrapper
 
 
 def _is_same(new: list[Any], old: list[Any]) -> bool:

@@ -27,6 +27,7 @@ from peerglass import (
     slips,
 )
 from peerglass._global_rngs import GlobalRngs
+from peerglass._invariant_probes import named
 from peerglass._iterables import in_order, listed_within
 from peerglass._native import Peer, PeerglassError
 from peerglass._on_demand import OnDemandRun
@@ -119,8 +120,8 @@ class Scenario:
         if faults := _several(faults, dict):
             self._keys["fault"] = self._faults_with(faults)
         self._asks = _several(asks, Ask)
-        self._laws = _several(invariants, Callable) + _several(laws, Callable)
-        self._at_rest = _several(at_rest, Callable)
+        self._laws = _invariants(invariants) + _invariants(laws)
+        self._at_rest = _invariants(at_rest)
         self._text: str | None = None
         self._file = Path("scenario.toml")
         self._is_from_file = False
@@ -246,9 +247,11 @@ class Scenario:
         new._has_own_peers |= "peers" in changes
         for key, value in changes.items():
             if key in ("invariants", "laws"):
-                new._laws = _several(value, Callable)
+                new._laws = _invariants(value)
             elif key in ("asks", "at_rest") and new._protocol is not None:
-                setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
+                setattr(
+                    new, f"_{key}", _several(value, Ask) if key == "asks" else _invariants(value)
+                )
             elif key == "protocol" and isinstance(value, type):
                 slips.refuse(value)
                 new._protocol = value
@@ -653,6 +656,10 @@ def _captured(key: str, value: Any) -> Any:
         return _graph.captured(value)
     # Parameters reach the protocol as they are.
     return value if key.partition(".")[0] == "parameters" else listed_within(value)
+
+
+def _invariants(given: Any) -> tuple[Any, ...]:
+    return tuple(map(named, _several(given, Callable)))
 
 
 def _several(given: Any, one: Any) -> tuple[Any, ...]:

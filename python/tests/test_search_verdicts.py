@@ -233,6 +233,19 @@ def test_a_report_names_its_invariants_and_clocks() -> None:
     assert "idle timers fire: 3 at p1" in str(accused) and "p1.silent 0 -> 3" in str(accused)
 
 
+def test_a_partial_or_a_callable_object_is_an_invariant() -> None:
+    class Never:
+        def __call__(self, world: pg.World) -> bool:
+            return False
+
+    for invariant in (Never(), functools.partial(Never())):
+        lab = pg.Scenario(pg.Protocol, peers=1, invariants=invariant)
+        assert "`Never` is violated" in str(lab.hunt(runs=1).broken)
+        assert lab.but(invariants=[], at_rest=invariant).check(0).broken
+        with pytest.raises(pg.InvariantViolated, match="Never"):
+            lab.simulate()
+
+
 def test_a_lack_of_progress_shows_its_loop() -> None:
     class Counting(Heartbeat):
         modulus = 10**9
@@ -351,6 +364,7 @@ def in_class(world: pg.World) -> None:
         in_array(bytearray(2)),
         in_class,
         functools.update_wrapper(functools.partial(remember, {}), remember),
+        functools.partial(remember, {}),
     ],
 )
 def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any) -> None:
