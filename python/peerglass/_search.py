@@ -88,7 +88,7 @@ class Request:
 
 def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
     """Returns the kinds of faults, in the order of `known`."""
-    for unknown in sorted(set(chosen) - set(known)):
+    for unknown in sorted(str(it) for it in chosen if it not in known):
         near = difflib.get_close_matches(unknown, known, 1)
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(known)}"
         if unknown in SIMULATED_FAULTS:

@@ -57,7 +57,7 @@ def _report_error(why: Exception, is_loaded: bool, options: dict[str, Any]) -> i
     if is_ours:
         print(f"error: {why}", *notes, sep="\n", file=sys.stderr)
     else:
-        traceback.print_exception(why)
+        traceback.print_exception(why.with_traceback(None) if isinstance(why, SyntaxError) else why)
     events = [line for note in notes if note.startswith("after\n") for line in note.split("\n")[1:]]
     is_of_handler = any(note.startswith("raised in") for note in notes)
     # A handler or an invariant that raises is a finding, as a panic is.
@@ -76,6 +76,12 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
         raise PeerglassError(f"{file} defines no `{name}`: name a Scenario or a Protocol class")
     value = members[name or _only_name(file, members)]
     if _is_protocol(value):
+        if not name:
+            print(
+                f"warning: {file} defines no Scenario, so {value.__name__} gets no asks and no "
+                "invariants: add `scenario = pg.Scenario(…)` outside any function or `if`",
+                file=sys.stderr,
+            )
         return Scenario(value, peers=peers or _DEFAULT_PEERS)
     value = value() if callable(value) else value
     if not isinstance(value, Scenario):

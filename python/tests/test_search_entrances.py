@@ -140,6 +140,8 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         raft.recheck(raft.check(0, reach="leader"))
     with pytest.raises(pg.PeerglassError, match="built-in protocol injects"):
         raft.check(kinds=["freeze"])
+    with pytest.raises(pg.PeerglassError, match="choose from lost"):
+        raft.check(kinds=[pg.loss(0.1)])  # pyright: ignore[reportArgumentType]
     with pytest.raises(pg.PeerglassError, match="is Python"):
         pg.Scenario.from_file("bank.py")
     assert "with Python" in command(2, "sim", "bank.py")
@@ -155,6 +157,8 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         ("def scenario(): return pg.Scenario(protocol='raft')", "bank.py", 0, "log-matching"),
         ("other = lab", "bank.py", 2, "choose one, as in bank.py:lab"),
         ("del lab, Bank", "bank.py", 2, "defines no Scenario"),
+        ("del lab", "bank.py", 0, "so Bank gets no asks and no invariants: add `scenario"),
+        ("def f(:", "bank.py", 2, "SyntaxError"),
         ("", "bank.py:nothing", 2, "defines no `nothing`"),
         ("scenario = 1", "bank.py", 2, "gives a value of type int"),
         ("", "missing.py", 2, "cannot read missing.py"),
