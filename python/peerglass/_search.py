@@ -276,8 +276,10 @@ def _accuses(
 ) -> bool:
     """Returns whether an invariant's failure in `answer` may depend on other runs it has seen."""
     if raised := answer.get("raised"):
-        # There is no script to repeat. A random search that starts over raises a real error again.
-        return request.method != "check" and variables.is_source_of(raised)
+        # There is no script to repeat. A random search that starts over raises a real error again,
+        # except in the grader, where it may come from a solution's process that has ended.
+        can_start_over = request.method != "check" and not _probes.stand_ins(protocol.classes)
+        return can_start_over and variables.is_source_of(raised)
     is_named = f"`{name_of(variables.invariant)}`" in answer.get("says", "").partition(":")[0]
     # A livelock of the model checker need not recur.
     if not is_named or (request.method == "check" and answer["cycle"] is not None):

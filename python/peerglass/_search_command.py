@@ -57,7 +57,8 @@ def _report_error(why: Exception, is_loaded: bool, options: dict[str, Any]) -> i
     if is_ours:
         print(f"error: {why}", *notes, sep="\n", file=sys.stderr)
     else:
-        traceback.print_exception(why.with_traceback(None) if isinstance(why, SyntaxError) else why)
+        is_unparsed = isinstance(why, SyntaxError) and not is_loaded
+        traceback.print_exception(why.with_traceback(None) if is_unparsed else why)
     events = [line for note in notes if note.startswith("after\n") for line in note.split("\n")[1:]]
     is_of_handler = any(note.startswith("raised in") for note in notes)
     # A handler or an invariant that raises is a finding, as a panic is.
