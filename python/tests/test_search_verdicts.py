@@ -67,6 +67,22 @@ def test_a_run_lasts_as_long_as_its_scenario(laws: dict[str, Any]) -> None:
     assert not shorter and "the scenario's 250 s" in str(shorter)
 
 
+def test_a_round_from_all_to_all_is_no_livelock() -> None:
+    class Round(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            cx.wake_in(1, "round")
+
+        def on_timer(self, timer: str, cx: pg.Context) -> None:
+            for peer in range(50):
+                cx.send(peer, "hello")
+
+        def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
+            pass
+
+    found = pg.Scenario(Round, peers=50, duration=2).hunt(runs=1, max_faults=0)
+    assert not found.gaps and "the scenario's 2 s" in str(found)
+
+
 def test_a_duration_that_no_run_reaches_is_a_gap() -> None:
     class Chatty(Heartbeat):
         def on_message(self, sender: pg.Peer, number: int, cx: pg.Context) -> None:

@@ -37,6 +37,9 @@ const GOAL: &str = "the goal";
 /// A random search tests only its first handler calls for nondeterminism, and whether laws change
 /// their results. Both tests take longer than the calls.
 const PROBED_CALLS: u64 = 2000;
+/// A peer's view with more events is not cached. Each event makes a new view, so the digests of a
+/// long run would take quadratic time.
+const MAX_CACHED_EVENTS: usize = 32;
 
 /// Peers of a class, each with the numbers of what it is asked for.
 pub(crate) struct Students {
@@ -436,7 +439,9 @@ impl Students {
                 .map(|(name, fields)| Told::of(name, fields.clone()).to_python(py));
             let told = told.collect::<PyResult<_>>()?;
             let shown = seen(py, peer, state.map(Bound::unbind), view.up, told)?;
-            if let Some(cache) = cache.as_mut() {
+            if let Some(cache) = cache.as_mut()
+                && view.told.len() <= MAX_CACHED_EVENTS
+            {
                 let digest = (self.probes.get() > 0).then(|| probes::digest(&shown));
                 cache.insert(place, (shown.clone().unbind(), digest.flatten()));
             }

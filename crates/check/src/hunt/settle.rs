@@ -27,8 +27,9 @@ const LONGEST: u32 = 10;
 const CONFIRMING: u32 = 3;
 /// The most timers a peer that a counterexample shows of a run without progress.
 const SHOWN: u32 = 20;
-/// The most messages in a row, and the most events. A run that needs more stays undecided.
-pub(super) const MAX_MESSAGES: usize = 2000;
+/// The most messages in a row among few peers, and the most events. A run that needs more stays
+/// undecided.
+const MAX_MESSAGES: usize = 2000;
 const MAX_EVENTS: usize = 50_000;
 
 /// A violation of an at-rest invariant.
@@ -152,9 +153,14 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(())
     }
 
+    /// Returns how many messages in a row count as a livelock. A few rounds from all to all do not.
+    pub(super) fn max_messages(&self) -> usize {
+        MAX_MESSAGES.max(4 * (self.peers() as usize).pow(2))
+    }
+
     /// Delivers messages in the order of sending, and returns whether none is left.
     pub(super) fn deliver_all(&mut self, rng: &mut Rng) -> Result<bool, Stop<S::Error>> {
-        for _ in 0..MAX_MESSAGES {
+        for _ in 0..self.max_messages() {
             let Some(flight) = self.run.flights.first() else {
                 return Ok(true);
             };

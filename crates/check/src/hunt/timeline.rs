@@ -9,7 +9,6 @@ use core::time::Duration;
 use peerglass_core::Rng;
 
 use super::runner::{Runner, Stop};
-use super::settle::MAX_MESSAGES;
 use super::strategy::{Kind, any, draw_kinds};
 use crate::gap::Gap;
 use crate::partition::Partition;
@@ -140,7 +139,7 @@ impl<S: System> Runner<'_, '_, S> {
             } else {
                 in_a_row + 1
             };
-            if in_a_row > MAX_MESSAGES {
+            if in_a_row > self.max_messages() {
                 return Err(Stop::Cut(Some(Gap::Livelock)));
             }
             let due = (self.next_timer()).filter(|it| self.run.now.saturating_add(it.0) <= at);
