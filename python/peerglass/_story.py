@@ -24,7 +24,7 @@ class _Line(NamedTuple):
     what: str
     does: str = ""
     shape: object = None
-    """What lines have in common that differ only in their values. `None` is never folded."""
+    """The common part of lines that differ only in their values. `None` is never folded."""
 
 
 def in_lines(

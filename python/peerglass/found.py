@@ -55,7 +55,7 @@ class Found:
         self.assumed: str = answer["assumed"]
         """What the search assumed about links and crashes."""
         self.clocks: str = _clocks(answer)
-        """What it assumed about the peers' clocks."""
+        """Its assumption about the peers' clocks."""
         self.invariants: tuple[str, ...] = tuple(answer.get("invariants", ()))
         """The names of the invariants, including those `at_rest`."""
         self.complete: bool = answer["complete"] and not self.gaps

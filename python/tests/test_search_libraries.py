@@ -14,7 +14,7 @@ import pytest
 
 
 class Node:
-    """What a library has: a lock, a callback, and a timer that is a bound method."""
+    """A library's object: a lock, a callback, and a timer that is a bound method."""
 
     def __init__(self, call_later: Callable[[float, Any], None]) -> None:
         self.lock, self.total, self.pending = threading.Lock(), 0, 0

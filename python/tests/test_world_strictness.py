@@ -1,4 +1,4 @@
-"""What dies in a crash, which exceptions fail a test, and what the seed governs."""
+"""A world's crashes, the exceptions that fail its test, and the effects of its seed."""
 
 from __future__ import annotations
 

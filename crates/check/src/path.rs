@@ -3,8 +3,8 @@
 use crate::script::Act;
 use crate::system::{Surprise, System};
 
-/// What happens between the events of a run: a change of the partition, or a wait. Each has the
-/// number of events before it.
+/// The changes of the partition and the waits between the events of a run. Each has the number of
+/// events before it.
 #[doc(hidden)]
 pub type GlobalEvents = Vec<(usize, Act)>;
 

@@ -20,7 +20,7 @@ pub(crate) const LARGE: usize = 16 << 10;
 pub(crate) const FIRST: usize = 32;
 /// This many frames ask if no later round can make up for a lost answer.
 pub(crate) const ASKING: usize = 3;
-/// What a frame counts in a window at least. The buffer of a socket also limits their number.
+/// The least cost of a frame in a window. The buffer of a socket also limits their number.
 pub(crate) const MIN_COST: usize = UNIT / 2;
 
 /// How long the end of a round may come after what stood before it.

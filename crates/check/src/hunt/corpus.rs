@@ -25,7 +25,7 @@ const MAX_ENTRIES: usize = 256;
 const MAX_CUES: usize = 200;
 const MAX_PAIRS: usize = 1 << 20;
 
-/// What the pairs of a corpus are.
+/// The meaning of a corpus's pairs.
 #[derive(Clone, Copy)]
 pub(super) enum Novelty {
     States,

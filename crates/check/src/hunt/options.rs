@@ -10,7 +10,7 @@ use crate::system::Surprise;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Hunt {
-    /// What is assumed about links and crashes.
+    /// The assumptions about links and crashes.
     pub model: Model,
     /// The same seed gives the same runs.
     pub seed: u64,

@@ -38,7 +38,7 @@ pub struct Exploration<S: System> {
     /// The time from which the counterexample of a random search violates an at-rest invariant.
     #[doc(hidden)]
     pub violated_from: Duration,
-    /// What happens between the events of the counterexample.
+    /// The changes of the partition and the waits in the counterexample.
     #[doc(hidden)]
     pub global_events: GlobalEvents,
     /// The counterexample, for [`follow`](crate::hunt::follow).
@@ -129,7 +129,7 @@ pub struct Aborted<S: System> {
     pub failed: Failed<S>,
     /// The details of that run, one for each of its events.
     pub details: Vec<Detail>,
-    /// What happens between those events.
+    /// The changes of the partition and the waits between those events.
     #[doc(hidden)]
     pub global_events: GlobalEvents,
 }

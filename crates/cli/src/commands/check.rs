@@ -24,7 +24,7 @@ use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, Units, count, name};
 
-/// What the model checker assumes.
+/// The model checker's assumption about clocks.
 const CLOCKS: &str = "clocks are independent: one may be slow or stop while others run";
 
 #[derive(Debug, Args)]

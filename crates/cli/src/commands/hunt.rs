@@ -32,7 +32,7 @@ use crate::output::{Bar, Output, Units, count, name};
 use crate::signals::when_interrupted;
 
 const DEFAULT_SEEDS: Range<u64> = 0..100;
-/// What a hunt of a scenario file assumes.
+/// The assumption about clocks in a hunt of a scenario file.
 const CLOCKS: &str = "clocks run at the same rate, except under a fault";
 
 /// Runs the command.

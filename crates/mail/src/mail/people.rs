@@ -37,7 +37,7 @@ pub(super) enum Pace {
     Live,
 }
 
-/// Who has added a contact.
+/// The origin of a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
     /// The application.

@@ -227,6 +227,7 @@ async fn every_publication_is_accounted_for_when_a_peer_stops_or_a_connection_br
         (WEBSOCKET, StopPublisher, 1),
         (LIBP2P, StopPublisher, 2),
         (WEBSOCKET, StopSubscriber, 0),
+        (LIBP2P, StopSubscriber, 1),
         (LIBP2P, StopSubscriber, 2),
         (WEBSOCKET, Reset, 0),
         (WEBSOCKET, Reset, 1),

@@ -65,7 +65,7 @@ struct Instance {
     timers: Vec<Py<PyAny>>,
 }
 
-/// What a call has done.
+/// The effects of a call.
 struct Done {
     outcome: Outcome<Students>,
     steps: Vec<Step>,
