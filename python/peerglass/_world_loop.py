@@ -109,6 +109,8 @@ class _Loop(asyncio.SelectorEventLoop):
         """Whether the test is over, so that exceptions are only logged."""
         self.on_escape: Callable[[str], None] = lambda what: None
         """Called when the loop is used with a real socket or thread."""
+        self.is_control: Callable[[object], bool] = lambda callback: False
+        """Tells whether a callback acts on the world from outside, as a restart does."""
         self.before_time: Callable[[], bool] | None = None
         """Called after each turn's callbacks. It returns whether it has changed anything."""
         self.after_time: Callable[[], object] | None = None
@@ -209,6 +211,9 @@ class _Loop(asyncio.SelectorEventLoop):
     def call_at(
         self, when: float, callback: Any, *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
+        if self.is_control(callback):
+            # A peer that crashes itself can thus schedule its restart.
+            context = self._own_context
         if self._order:
             when = _Deadline(when)
             when.rank = self._order.random()

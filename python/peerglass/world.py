@@ -18,6 +18,7 @@ b'thanks for the fish'
 from __future__ import annotations
 
 import asyncio
+import functools
 import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
@@ -88,6 +89,7 @@ class World:
         self._carriers = _round_trips(renamed("transports", transports, "carriers", carriers))
         self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
         self._runner = Runner(self._world, seed, isolated)
+        self._runner.loop.is_control = _is_method_of_world
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
         self._processes: dict[str, Process] = {}
@@ -373,3 +375,9 @@ def _known(what: str, name: str, names: Collection[str]) -> str:
 
 def _names(names: Iterable[str]) -> Iterable[str]:
     return [names] if isinstance(names, str) else names
+
+
+def _is_method_of_world(callback: object) -> bool:
+    while isinstance(callback, functools.partial):
+        callback = callback.func
+    return isinstance(getattr(callback, "__self__", None), World)

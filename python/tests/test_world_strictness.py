@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import functools
 import gc
 import os
 import pickle
@@ -667,3 +668,23 @@ def test_an_assertion_in_a_handler_is_reported() -> None:
                 world.run(alice.request(to, "order", "many"))
             with pytest.raises(AssertionError, match=r"(?s)the stock is negative.*in bob"):
                 world.run(alice.request(to, "order", "-1"))
+
+
+@pytest.mark.parametrize("is_partial", [False, True])
+def test_a_peer_that_crashes_itself_can_schedule_its_restart(is_partial: bool) -> None:
+    starts, fired = [], []
+    with World(seed=1) as world:
+
+        async def application(peer: net.Peer) -> None:
+            starts.append(world.now)
+            if len(starts) == 1:
+                loop = asyncio.get_running_loop()
+                restart = [functools.partial(world.restart, "a")]
+                loop.call_later(2, *restart if is_partial else [world.restart, "a"])
+                loop.call_later(1, fired.append, "its own timer")
+                world.crash("a")
+            await forever()
+
+        world.start("a", application)
+        world.run_for(10)
+    assert starts == pytest.approx([0, 2], abs=0.01) and not fired
