@@ -323,7 +323,7 @@ pub(crate) const DEFAULT_SHRINK: u32 = 500;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
-    /// The scenario file, or FILE.py[:NAME] with a Python scenario or protocol
+    /// The scenario file, or `FILE.py[:NAME]` with a Python scenario or protocol
     #[arg(value_name = "SCENARIO")]
     pub(crate) scenario: PathBuf,
     /// Range of seeds to run, from A up to but not including B. Default: 0..100. A Python protocol

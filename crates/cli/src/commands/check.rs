@@ -30,7 +30,7 @@ const CLOCKS: &str = "clocks are independent: one may be slow or stop while othe
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
     /// The scenario file: its peers, workload and model. Its network and faults are ignored. Or
-    /// FILE.py[:NAME] with a Python scenario or protocol
+    /// `FILE.py[:NAME]` with a Python scenario or protocol
     #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
     /// Invariants to check: a comma-separated list of those of the protocol, and panic
