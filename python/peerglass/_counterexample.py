@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from peerglass import _native, _saving
 from peerglass._native import PeerglassError
 from peerglass._story import beginning, shown
+
+T = TypeVar("T")
 
 FORMAT, VERSION = "peerglass-counterexample", 1
 
@@ -114,26 +116,35 @@ def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
 
 def read(file: Path) -> Counterexample:
     """Reads a file that `write` has written."""
+    return load(file, FORMAT, VERSION, _parse, writer="Found.save")
+
+
+def load(
+    file: str | Path, name: str, version: int, parse: Callable[[dict[str, Any]], T], *, writer: str
+) -> T:
+    """Reads a counterexample of the format `name`. `parse` raises `ValueError` if it is damaged."""
+    failure = f"cannot read the counterexample {file}"
     try:
-        return _parse(_native.decode(file.read_bytes()) or "")
+        return parse(_members(_native.decode(Path(file).read_bytes()) or "", name, version))
     except OSError as why:
-        raise PeerglassError(f"cannot read the counterexample {file}: {why.strerror}") from why
+        raise PeerglassError(f"{failure}: {why.strerror}") from why
     except (PeerglassError, ValueError, RecursionError) as why:
-        remedy = "pass a file that `Found.save` has written"
-        raise PeerglassError(f"cannot read the counterexample {file}: {why}: {remedy}") from None
+        raise PeerglassError(f"{failure}: {why}: pass a file that `{writer}` has written") from None
 
 
-def _parse(text: str) -> Counterexample:
+def _members(text: str, name: str, version: int) -> dict[str, Any]:
     try:
         saved = json.loads(text)
     except json.JSONDecodeError as why:
         raise ValueError(f"line {why.lineno} is not JSON ({why.msg})") from why
-    if not isinstance(saved, dict) or saved.get("format") != FORMAT:
-        raise ValueError(f"its `format` is not {FORMAT}")
-    if saved.get("version") != VERSION:
-        raise ValueError(
-            f"it has version {saved.get('version')!r}, and this package reads {VERSION}"
-        )
+    if not isinstance(saved, dict) or saved.get("format") != name:
+        raise ValueError(f"its `format` is not {name}")
+    if (found := saved.get("version")) != version:
+        raise ValueError(f"it has version {found!r}, and this package reads {version}")
+    return saved
+
+
+def _parse(saved: dict[str, Any]) -> Counterexample:
     peers, model, events = (saved.get(name) for name in ("peers", "model", "events"))
     is_model = isinstance(model, dict) and {it: type(value) for it, value in model.items()} == {
         "fifo": bool,

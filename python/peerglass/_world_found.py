@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from peerglass import _native, _saving
+from peerglass import _counterexample, _saving
 from peerglass._native import PeerglassError
 from peerglass._world_faults import KINDS, PARTITIONS, Fault, Injector, Point
 from peerglass._world_inputs import is_users
@@ -138,24 +138,10 @@ def plan_of(counterexample: WorldFound | str | Path) -> Plan:
     """Returns the plan of a result, or of a file that `WorldFound.save` has written."""
     if isinstance(counterexample, WorldFound):
         return counterexample._require_failure().plan
-    failure = f"cannot read the counterexample {counterexample}"
-    try:
-        return _parse(_native.decode(Path(counterexample).read_bytes()) or "")
-    except OSError as why:
-        raise PeerglassError(f"{failure}: {why.strerror}") from why
-    except (PeerglassError, ValueError, RecursionError) as why:
-        raise PeerglassError(f"{failure}: {why}: pass a file that `save` has written") from None
+    return _counterexample.load(counterexample, FORMAT, VERSION, _parse, writer="save")
 
 
-def _parse(text: str) -> Plan:
-    try:
-        saved = json.loads(text)
-    except json.JSONDecodeError as why:
-        raise ValueError(f"line {why.lineno} is not JSON ({why.msg})") from why
-    if not isinstance(saved, dict) or saved.get("format") != FORMAT:
-        raise ValueError(f"its `format` is not {FORMAT}")
-    if (version := saved.get("version")) != VERSION:
-        raise ValueError(f"it has version {version!r}, and this package reads {VERSION}")
+def _parse(saved: dict[str, Any]) -> Plan:
     match saved:
         case {"seed": int(seed), "transports": dict(transports), "faults": list(faults)}:
             if 0 <= seed < 2**64 and all(map(_is_time, transports.values())):

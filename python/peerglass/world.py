@@ -314,7 +314,7 @@ class World:
         that have an application. A search that finds nothing proves nothing.
         """
         choices = Choices(
-            _search.kinds(list(_names(kinds)), (*KINDS, "healing-partition")),
+            _search.kinds(list(_names(kinds)), _search.FAULTS),
             _search.count("max_faults", max_faults, 0),
             _search.time_limit(_seconds(max_outage), "max_outage"),
             None if may_crash is None else list(_names(may_crash)),
