@@ -155,11 +155,42 @@ pub enum AskError {
     Stopped(#[from] Stopped),
 }
 
-impl AskError {
-    /// Returns whether a get has failed because no peer answered it.
+/// Why [`Node::find_value`](crate::Node::find_value) cannot tell whether a key has a value.
+#[derive(Debug, Error)]
+#[error(transparent)]
+pub struct FindValueError(pub(crate) AskError);
+
+/// The cause of a [`FindValueError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FindValueErrorKind {
+    /// The node has no copy and no peer has answered, so the value may exist.
+    Unanswered,
+    /// The key is empty or too long.
+    Key,
+    /// Too many operations are running.
+    Busy,
+    /// The node has stopped.
+    Stopped,
+}
+
+impl FindValueError {
+    /// Returns the cause.
     #[must_use]
-    pub fn is_unanswered(&self) -> bool {
-        matches!(self, Self::Rejected(why) if why.is_unanswered())
+    pub fn kind(&self) -> FindValueErrorKind {
+        match &self.0 {
+            // A get submits no value, so no validator can have refused it.
+            AskError::Rejected(Rejection::Value(_)) => FindValueErrorKind::Unanswered,
+            AskError::Rejected(Rejection::Key) => FindValueErrorKind::Key,
+            AskError::Rejected(Rejection::Busy) => FindValueErrorKind::Busy,
+            AskError::Stopped(_) => FindValueErrorKind::Stopped,
+        }
+    }
+}
+
+impl From<FindValueError> for AskError {
+    fn from(error: FindValueError) -> Self {
+        error.0
     }
 }
 

@@ -93,7 +93,10 @@ pub use content::{Fetched, Get, Progress, Shared};
 pub use control::Control;
 pub use driver::attempts::{Attempt, Outcome, Role};
 pub use driver::watchers::Watched;
-pub use error::{AskError, CodeError, Ended, GetError, RunError, ShareError, StartError, Stopped};
+pub use error::{
+    AskError, CodeError, Ended, FindValueError, FindValueErrorKind, GetError, RunError, ShareError,
+    StartError, Stopped,
+};
 pub use findable::comparable;
 pub use forwarding::Forwarding;
 pub use invitation::Invitation;

@@ -21,7 +21,7 @@ use crate::driver::connections::Opening;
 use crate::driver::requests::{Answer, Ask, Request};
 use crate::driver::watchers::Watched;
 use crate::entry::Memory;
-use crate::error::{AskError, Stopped};
+use crate::error::{AskError, FindValueError, Stopped};
 use crate::forwarding::Forwarding;
 use crate::nat::{Nat, NatStatus, NoDirectPath, RelayBudget, RelayProblem};
 use crate::notice::Notice;
@@ -303,7 +303,12 @@ impl Node {
     /// # Errors
     ///
     /// Fails if the key is invalid, the node is busy or has stopped, or there is no value here and
-    /// [no peer has answered](AskError::is_unanswered).
+    /// no peer has answered. [`FindValueError::kind`] tells which.
+    pub async fn find_value(&self, key: Vec<u8>) -> Result<Option<Arc<[u8]>>, FindValueError> {
+        self.get_value(key).await.map_err(FindValueError)
+    }
+
+    /// Like [`Node::find_value`], but a get that no peer has answered is a [`Rejection::Value`].
     pub async fn get_value(&self, key: Vec<u8>) -> Result<Option<Arc<[u8]>>, AskError> {
         match self.ask(Ask::GetValue { key }).await?.next().await? {
             Answer::Value { value } => Ok(value),

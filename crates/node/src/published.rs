@@ -20,7 +20,7 @@ use peerglass_store::{Cid, disk, parse_cid};
 use thiserror::Error;
 
 use crate::driver::clock::unix_time;
-use crate::error::{AskError, GetError, ShareError, Stopped};
+use crate::error::{AskError, FindValueError, FindValueErrorKind, GetError, ShareError, Stopped};
 use crate::findable;
 use crate::ipns::{self, Record};
 use crate::node::{Node, PeerInfo};
@@ -117,7 +117,7 @@ impl Node {
         let key = ipns::key(&self.id());
         let now = Time::from_nanos(unix_time().as_nanos() as u64);
         // A clock that was set back must not make a record that nobody believes.
-        let before = none_if_unanswered(self.get_value(key.clone()).await)?;
+        let before = none_if_unanswered(self.find_value(key.clone()).await)?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());
         let number = before.map_or(0, |record| record.sequence.saturating_add(1));
         let record = Record::new(
@@ -142,7 +142,7 @@ impl Node {
         let addresses: Vec<_> = who.addresses.iter().filter_map(there).collect();
         self.join(addresses).await?;
         let folder = loop {
-            match none_if_unanswered(self.published_by(who.id).await)? {
+            match none_if_unanswered(self.find_folder(who.id).await)? {
                 Some(folder) => break folder,
                 None => tokio::time::sleep(PAUSE).await,
             }
@@ -157,17 +157,21 @@ impl Node {
 
     /// The folder that `peer` publishes, if any peer knows of one. Fails like [`Node::get_value`].
     pub async fn published_by(&self, peer: PeerId) -> Result<Option<Cid>, AskError> {
+        Ok(self.find_folder(peer).await?)
+    }
+
+    async fn find_folder(&self, peer: PeerId) -> Result<Option<Cid>, FindValueError> {
         let key = ipns::key(&peer);
-        let record = self.get_value(key.clone()).await?;
+        let record = self.find_value(key.clone()).await?;
         let record = record.and_then(|record| Record::read(&key, &record).ok());
         Ok(record.and_then(|record| parse_cid(record.value.strip_prefix(FOLDER)?).ok()))
     }
 }
 
 /// A node can publish and follow before it has any contact.
-fn none_if_unanswered<T>(result: Result<Option<T>, AskError>) -> Result<Option<T>, AskError> {
+fn none_if_unanswered<T>(result: Result<Option<T>, FindValueError>) -> Result<Option<T>, AskError> {
     match result {
-        Err(why) if why.is_unanswered() => Ok(None),
-        other => other,
+        Err(why) if why.kind() == FindValueErrorKind::Unanswered => Ok(None),
+        other => Ok(other?),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::common::*;
 use peerglass_core::Value;
-use peerglass_node::{Network, Node, Options, StartError, Watched};
+use peerglass_node::{FindValueErrorKind, Network, Node, Options, StartError, Watched};
 use peerglass_trace::Capture;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,21 +67,27 @@ async fn a_value_put_by_one_is_found_by_another_and_an_invalid_one_is_refused() 
 async fn a_get_fails_if_the_node_has_no_contact_or_all_have_gone() {
     let alone = start(TCP, &[]).await;
     let pair = network(2, TCP).await;
-    let get = async |node: &Node| soon(node.get_value(b"/pk/none".to_vec())).await;
-    assert_eq!(get(&pair[1].node).await.unwrap(), None);
+    let key = b"/pk/none";
+    let find = async |node: &Node, key: &[u8]| soon(node.find_value(key.to_vec())).await;
+    assert_eq!(find(&pair[1].node, key).await.unwrap(), None);
     soon(pair[0].node.shutdown()).await.unwrap();
     for node in [&alone.node, &pair[1].node] {
-        let why = get(node).await.unwrap_err();
-        assert!(why.is_unanswered(), "{why}");
+        let why = find(node, key).await.unwrap_err();
+        assert_eq!(why.kind(), FindValueErrorKind::Unanswered, "{why}");
+        let why = soon(node.get_value(key.to_vec())).await.unwrap_err();
         assert!(why.to_string().starts_with("no peer has answered"), "{why}");
     }
+    // A key without a validator is no refusal of a value.
+    for (node, key, kind) in [
+        (&alone, &b"/unknown/x"[..], FindValueErrorKind::Unanswered),
+        (&alone, b"", FindValueErrorKind::Key),
+        (&pair[0], key, FindValueErrorKind::Stopped),
+    ] {
+        assert_eq!(find(&node.node, key).await.unwrap_err().kind(), kind);
+    }
     let refused = soon(alone.node.put_value(b"/pk/x".to_vec(), vec![1])).await;
-    let why = refused.unwrap_err();
-    assert!(!why.is_unanswered());
-    assert!(
-        why.to_string().starts_with("the value is not valid"),
-        "{why}"
-    );
+    let why = refused.unwrap_err().to_string();
+    assert!(why.starts_with("the value does not belong"), "{why}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

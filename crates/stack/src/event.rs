@@ -129,30 +129,13 @@ pub enum Rejection {
     /// A key that the DHT cannot take.
     #[error("the key is empty or longer than the DHT allows: use a shorter one")]
     Key,
-    /// A value that its namespace's validator refuses, or one that could not be found because
-    /// [no peer has answered](Rejection::is_unanswered).
-    #[error("{}{}", if self.is_unanswered() { "" } else { INVALID }, .0)]
+    /// The validator refuses the value of a put, or
+    /// [no peer has answered](crate::Stack::with_unanswered_gets_reported) a get.
+    #[error("{0}")]
     Value(String),
     /// Too much is being done already.
     #[error("too many operations are running: wait for one to end")]
     Busy,
-}
-
-const INVALID: &str = "the value is not valid under this key: ";
-/// `pg.Kademlia` uses the same words.
-const UNANSWERED: &str = "no peer has answered, so the value may exist: try again later";
-
-impl Rejection {
-    /// The released variants are frozen, so this failure is one of them.
-    pub(crate) fn unanswered() -> Self {
-        Self::Value(UNANSWERED.to_owned())
-    }
-
-    /// Returns whether a get has failed because no peer answered it.
-    #[must_use]
-    pub fn is_unanswered(&self) -> bool {
-        matches!(self, Self::Value(why) if why == UNANSWERED)
-    }
 }
 
 impl Describe for Event {

@@ -44,8 +44,9 @@ impl Stack {
         }
     }
 
-    /// Makes a get that finds no value, because no peer answered, end with a rejection that
-    /// [says so](Rejection::is_unanswered). By default it ends like a get of a key without a value.
+    /// Makes a get that finds no value, because no peer answered, end with
+    /// [`Rejection::Value`], which ends no other get. By default it ends like a get of a key
+    /// without a value.
     #[must_use]
     pub fn with_unanswered_gets_reported(mut self) -> Self {
         self.reports_unanswered_gets = true;
@@ -335,7 +336,9 @@ impl Stack {
 
     fn end_of_get(&self, tag: Tag, value: Option<Arc<[u8]>>, report: &kad::Report) -> Event {
         if self.reports_unanswered_gets && value.is_none() && report.hops == 0 {
-            let why = Rejection::unanswered();
+            // `pg.Kademlia` uses the same words.
+            let why = "no peer has answered, so the value may exist: try again later";
+            let why = Rejection::Value(why.to_owned());
             return Event::Rejected { tag, why };
         }
         Event::Value { tag, value }
