@@ -151,6 +151,11 @@ impl<P: Protocol> World<P> {
         }
     }
 
+    /// Returns [`Route::is_cut`], at no cost in a run without link rules.
+    pub(crate) fn is_cut(&self, from: Peer, to: Peer) -> bool {
+        !self.link_rules.is_empty() && self.route(from, to).is_cut
+    }
+
     /// Returns how long after a packet has arrived in vain its sender hears of it, if at all. A
     /// refusal takes the way back, and a timeout needs none.
     pub(crate) fn refusal(&self, packet: &Packet) -> Option<Duration> {

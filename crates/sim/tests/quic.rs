@@ -111,6 +111,16 @@ fn each_attempt_of_a_handshake_meets_the_loss_of_its_own_time() {
 }
 
 #[test]
+fn packets_that_are_never_acknowledged_close_their_connection_after_ten_seconds() {
+    let mut sim = quic(1, network());
+    rule(&mut sim, 1, LinkFault::Cut, [500, 30_000]);
+    for at in [10, 1000, 10_999, 11_000, 20_000, 31_000] {
+        send(&mut sim, ms(at), 0, 1, 10);
+    }
+    assert_eq!(finish(&mut sim), [260, 1050, 11_049, 31_250]);
+}
+
+#[test]
 fn a_handshake_needs_the_way_back() {
     let cut = |until| move |sim: &mut Sim| rule(sim, 1, LinkFault::Cut, [0, until]);
     // A packet's attempts are 300 ms apart at first, and a stream's probes 125 ms.

@@ -178,8 +178,16 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         };
         let connections = &mut self.shard.own(packet.from).connections;
         let connection = connections.get_or_insert_default().to(packet.to, now);
+        let closes = connection.closes;
         match connection.open(lane, now, &mut attempt) {
-            Dial::Ready(at) => (Dial::Ready(at), connection.send(at.max(now))),
+            Dial::Ready(at) => {
+                // A packet that is not acknowledged does not keep its connection alive. A stream
+                // has a timeout of its own.
+                if matches!(lane, Lane::Packets) && world.is_cut(packet.from, packet.to) {
+                    connection.closes = closes.min(now + IDLE_TIMEOUT);
+                }
+                (Dial::Ready(at), connection.send(at.max(now)))
+            }
             dial => (dial, connection.samples),
         }
     }
