@@ -115,6 +115,24 @@ def test_faults_reach_only_packets_and_size_alone_spares_none_in_silence(
             assert [text.partition(",")[0] for text in texts] == expected(fault)
 
 
+@pytest.mark.parametrize("transport", ["ideal", "quic"])
+@pytest.mark.parametrize(("kind", "size", "bandwidth", "is_streamed"), MESSAGES)
+def test_size_alone_lets_no_message_wait_out_an_outage_in_silence(
+    kind: type, size: int, bandwidth: str, is_streamed: bool, transport: str
+) -> None:
+    network = {"bandwidth": bandwidth, "transport": transport, "up": "1 Gbit/s"}
+    lab = burst([kind], size, network=network)
+    for name, fault in [
+        ("a partition", pg.partition([0], until=4)),
+        ("a partition", pg.partition([0], [1], one_way=True, until=4)),
+        ("loss", pg.loss(1, until=4)),
+    ]:
+        run, texts = warned(lab.but(faults=[fault]).simulate)
+        assert run.states[1].got == [0] * is_streamed
+        expected = [f"{name} spares large messages of the type `Plain`"]
+        assert [it.partition(",")[0] for it in texts] == expected * (is_streamed and kind is Plain)
+
+
 @pytest.mark.parametrize(
     "keys",
     [
@@ -122,6 +140,8 @@ def test_faults_reach_only_packets_and_size_alone_spares_none_in_silence(
         {"faults": [pg.loss(0.3, at=20)]},
         {"faults": [pg.copies(0.3, senders=1)]},
         {"faults": [pg.loss(1)]},
+        {"faults": [pg.partition([0], until=15)]},
+        {"faults": [pg.partition([1], [0], one_way=True, until=5)]},
         {"network": {"loss": 0.1, "transport": "quic"}},
         {"network.reorder": {"share": 0.3, "within": 1}, "model": {"fifo": True}},
     ],

@@ -158,7 +158,7 @@ pub trait Protocol: Sized {
     }
 
     /// Takes the simulator's report that only its size puts `message` on a stream, where
-    /// `fault` does not reach it: `loss`, `duplication` or `reordering`.
+    /// `fault` does not reach it: `loss`, `duplication`, `reordering` or `a partition`.
     #[doc(hidden)]
     fn note_spared(_config: &Self::Config, _message: &Self::Message, _fault: &'static str) {}
 

@@ -113,6 +113,15 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
+    /// Tells the protocol if only its size has let the message with this `key` wait out `fault`.
+    fn note_outlasted(&mut self, (from, to): Pair, key: usize, fault: &'static str) {
+        let (world, can_arrive) = (self.world, self.is_up(from) && self.is_up(to));
+        let message = &self.bulk().parcels[key].message;
+        if can_arrive && P::streamed(message).is_none() {
+            P::note_spared(&world.config, message, fault);
+        }
+    }
+
     /// Appends a message to its stream.
     pub(crate) fn stream(&mut self, queued: Queued<P>) {
         let Packet { from, to, order } = queued.packet;
@@ -247,6 +256,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                     self.check_stream_meter((from, to));
                 }
                 News::Left(item, time) => self.leave_stream((from, to), &item, time),
+                News::Outlasted { key, fault } => self.note_outlasted((from, to), key, fault),
                 News::Lost(item, why) => {
                     let queued = self.unload((from, to), &item);
                     self.meter(from, queued.account(), Movement::Discarded(item.unsent));

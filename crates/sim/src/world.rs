@@ -131,6 +131,16 @@ pub(crate) struct Route {
     pub(crate) loss: f64,
     /// Whether link rules let nothing pass in one direction: no data, or no acknowledgement.
     pub(crate) is_cut: bool,
+    /// Whether a partition cuts this direction.
+    is_partitioned: bool,
+}
+
+impl Route {
+    /// Returns the fault that drops every packet in this direction, if there is one.
+    pub(crate) fn blocking_fault(&self) -> Option<&'static str> {
+        let partition = self.is_partitioned.then_some("a partition");
+        partition.or((self.loss >= 1.0).then_some("loss"))
+    }
 }
 
 impl<P: Protocol> World<P> {
@@ -148,6 +158,7 @@ impl<P: Protocol> World<P> {
             delay: forth.delay,
             loss: self.loss(from, to),
             is_cut,
+            is_partitioned: forth.cut,
         }
     }
 
@@ -179,7 +190,7 @@ impl<P: Protocol> World<P> {
     pub(crate) fn fault_of_packets_only(&self, from: Peer, to: Peer) -> Option<&'static str> {
         let rules = self.link_rules.faults_for(from, to, LinkFaults::default());
         let (loss, impairment) = (self.loss(from, to), &self.network.impairment);
-        // QUIC retransmits packets too, and total loss closes a stream.
+        // QUIC retransmits packets too. Total loss spares a stream only if it ends in time.
         if self.transport == Transport::Ideal && loss > 0.0 && loss < 1.0 {
             Some("loss")
         } else if rules.duplicate > 0.0 || impairment.duplicate > 0.0 {

@@ -90,6 +90,8 @@ pub(crate) enum News {
     Moved { key: usize, bytes: u64 },
     /// The last byte of a message has left, and arrives at this time.
     Left(Item, Time),
+    /// The message with this key has outlasted a fault that dropped every packet.
+    Outlasted { key: usize, fault: &'static str },
     /// The connection has closed before a message had left.
     Lost(Item, DropCause),
     /// The connection has closed, in both directions.

@@ -126,6 +126,12 @@ impl Stream {
                 self.began = self.began.min(self.ready().max(now));
                 self.reported = self.reported.min(self.ready().max(now));
             }
+            if let Some(fault) = self.path.route.blocking_fault()
+                && path.route.blocking_fault().is_none()
+            {
+                let news = |it: &Item| (self.pair, News::Outlasted { key: it.key, fault });
+                wires.news.extend(self.items().map(news));
+            }
             self.path = path;
         }
     }
