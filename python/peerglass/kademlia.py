@@ -12,6 +12,7 @@ of distance, and finds the peers closest to a key by asking ever closer ones. Ov
 | any | the reason for its failure, as text |
 """
 
+from collections.abc import Sized
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
@@ -162,14 +163,18 @@ class Kademlia(Protocol):
             case ("join", bootstrap):
                 self.bootstrap = bootstrap
                 self.look_up("join", self.key, None, cx)
-            case ("lookup" | "get" as job, key):
+            case ("lookup" | "get" as job, int(key)):
                 self.look_up(job, key, cx.ask, cx, self.values.get(key))
-            case ("put", _, (_, value)) if len(value) > LARGEST_VALUE:
+            case ("put", _, (_, Sized() as value)) if len(value) > LARGEST_VALUE:
                 remedy = f"put at most {LARGEST_VALUE}, or share it as a file"
                 cx.done(cx.ask, f"the value has {len(value)} bytes: {remedy}")
-            case ("put", key, value):
-                self.values[key] = value
-                self.look_up("put", key, cx.ask, cx, value)
+            case ("put", int(key), (version, value)):
+                self.values[key] = version, value
+                self.look_up("put", key, cx.ask, cx, (version, value))
+            case ("lookup" | "get" | "put", *_):
+                remedy = "give its key as an int, and the value of a put as (version, value)"
+                warn(failure := f"invalid command {command!r}: {remedy}")
+                cx.done(cx.ask, failure)
             case ("share" | "fetch", _, _):
                 cx.done(cx.ask, "a Kademlia has no files: use pg.Swarm, or a subclass of it")
             case _:
@@ -202,11 +207,12 @@ class Kademlia(Protocol):
         number, peer, is_store = timer
         lookup = self.lookups.get(number)
         if lookup and lookup.is_storing == is_store and lookup.states[peer] == WAITING:
-            lookup.states[peer] = FAILED
-            self.forget(peer)
-            if peer not in self.bootstrap:  # the way back in, if we are the one that is cut off
-                self.bootstrap = [*self.bootstrap[1 - self.k :], peer]
-            self.advance(lookup, "timeout", cx, peer=peer)
+            self._give_up(lookup, peer, "timeout", cx)
+
+    def on_unreachable(self, peer: Peer, cx: Context) -> None:
+        for lookup in [*self.lookups.values()]:
+            if lookup.states.get(peer) == WAITING:
+                self._give_up(lookup, peer, "unreachable", cx)
 
     # The routing table.
 
@@ -264,6 +270,13 @@ class Kademlia(Protocol):
             lookup.value = newest(answer.value, lookup.value)
             lookup.holders.append(sender)
         self.advance(lookup, "answer", cx, peer=sender)
+
+    def _give_up(self, lookup: Lookup, peer: Peer, why: str, cx: Context) -> None:
+        lookup.states[peer] = FAILED
+        self.forget(peer)
+        if peer not in self.bootstrap:  # the way back in, if we are the one that is cut off
+            self.bootstrap = [*self.bootstrap[1 - self.k :], peer]
+        self.advance(lookup, why, cx, peer=peer)
 
     def closest(self, lookup: Lookup) -> list[Peer]:
         alive = [peer for peer, state in lookup.states.items() if state != FAILED]

@@ -58,6 +58,20 @@ def test_a_mistyped_command_warns_and_fails() -> None:
         sim.ask(2, "cuont")
 
 
+@pytest.mark.parametrize(
+    "command", [("get", "colour"), ("lookup",), ("put", "colour", (1, b"blue")), ("put", 5, b"xy")]
+)
+def test_a_built_in_command_in_another_form_warns_and_fails(command: Any) -> None:
+    with pytest.warns(UserWarning, match="give its key as an int") as caught:
+        run = LAB.but(asks=[pg.ask(2, command, at=41)]).simulate()
+    assert [call.result for call in run.history] == [str(caught[0].message)]
+
+
+def test_a_subclass_can_put_a_value_that_has_no_length() -> None:
+    asks = [pg.ask(2, ("put", 5, (1, 7)), at=41), pg.ask(3, ("get", 5), at=45)]
+    assert [call.result for call in LAB.but(asks=asks).simulate().history] == [4, (1, 7)]
+
+
 def test_asks_leave_the_workloads_as_they_are() -> None:
     assert LAB.simulate().summary["lookups"] == LAB.but(asks=[]).simulate().summary["lookups"]
 

@@ -48,6 +48,16 @@ def test_the_pause_between_failed_joins_doubles_up_to_two_minutes(lab: pg.Scenar
     assert [contacts for _, contacts in ended[len(failed) :]] == [2]
 
 
+@pytest.mark.parametrize("lab", [BUILT_IN, BUILT_IN.but(protocol=pg.Kademlia)])
+def test_calls_do_not_wait_for_the_timeout_of_peers_that_are_unreachable(lab: pg.Scenario) -> None:
+    sim = started(lab)
+    sim.inject(pg.crash(range(6, 12)))
+    lookup, put = sim.peers[3].lookup("a"), sim.peers[3].put("b", b"blue")
+    assert (sorted(lookup.wait()), put.wait()) == ([0, 1, 2, 4, 5], 5)
+    assert sim.now < 10 + pg.Kademlia.timeout
+    assert [step["name"] for step in lookup.steps].count("unreachable") == 6
+
+
 @both
 def test_a_call_does_not_wait_for_the_pause(lab: pg.Scenario) -> None:
     sim = started(lab)
