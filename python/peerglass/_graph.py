@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import timedelta
+from numbers import Real
 from typing import Any
 
 from peerglass._iterables import in_order, listed
@@ -81,6 +82,11 @@ class Graph:
             self._add(self._of_view(graph), is_two_way=not view.startswith(("Out", "In")))
         elif "Node" in view or "Degree" in view:
             raise TypeError
+        elif _is_matrix(graph):
+            raise PeerglassError(
+                "`graph` looks like an adjacency matrix: pass its edges, or a networkx graph "
+                "from `from_numpy_array`"
+            )
         elif not isinstance(graph, Mapping):
             self._add(map(_edge, _items(graph)), is_two_way=True)
         elif graph and all(_is_entry_of_edge(*entry) for entry in graph.items()):
@@ -197,6 +203,8 @@ def _warn_of_nested(nodes: list[Any]) -> None:
 
 
 def _edge(edge: Any) -> Edge:
+    if isinstance(edge, Mapping):
+        raise TypeError  # Its keys would pass for two nodes.
     match [*_items(edge)]:
         case [one, other]:
             return one, other, None
@@ -209,6 +217,16 @@ def _edge(edge: Any) -> Edge:
             return one, other, data
         case _:
             raise ValueError
+
+
+def _is_matrix(graph: Any) -> bool:
+    """Tells an adjacency matrix from edges, which for three nodes have the same shape."""
+    return (
+        isinstance(graph, list)
+        and len(graph) > 2
+        and all(isinstance(row, list | tuple) and len(row) == len(graph) for row in graph)
+        and all(isinstance(row[at], Real) and row[at] == 0 for at, row in enumerate(graph))
+    )
 
 
 def _is_entry_of_edge(key: Any, value: Any) -> bool:
