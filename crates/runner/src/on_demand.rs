@@ -6,9 +6,14 @@
 //! | the text of an operation | one peer's records, from a checkpoint | up to its last response |
 //! | any with numbers of records | a repetition that records all | a recording up to there |
 //!
-//! The number of a record depends on all earlier steps and changes of state, which the first run
-//! does not compute. So the last kind of view cannot start from a checkpoint of the first run. The
-//! text of an operation has no numbers, and the first run notes when each operation takes steps.
+//! The text of an operation has no numbers, and the first run notes when each operation takes
+//! steps. A frame cannot start from a checkpoint of the first run:
+//!
+//! - The number of a record depends on all earlier changes of shown state. A change is found only
+//!   by listing a peer's fields after each handler, so counting the records means building them.
+//! - Its rows say when they began: a field's value, a message in flight, a download, a timer. A
+//!   checkpoint does not hold those times, and in a swarm they reach back to its start. Leaving
+//!   the numbers out would therefore not be enough.
 //!
 //! Recording asks protocols for their steps and states, so a faulty protocol could behave
 //! differently when it is repeated. The first run therefore notes its counters at each of its
