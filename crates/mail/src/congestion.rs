@@ -132,7 +132,9 @@ impl Congestion {
             .queue_limit
             .map_or(window, |it| window.min(it as usize));
         let share = window.div_ceil(ROUNDS * UNIT);
-        share.max(limits.frame.clamp(SHORTEST_ROUND.0, SHORTEST_ROUND.1))
+        // On a very slow link, the rounds of a few senders would fill a gateway's queue.
+        let shortest = SHORTEST_ROUND.0.min(limits.round / ROUNDS);
+        share.max(limits.frame.clamp(shortest, SHORTEST_ROUND.1))
     }
 
     fn window(&self, limits: Limits, now: Time) -> u64 {

@@ -28,16 +28,17 @@ impl<P: Host> Layer<'_, P> {
         let Some(known) = self.mail.routed.known().get(&to) else {
             return;
         };
-        let (gateway, (label, priority)) = (known.hops[0], self.mail.marks(known, &message.frame));
+        let (gateway, (label, share)) = (known.hops[0], self.mail.marks(known, &message.frame));
         // The frame would be dropped, or use up the credit that the refused one waits for.
-        if priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
+        if share.priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
             return;
         }
         let envelope = Envelope {
             behind: Vec::new(),
             ahead: known.hops[1..].to_vec(),
             label,
-            priority,
+            priority: share.priority,
+            is_transient: share.is_transient,
             frame: message.frame,
         };
         if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
@@ -144,6 +145,7 @@ impl<P: Host> Layer<'_, P> {
                 ahead: envelope.ahead.clone(),
                 label: envelope.label.clone(),
                 priority: envelope.priority,
+                is_transient: envelope.is_transient,
                 frame,
             });
             self.send_packet(to, path, &packet, cx)
@@ -179,10 +181,12 @@ impl<P: Host> Layer<'_, P> {
 
 impl Envelope {
     fn share(&self) -> Share {
+        // This peer's own streams each have a share of the first link, as direct ones do.
+        let destination = self.ahead.last().filter(|_| self.is_transient);
         Share {
-            keeps_order: false,
+            is_transient: self.is_transient,
             priority: self.priority,
-            sender: self.behind.first().copied(),
+            sender: self.behind.first().or(destination).copied(),
         }
     }
 }

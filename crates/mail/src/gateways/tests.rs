@@ -145,6 +145,7 @@ impl Star {
             ahead: ahead.iter().map(|at| self.key(*at)).collect(),
             label,
             priority: Priority::Normal,
+            is_transient: false,
             frame,
         })
     }
@@ -314,6 +315,7 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
             ahead: Vec::new(),
             label: None,
             priority: Priority::Normal,
+            is_transient: false,
             frame: Frame::Got {
                 parcel: 0,
                 units: Vec::new(),

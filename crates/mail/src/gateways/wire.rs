@@ -118,6 +118,8 @@ pub(super) struct Envelope {
     pub(super) ahead: Vec<Public>,
     pub(super) label: Option<Label>,
     pub(super) priority: Priority,
+    /// Whether the frame is of transient publications. Gateways up to 0.1.3 do not pass this on.
+    pub(super) is_transient: bool,
     pub(super) frame: Frame,
 }
 
@@ -176,6 +178,9 @@ impl Packet {
                 }
                 put_bytes_field(&mut out, 12, &it.frame.encode());
                 Headers::from(it.priority).put(13, &mut out);
+                if it.is_transient {
+                    put_varint_field(&mut out, 15, 1);
+                }
             }
         }
         out
@@ -189,6 +194,7 @@ impl Packet {
         let (mut numbers, mut changes, mut priority) = ([0; 6], Vec::new(), Priority::Normal);
         let (mut behind, mut ahead, mut label, mut frame) = (Vec::new(), Vec::new(), None, &[][..]);
         let (mut list, mut fields) = (&[][..], FieldReader::new(bytes));
+        let mut is_transient = false;
         while let Some((field, value)) = fields.next()? {
             match field {
                 1..=6 => numbers[field as usize - 1] = value.varint()?,
@@ -200,6 +206,7 @@ impl Packet {
                 12 => frame = value.bytes()?,
                 13 => priority = Headers::read(value.bytes()?)?.priority,
                 14 => list = value.bytes()?.as_chunks().0,
+                15 => is_transient = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -225,6 +232,7 @@ impl Packet {
                 ahead,
                 label,
                 priority,
+                is_transient,
                 frame: Frame::decode(frame)?,
             })),
             5 => Ok(Self::Refused {

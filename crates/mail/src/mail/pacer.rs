@@ -38,7 +38,7 @@ use crate::talk::{Config, Tier};
 const STALL: Duration = Duration::from_secs(10);
 
 /// The class of transient publications.
-const BATCHES: Class = Class::Data(Share::IN_ORDER.priority);
+const BATCHES: Class = Class::Data(Share::TRANSIENT.priority);
 
 /// Fires when a queue may release its next frame, or has waited too long for room.
 #[derive(Clone, Copy, Debug)]
@@ -53,20 +53,21 @@ pub(crate) enum Scope {
 }
 
 /// The part of a slow carrier that a parcel is sent in.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Share {
     pub(crate) priority: Priority,
     pub(crate) sender: Sender,
-    /// Whether it must not overtake a longer parcel with this flag.
-    pub(crate) keeps_order: bool,
+    /// Whether it is of transient publications. Nothing repeats one that is dropped, and their
+    /// subscriber discards one that a shorter one has overtaken.
+    pub(crate) is_transient: bool,
 }
 
 impl Share {
     /// The share of transient publications.
-    pub(crate) const IN_ORDER: Self = Self {
+    pub(crate) const TRANSIENT: Self = Self {
         priority: Priority::Normal,
         sender: None,
-        keeps_order: true,
+        is_transient: true,
     };
 }
 
@@ -75,7 +76,7 @@ impl From<Priority> for Share {
         Self {
             priority,
             sender: None,
-            keeps_order: false,
+            is_transient: false,
         }
     }
 }
@@ -137,8 +138,9 @@ impl Pacer {
 
     /// Returns whether a parcel that is sent only once fits into the queue of `path`.
     pub(crate) fn has_room(&mut self, path: Path, share: Share) -> bool {
-        let (link, class) = (self.link(path), Class::Data(share.priority));
-        let has_room = link.is_none_or(|link| link.has_room(share.sender, class, path.peer));
+        let (class, sender) = (Class::Data(share.priority), share.sender);
+        let has_room = (self.link(path))
+            .is_none_or(|link| link.has_room(sender, class, path.peer, share.is_transient));
         self.dropped += u64::from(!has_room);
         has_room
     }
@@ -240,25 +242,22 @@ impl Mail {
         let carrier = message.carrier;
         let path = Path { carrier, peer };
         self.pacer.set_room(carrier, false);
+        let flight = match message.frame {
+            Frame::Part { parcel, .. } => self.people.flight_numbered(parcel),
+            _ => None,
+        };
+        // The share of a parcel that is sent only once is not known any more. It goes first, or
+        // the later ones of that share would overtake it.
         let link = self.pacer.links.get_mut(&Scope::Carrier(carrier));
-        if let Some(link) = link.filter(|it| it.has_released()) {
-            let mut queued = Queued::new(path, message.frame);
-            if let Frame::Part { parcel, .. } = queued.frame
-                && let Some((who, id, flight)) = self.people.flight_numbered(parcel)
-            {
-                flight.pause();
-                queued.flight = Some((who, id, parcel));
-            }
-            return link.queue.put_back(queued);
+        let Some(link) = link.filter(|it| it.has_released() || flight.is_none()) else {
+            return cx.send(peer, message);
+        };
+        let mut queued = Queued::new(path, message.frame);
+        if let Some((who, id, flight)) = flight {
+            flight.pause();
+            queued.flight = Some((who, id, flight.parcel));
         }
-        // The carrier had no queue, so a parcel that is sent only once has no label. It is assumed
-        // to need its order.
-        if let Frame::Part { parcel, .. } = message.frame
-            && self.people.flight_numbered(parcel).is_none()
-        {
-            self.pacer.label(path, parcel, Share::IN_ORDER);
-        }
-        cx.send(peer, message);
+        link.queue.put_back(queued);
     }
 
     /// Queues a frame, or returns it if its carrier is fast.
@@ -287,7 +286,11 @@ impl Mail {
                 if let Some(share) = self.pacer.labels.get(&parcel) {
                     queued.sender = share.sender;
                     queued.contents = self.pacer.contents.get(&parcel).copied();
-                    let line = if share.keeps_order { Line::Large } else { line };
+                    let line = if share.is_transient {
+                        Line::Large
+                    } else {
+                        line
+                    };
                     (Class::Data(share.priority), line, true)
                 } else if let Some((who, id, flight)) = self.people.flight_numbered(parcel) {
                     flight.pause();
@@ -303,7 +306,7 @@ impl Mail {
             }
         };
         let link = self.pacer.links.get_mut(&scope)?;
-        if is_admitted || link.has_room(None, class, peer) {
+        if is_admitted || link.has_room(None, class, peer, false) {
             link.queue.push(class, line, queued);
         } else {
             self.pacer.dropped += 1;

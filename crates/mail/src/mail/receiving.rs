@@ -538,8 +538,8 @@ impl Mail {
             return false;
         };
         let parcel = self.transmit(sealed, path, cx);
-        let priority = share.map_or(Priority::Urgent, |share| share.priority);
-        self.routed.posted(path, parcel, (label, priority));
+        let marks = (label, share.unwrap_or_else(|| Priority::Urgent.into()));
+        self.routed.posted(path, parcel, marks);
         if let Some(share) = share {
             self.pacer.label(path, parcel, share);
         }

@@ -12,7 +12,7 @@ use peerglass_core::describe::Step;
 use peerglass_core::{Cx, Peer, Time};
 
 use super::Mail;
-use super::pacer::Scope;
+use super::pacer::{Scope, Share};
 use crate::flight::{Flight, What};
 use crate::frame::Frame;
 use crate::headers::Priority;
@@ -31,8 +31,8 @@ const RETURN_LIFE: Duration = Duration::from_secs(600);
 /// The number of parcels that are sent once whose marks are kept while their frames wait.
 const POSTED: usize = 1_024;
 
-/// What gateways are told about a frame: its label, if the route needs one, and its priority.
-type Marks = (Option<Label>, Priority);
+/// What gateways are told about a frame: its label, if the route needs one, and its share.
+type Marks = (Option<Label>, Share);
 
 /// Adds the peer of a path to a record, unless the path is a route and so has none.
 pub(super) fn with_peer(step: Step, path: Path) -> Step {
@@ -251,15 +251,15 @@ impl Mail {
 
     /// Returns the marks of a frame on a route.
     pub(crate) fn marks(&self, route: &Known, frame: &Frame) -> Marks {
-        let (label, priority) = match *frame {
-            Frame::Here { .. } => (None, Priority::Normal),
-            Frame::Got { .. } => (None, Priority::Urgent),
+        let (label, share) = match *frame {
+            Frame::Here { .. } => (None, Priority::Normal.into()),
+            Frame::Got { .. } => (None, Priority::Urgent.into()),
             Frame::Part { parcel, .. } => {
                 let person = self.people.get(route.destination());
                 let mut flights = person.into_iter().flat_map(|it| &it.flights);
                 if let Some((id, flight)) = flights.find(|(_, it)| it.parcel == parcel) {
                     let label = route.is_labelled.then(|| self.label_of(*id, flight));
-                    (label.flatten(), flight.priority)
+                    (label.flatten(), flight.priority.into())
                 } else {
                     let posted = self.routed.posted.iter().rfind(|it| it.0 == parcel);
                     posted.map(|it| it.1.clone()).unwrap_or_default()
@@ -267,7 +267,7 @@ impl Mail {
             }
         };
         let label = route.is_labelled.then(|| label.unwrap_or(Label::Protocol));
-        (label, priority)
+        (label, share)
     }
 
     /// Tries the routes through a gateway again, however long their backoff has become.

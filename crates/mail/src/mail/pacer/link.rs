@@ -31,6 +31,9 @@ const BACKLOG: (usize, usize) = (16 << 10, 1 << 20);
 const BACKLOGS: usize = 16;
 /// The same for one sender of forwarded frames.
 const SENDER_BACKLOGS: usize = 3;
+/// Transient publications may exceed a sender's share by this much, or by the limit if that is
+/// less. It holds the smallest congestion window, below which no sender can slow down.
+const TRANSIENT_RESERVE: usize = 64 << 10;
 
 /// What a link's timer waits for.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +110,13 @@ impl Link {
     }
 
     /// Returns whether a frame that will not be retransmitted may join the queue.
-    pub(super) fn has_room(&self, sender: Sender, class: Class, peer: Peer) -> bool {
+    pub(super) fn has_room(
+        &self,
+        sender: Sender,
+        class: Class,
+        peer: Peer,
+        is_transient: bool,
+    ) -> bool {
         let limit = self.backlog_limit();
         let backlog = self.queue.backlog(sender, class, peer);
         if sender.is_none() {
@@ -115,6 +124,7 @@ impl Link {
         }
         // Senders divide the limit, or the delay would grow with their number.
         let share = limit.div_ceil(backlog.senders.max(1));
+        let share = share + usize::from(is_transient) * limit.min(TRANSIENT_RESERVE);
         backlog.flow < share
             && backlog.sender < limit * SENDER_BACKLOGS
             && backlog.forwarded < limit * BACKLOGS
@@ -224,14 +234,14 @@ mod tests {
         let sender = |number| Some(Public::from_bytes([number; 32]));
         let flood = |link: &mut Link, sender| {
             for peer in 0..100 {
-                while link.has_room(sender, NORMAL, Peer(peer)) {
+                while link.has_room(sender, NORMAL, Peer(peer), false) {
                     push(link, sender, peer);
                 }
             }
         };
         flood(&mut link, sender(0));
-        assert!(link.has_room(sender(1), NORMAL, Peer(0)));
+        assert!(link.has_room(sender(1), NORMAL, Peer(0), false));
         (1..50).for_each(|number| flood(&mut link, sender(number)));
-        assert!(link.queue.len() < 300 && link.has_room(None, NORMAL, Peer(0)));
+        assert!(link.queue.len() < 300 && link.has_room(None, NORMAL, Peer(0), false));
     }
 }

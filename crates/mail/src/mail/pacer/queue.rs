@@ -18,7 +18,8 @@ use crate::paths::Path;
 /// The bytes that a flow of weight 1 may send in each turn.
 const QUANTUM: i64 = 128;
 
-/// The peer for which a gateway forwards a frame. `None`: the frame is this peer's own.
+/// The peer for which a gateway forwards a frame, or the destination of transient publications
+/// that begin their route here. `None`: any other frame of this peer.
 pub(crate) type Sender = Option<Public>;
 
 /// The receiver and the parcel number of a batch, and the number of its publications.

@@ -391,7 +391,7 @@ impl Mail {
                     unit: round.last,
                     sent: Some(now),
                     is_delayed: false,
-                    lane: (Share::IN_ORDER.priority, true),
+                    lane: (Share::TRANSIENT.priority, true),
                     may_overtake: self.pacer.is_busy(path),
                 });
                 pipe.awaited = Some(queue.turn);
@@ -399,9 +399,9 @@ impl Mail {
             }
         }
         head.sent += round.bytes;
-        let marks = (head.label.clone(), Priority::Normal);
+        let marks = (head.label.clone(), Share::TRANSIENT);
         self.routed.posted(path, parcel, marks);
-        self.pacer.label(path, parcel, Share::IN_ORDER);
+        self.pacer.label(path, parcel, Share::TRANSIENT);
         if is_over {
             self.pacer
                 .note_contents(path, (who, parcel, batch.publications));
