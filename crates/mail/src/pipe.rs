@@ -7,7 +7,7 @@ use bytes::Bytes;
 use peerglass_core::Time;
 
 use crate::congestion::Congestion;
-use crate::flight::Flight;
+use crate::flight::{Flight, Limits};
 use crate::labels::Label;
 use crate::paths::Path;
 
@@ -32,6 +32,10 @@ pub(crate) struct Pipe {
     /// The time of the last answer, and the sum of the timeouts since.
     pub(crate) answered: Time,
     pub(crate) waited: Duration,
+    /// When the round left that had the first of those timeouts.
+    pub(crate) overdue: Option<Time>,
+    /// The latest round trip, which includes the wait in all queues on the way.
+    pub(crate) round_trip: Duration,
 }
 
 /// The plain or the private batches for one contact. They leave in order, by one path at a time.
@@ -119,11 +123,14 @@ impl BatchQueue {
 pub(crate) struct Outlet {
     /// Whether another batch would have to queue.
     pub(crate) is_full: bool,
+    /// Whether a batch has not left yet.
+    pub(crate) is_sending: bool,
     /// For how long the link has been full or unanswered, or, at a known rate, will be full. Zero
     /// while only the window is too small.
     pub(crate) congested_for: Duration,
-    /// When it last showed progress, and how much later than its round trip an answer may come.
-    pub(crate) progressed: Time,
+    /// Since when it has been silent, and how much later than its round trip an answer may come.
+    /// It is not silent while frames wait to leave, or their answer is not due.
+    pub(crate) silent_since: Time,
     pub(crate) slack: Duration,
 }
 
@@ -131,6 +138,15 @@ impl Pipe {
     /// Returns whether a batch waits for the window, or for an answer. Short ones may ask for none.
     pub(crate) const fn is_busy(&self) -> bool {
         self.deadline.is_some()
+    }
+
+    /// Returns how much later than its round trip an answer may come. At a known rate, the round
+    /// trip of a path leaves out the queues, of which a gateway's depends on other senders.
+    pub(crate) fn slack(&self, limits: Limits) -> Duration {
+        match limits.slack.is_zero() {
+            true => Duration::ZERO,
+            false => limits.slack.max(self.round_trip) * 2,
+        }
     }
 
     /// Passes an answer to the window, and returns its measurement.
@@ -144,6 +160,8 @@ impl Pipe {
         self.awaited
             .take_if(|end| self.congestion.has_settled(*end));
         (self.answered, self.waited, self.deadline) = (now, Duration::ZERO, None);
+        self.overdue = None;
+        self.round_trip = sample.map_or(self.round_trip, |(_, rtt)| rtt);
         sample
     }
 

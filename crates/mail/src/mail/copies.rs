@@ -184,6 +184,19 @@ impl Mail {
         slowest.saturating_mul(4).min(MAX_TIMEOUT)
     }
 
+    /// Returns the time in which a contact that is online answers on any of its open paths.
+    pub(crate) fn answer_time(&self, who: Public, config: &Config) -> Duration {
+        let Some(paths) = self.people.get(who).map(|it| &it.paths) else {
+            return Duration::ZERO;
+        };
+        let heard = paths.iter().filter(|it| it.heard.is_some() && !it.is_gone);
+        let times = heard.filter_map(|it| {
+            let rtt = it.rtt.or(Some(config.carrier(it.path.carrier)?.typical))?;
+            Some(rtt.saturating_mul(4) + self.pacer.limits(it.path, config).slack)
+        });
+        times.max().unwrap_or_default().min(MAX_TIMEOUT)
+    }
+
     /// Returns the subscription of each received copy that is not accepted.
     pub(crate) fn unaccepted_copies(&self) -> impl Iterator<Item = u64> {
         self.inbox.subscriptions()
@@ -223,8 +236,12 @@ impl Mail {
         is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) {
-        if self.people.get(who).is_some_and(|it| it.is_silent()) {
+        if self.is_silent(who) {
             self.search_for(who, is_private, cx);
         }
+    }
+
+    pub(crate) fn is_silent(&self, who: Public) -> bool {
+        self.people.get(who).is_some_and(|it| it.is_silent())
     }
 }

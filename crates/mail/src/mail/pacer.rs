@@ -30,7 +30,7 @@ use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::parcel::Id;
-use crate::paths::Path;
+use crate::paths::{Path, is_route};
 use crate::sample::Sample;
 use crate::talk::{Config, Tier};
 
@@ -150,6 +150,13 @@ impl Pacer {
     pub(super) fn backlog(&self, path: Path) -> usize {
         let backlog = |link: &Link| link.queue.backlog(None, BATCHES, path.peer).flow;
         self.link(path).map_or(0, backlog)
+    }
+
+    /// Returns whether such bytes wait for `path`, or for the first link of a route to `to`.
+    pub(super) fn has_backlog(&self, to: Public, path: Path) -> bool {
+        let mut carriers = self.links.range(..=Scope::Carrier(u8::MAX));
+        let has_routed = |link: &Link| link.queue.backlog(Some(to), BATCHES, path.peer).sender > 0;
+        self.backlog(path) > 0 || is_route(path.carrier) && carriers.any(|it| has_routed(it.1))
     }
 
     /// Returns whether a round of transient publications leaves room for control items.
@@ -338,6 +345,8 @@ impl Mail {
         for queued in released {
             if let Some((who, id)) = self.resume_flight(&queued, cx) {
                 self.has_left(who, id, cx);
+            } else if let Frame::Part { parcel, .. } = queued.frame {
+                self.batch_has_left(parcel, now);
             }
             send(queued.path, queued.frame, cx);
         }

@@ -21,7 +21,7 @@ use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
 use crate::pipe::{BatchQueue, Pipe};
 use crate::seal::Sealer;
-use crate::talk::{Contact, Event, Strangers};
+use crate::talk::{Config, Contact, Event, Strangers};
 
 /// Strangers that are remembered, so that each is told of once.
 const STRANGERS: usize = 1_024;
@@ -223,6 +223,12 @@ impl Person {
     /// Returns whether the contact was heard lately, by a path that is not known to be gone.
     pub(crate) fn is_near(&self, now: Time, announce: Duration) -> bool {
         !self.is_silent() && self.open_paths(now, announce).next().is_some()
+    }
+
+    /// Returns whether there is such a path, or a private one, even if the contact is silent now.
+    pub(crate) fn was_near(&self, is_private: bool, now: Time, config: &Config) -> bool {
+        let mut paths = self.open_paths(now, config.announce);
+        paths.any(|path| !is_private || config.is_private(path))
     }
 
     /// Returns whether one of those paths is direct.

@@ -14,6 +14,10 @@ use super::batch::{Batch, MAX_LENGTH, MAX_UNREAD, Position, Progress};
 
 /// The most bytes that are sent and not confirmed, before the last batch.
 const MAX_UNCONFIRMED: u64 = (MAX_UNREAD - MAX_LENGTH) as u64;
+/// The waits for a subscriber that stays silent are this many times their length apart.
+const RETRY_SPACING: u32 = 4;
+/// A subscriber that ignores this many probes has stalled, even if its peer confirms their frames.
+const MAX_PROBES: u32 = 16;
 
 /// What a call waits for from a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,8 +48,14 @@ pub(super) struct Outflow {
     lost: u64,
     /// When the next probe is counted from, and the offset of the last.
     probed: (Time, u64),
+    /// The number of probes since the last credit.
+    probes: u32,
     /// When it counts as stalled, unless it answers before.
     pub(super) stalls_at: Option<Time>,
+    /// When a publication was last offered to it.
+    offered: Time,
+    /// Until when it is waited for although it has stalled. `None`: it has answered since.
+    retried_until: Option<Time>,
     pub(super) behind_since: Option<Time>,
     /// Whether it has been skipped, and has not caught up since. It is not waited for then.
     pub(super) is_slow: bool,
@@ -133,12 +143,35 @@ impl Outflow {
         // A stalled one is probed only once in a timeout.
         let from = if is_stalled { now + timeout } else { now };
         self.probed = (from, self.sent.offset);
+        self.probes = self.probes.saturating_add(1);
         true
+    }
+
+    pub(super) const fn ignores_probes(&self) -> bool {
+        self.probes >= MAX_PROBES
+    }
+
+    /// Notes that a publication is offered, and returns the time since the one before.
+    pub(super) fn offer(&mut self, now: Time) -> Duration {
+        now.since(core::mem::replace(&mut self.offered, now))
+    }
+
+    /// Makes a probe due, and waits for its answer for `timeout`, unless the last wait was in vain
+    /// and is recent.
+    pub(super) fn retry(&mut self, timeout: Duration, now: Time) {
+        (self.probed.0, self.is_slow) = (Time::ZERO, false);
+        if (self.retried_until).is_none_or(|end| end + timeout * RETRY_SPACING <= now) {
+            (self.retried_until, self.probes) = (Some(now + timeout), 0);
+        }
+    }
+
+    pub(super) fn is_retried(&self, now: Time) -> bool {
+        self.retried_until.is_some_and(|end| now < end)
     }
 
     /// Waits again for a subscriber that has stalled.
     pub(super) fn revive(&mut self) {
-        (self.stalls_at, self.probed.0) = (None, Time::ZERO);
+        (self.stalls_at, self.probed.0, self.probes) = (None, Time::ZERO, 0);
     }
 
     /// Handles a credit. Returns how many more publications are lost, and how many the subscriber
@@ -148,7 +181,8 @@ impl Outflow {
         new.offset = new.offset.min(self.sent.offset);
         new.count = new.count.max(new.first).min(self.sent.count);
         let read = credit.start.offset.min(self.sent.offset);
-        (self.stalls_at, self.probed.0) = (None, now);
+        (self.stalls_at, self.retried_until) = (None, None);
+        (self.probed.0, self.probes) = (now, 0);
         // Credits may overtake each other.
         if new.offset < old.offset || read < self.read && new.offset == old.offset {
             return (0, 0);

@@ -2,8 +2,9 @@
 //!
 //! Each subscription has a *stream*. A publication waits while its reader is behind (`outflow`), or
 //! while delivery has a queue for its path. A subscriber that answers no probe is not waited for
-//! until it does. The subscriptions with room get a publication at once, so only the caller is held
-//! up. `probing` learns what has arrived, and `streams` is the subscriber's side.
+//! until it does, except briefly after a pause. The subscriptions with room get a publication at
+//! once, so only the caller is held up. `probing` learns what has arrived, and `streams` is the
+//! subscriber's side.
 
 mod probing;
 
@@ -132,8 +133,9 @@ impl Outgoing {
 
     /// Waits again for a contact that has stalled, because it has been heard.
     pub(super) fn revive(&mut self, who: Public) {
-        for (_, stream) in self.streams.range_mut(of_peer(who)) {
+        for (member, stream) in self.streams.range_mut(of_peer(who)) {
             stream.revive();
+            self.has_credit |= self.held.contains(member);
         }
     }
 
@@ -186,6 +188,12 @@ impl<P: Host> Layer<'_, P> {
     fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, P>) {
         let Call { publish, deadline } = &mut pending.call;
         let (mut audiences, omitted) = self.audiences(publish, cx);
+        let is_private = publish.draft.is_private;
+        for target in audiences.iter_mut().flatten() {
+            if target.is_absent && target.takes_transient {
+                target.is_absent = !self.may_stream(target.member, is_private, cx);
+            }
+        }
         if let Some(owed) = &pending.owed {
             audiences.retain(|it| owed.contains(&AudienceId::of(it)));
             let ended = owed.len().saturating_sub(audiences.len()) * publish.transient.len();
@@ -203,12 +211,13 @@ impl<P: Host> Layer<'_, P> {
             .filter(|it| it.takes_transient && !it.is_absent)
         {
             self.open_stream(target, cx);
+            self.retry_stream(target.member, is_private, cx);
             let need = match pending.awaited.contains(&target.member) {
                 true => Need::Room,
                 false => Need::Nothing,
             };
             if !self.would_overtake(target.member, publish) {
-                self.probe_stream(target.member, publish.draft.is_private, need, cx);
+                self.probe_stream(target.member, is_private, need, cx);
             }
         }
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
@@ -276,6 +285,7 @@ impl<P: Host> Layer<'_, P> {
     ) -> Choice {
         let (outgoing, now) = (&self.state.outgoing, cx.now());
         let (mut is_answered, mut may_wait, mut stalled) = (false, false, None);
+        let mut is_retried = false;
         for target in audience.iter().filter(|it| !it.is_absent) {
             let (who, is_private) = (target.member.0, publish.draft.is_private);
             let Some(stream) = outgoing.streams.get(&target.member) else {
@@ -287,7 +297,8 @@ impl<P: Host> Layer<'_, P> {
                 && !outgoing.held.contains(&target.member)
                 && !self.would_overtake(target.member, publish);
             if self.is_stalled(who, stream, outlet, cx) {
-                stalled = stalled.or(is_free.then_some(target));
+                stalled = stalled.or((is_free && !self.mail.is_silent(who)).then_some(target));
+                is_retried |= stream.is_retried(now) && !is_late;
                 continue;
             }
             if is_free {
@@ -305,6 +316,7 @@ impl<P: Host> Layer<'_, P> {
         match stalled {
             // A lost probe must cost no publication, so a stalled one is sent to while it has room.
             Some(target) if !is_answered => Choice::Send(target.clone()),
+            _ if !is_answered && is_retried => Choice::Wait,
             _ if !is_answered => Choice::Absent,
             _ if publish.skips_full && !may_wait => Choice::Skip,
             _ => Choice::Wait,

@@ -96,13 +96,49 @@ fn a_dead_subscriber_is_left_out_and_counted_and_gets_later_ones_when_it_is_back
     let [read] = scene.stream(1_000, |it| numbered("t", it), [&healthy]);
     assert!(read == Vec::from_iter(0..1_000) && scene.world.now() < start + SECOND * 20);
     scene.world.heal("publisher", "carol");
-    scene.stream(1, |it| numbered("t", it), [&healthy, &cut_off]);
-    assert_eq!(scene.stream(1, |it| numbered("t", it), [&cut_off]), [[0]]);
+    let read = scene.stream(1, |it| numbered("t", it), [&healthy, &cut_off]);
+    assert_eq!(read, [[0], [0]]);
     let publisher = scene.publisher.clone();
     assert_eq!(
         scene.missed(&publisher, "absent") + scene.missed(&publisher, "lost"),
-        1_001
+        1_000
     );
+}
+
+#[test]
+fn a_dead_subscriber_delays_only_the_first_call_after_a_pause_and_only_briefly() {
+    let mut scene = Scene::new(16);
+    let (_bob, healthy) = scene.subscriber("bob", ">");
+    let _carol = scene.subscriber("carol", ">");
+    scene.world.cut("publisher", "carol");
+    scene.stream(1_000, |it| numbered("t", it), [&healthy]);
+    let publisher = scene.publisher.clone();
+    for _ in 0..3 {
+        let delays = Vec::from_iter((0..20).map(|number| {
+            let start = scene.world.now();
+            let call = publisher.publish_with(numbered("t", number).wait(SECOND));
+            assert_eq!(scene.run(call), Ok(1));
+            let delay = scene.world.now() - start;
+            scene.world.run_for(SECOND / 4);
+            delay
+        }));
+        let are_prompt = delays[1..].iter().all(|it| it.is_zero());
+        assert!(delays[0] <= SECOND / 4 && are_prompt, "{delays:?}");
+        assert_eq!(scene.stream(0, |_| unreachable!(), [&healthy])[0].len(), 20);
+    }
+}
+
+#[test]
+fn a_subscriber_that_confirms_only_frames_is_not_waited_for() {
+    let mut scene = Scene::new(17);
+    let (_bob, healthy) = scene.subscriber("bob", ">");
+    let _carol = scene.subscriber("carol", ">");
+    scene.stream(1, |it| numbered("t", it), [&healthy]);
+    (scene.world).drop_if(|it| it.from == "carol" && it.kind == "PART");
+    let start = scene.world.now();
+    let [read] = scene.stream(2_000, |it| numbered("t", it), [&healthy]);
+    assert!(read == Vec::from_iter(0..2_000) && scene.world.now() < start + SECOND * 20);
+    assert!(scene.drain().iter().any(|it| it.0 == "absent"));
 }
 
 #[test]

@@ -131,21 +131,29 @@ impl Mail {
         let Some((queue, path, pipe)) = found else {
             return Outlet::default();
         };
-        let mut outlet = Outlet {
+        let has_backlog = self.pacer.has_backlog(to, path);
+        let is_active = has_backlog || pipe.is_busy() || queue.switch.is_some();
+        let latest = if is_active { now } else { pipe.answered };
+        let queued_for = (self.pacer).time_for(path, queue.queued() + self.pacer.backlog(path));
+        Outlet {
             is_full: queue.is_full(),
-            congested_for: pipe.congestion.full_for(now).max(pipe.waited),
-            progressed: pipe.answered.max(queue.progressed),
-            slack: self.pacer.limits(path, config).slack * 2,
-        };
-        if !outlet.slack.is_zero() {
-            let backlog = self.pacer.backlog(path);
-            let time = self.pacer.time_for(path, queue.queued() + backlog);
-            outlet.congested_for = outlet.congested_for.max(time);
-            if backlog > 0 || queue.switch.is_some() {
-                outlet.progressed = now;
-            }
+            is_sending: has_backlog || !queue.batches.is_empty(),
+            congested_for: (pipe.congestion.full_for(now)).max(pipe.waited.max(queued_for)),
+            silent_since: pipe.overdue.unwrap_or(latest).max(queue.progressed),
+            slack: pipe.slack(self.pacer.limits(path, config)),
         }
-        outlet
+    }
+
+    /// Lets a queue send its next round without waiting for a timeout, because its contact may be
+    /// back.
+    pub(crate) fn retry_batches(&mut self, to: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+        if let Some(person) = self.people.get_mut(to)
+            && let Some(path) = person.queues[usize::from(is_private)].path
+            && let Some(pipe) = person.pipes.get_mut(&path)
+        {
+            (pipe.awaited, pipe.deadline, pipe.waited) = (None, None, Duration::ZERO);
+            self.feed(to, cx);
+        }
     }
 
     pub(crate) fn has_queued_batches(&self, to: Public, is_private: bool) -> bool {
@@ -241,7 +249,7 @@ impl Mail {
             if pipe.deadline.is_none() && (pipe.awaited.is_some() || has_batch) {
                 let patience = person.paths.patience(path, cx.config());
                 let timeout = person.paths.timeout(path, cx.config());
-                let timeout = timeout.max(pipe.waited.min(patience)) + limits.slack * 2;
+                let timeout = timeout.max(pipe.waited.min(patience)) + pipe.slack(limits);
                 pipe.deadline = Some(cx.now() + timeout);
                 pipe.timeout = timeout;
             }
@@ -384,7 +392,9 @@ impl Mail {
             queue.turn = congestion.send(cost, limits, now);
             // Closing waits for the answer to the end of the queue.
             let is_last = is_over && batch.has_waited && queue.batches.len() == 1;
-            if congestion.unmarked() >= units * UNIT || !was_open || is_last {
+            // A probe is a question already, and the answer shows whether its path works.
+            let is_probe = batch.publications == 0;
+            if congestion.unmarked() >= units * UNIT || !was_open || is_last || is_probe {
                 round.ask(if was_open { 1 } else { ASKING });
                 congestion.mark(RoundEnd {
                     parcel,
@@ -416,6 +426,16 @@ impl Mail {
         }
     }
 
+    /// Starts the timeout of a batch's round again, because a frame of it has left the pacer.
+    pub(in crate::mail) fn batch_has_left(&mut self, parcel: u64, now: Time) {
+        if let Some((who, path)) = self.batches.get(&parcel)
+            && let Some(pipe) = (self.people.get_mut(*who)).and_then(|it| it.pipes.get_mut(path))
+            && let Some(deadline) = &mut pipe.deadline
+        {
+            *deadline = now + pipe.timeout;
+        }
+    }
+
     /// Handles a `GOT`, and returns true, if it is for a batch.
     pub(super) fn got_for_batch(
         &mut self,
@@ -433,6 +453,8 @@ impl Mail {
         {
             let limits = self.pacer.limits(path, cx.config());
             person.take_got(path, (parcel, there), limits, cx.now());
+            // The contact is not silent, even if its messages time out in a gateway's queue.
+            person.unanswered = person.unanswered.map(|_| cx.now());
             if !(person.pipes.get(&path)).is_some_and(|it| it.congestion.awaits(parcel)) {
                 self.batches.remove(&parcel);
             }
@@ -451,10 +473,12 @@ impl Mail {
         for (path, pipe) in &mut person.pipes {
             let is_late = pipe.deadline.take_if(|at| *at <= cx.now()).is_some();
             // A round that waits in the pacer is not overdue.
-            if is_late && self.pacer.backlog(*path) == 0 {
+            if is_late && !self.pacer.has_backlog(who, *path) {
                 pipe.awaited = None;
                 pipe.waited += pipe.timeout;
+                pipe.overdue.get_or_insert(cx.now() - pipe.timeout);
                 let limit = ABANDONED.max(person.paths.patience(*path, cx.config()) * 2);
+                let limit = limit + pipe.slack(self.pacer.limits(*path, cx.config())) * 2;
                 let queues = (0..2).filter(|number| person.queues[*number].is_ready(*path));
                 unanswered.extend(queues.map(|number| (number, *path, pipe.waited >= limit)));
             }

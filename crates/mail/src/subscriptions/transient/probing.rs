@@ -15,6 +15,8 @@ use crate::subscriptions::{Host, Layer, Member, Timer};
 
 /// The interval at which streams are checked for losses that no credit has reported.
 const SETTLE: Duration = Duration::from_millis(500);
+/// After this time without a publication, a stream without an answer is tried again.
+const PAUSE: Duration = Duration::from_secs(2);
 
 impl Outgoing {
     pub(super) fn settle_later<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
@@ -23,7 +25,30 @@ impl Outgoing {
 }
 
 impl<P: Host> Layer<'_, P> {
-    /// Returns whether a probe has timed out. It is not late while the batches before it arrive.
+    /// Returns whether a subscription is online, or was so until it stopped answering. Only its
+    /// stream can tell the latter from a slow link, on which other questions time out too.
+    pub(super) fn may_stream(&self, member: Member, is_private: bool, cx: &Cx<'_, P>) -> bool {
+        let person = self.mail.people.get(member.0);
+        self.interest_of(member).is_some_and(|it| it.is_open)
+            && person.is_none_or(|it| it.was_near(is_private, cx.now(), cx.config()))
+    }
+
+    /// Asks again at once if this is the first publication after a pause, and the subscriber owes
+    /// an answer. Its outage may be over, so it is waited for even if it has stalled. A publisher
+    /// without pauses probes all the time, and is not held up again.
+    pub(super) fn retry_stream(&mut self, member: Member, is_private: bool, cx: &mut Cx<'_, P>) {
+        let (now, who) = (cx.now(), member.0);
+        if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
+            && stream.offer(now) >= PAUSE
+            && (stream.stalls_at.is_some() || self.mail.is_silent(who))
+        {
+            stream.retry(self.mail.answer_time(who, cx.config()).max(GRACE), now);
+            self.with_mail(cx, |mail, cx| mail.retry_batches(who, is_private, cx));
+        }
+    }
+
+    /// Returns whether a probe or a stored message has timed out. A probe is not late while the
+    /// batches before it arrive.
     pub(super) fn is_stalled(
         &self,
         who: Public,
@@ -32,8 +57,11 @@ impl<P: Host> Layer<'_, P> {
         cx: &Cx<'_, P>,
     ) -> bool {
         let is_over = |at: Time| at + outlet.slack <= cx.now();
-        stream.stalls_at.is_some_and(is_over)
-            && is_over(outlet.progressed + self.mail.exchange_timeout(who, cx.config()))
+        // On a slow link, that leaves time for the answer to a second round.
+        let timeout = || self.mail.exchange_timeout(who, cx.config()) + outlet.slack;
+        self.mail.is_silent(who)
+            || stream.stalls_at.is_some_and(is_over)
+                && (stream.ignores_probes() || is_over(outlet.silent_since + timeout()))
     }
 
     /// Sends a probe if one is due, and returns whether the stream has stalled.
@@ -46,16 +74,17 @@ impl<P: Host> Layer<'_, P> {
     ) -> bool {
         let (now, who) = (cx.now(), member.0);
         let stream = self.state.outgoing.streams.get(&member);
-        let mut is_stalled = false;
+        let mut timeout = self.mail.exchange_timeout(who, cx.config());
+        let mut is_stalled = self.mail.is_silent(who);
         if let Some(stream) = stream.filter(|it| it.stalls_at.is_some()) {
             let outlet = self.mail.outlet(who, is_private, now, cx.config());
             is_stalled = self.is_stalled(who, stream, outlet, cx);
             // A second probe would only wait behind the first.
-            if outlet.is_full && !is_stalled {
+            if outlet.is_sending && !is_stalled {
                 return false;
             }
+            timeout += outlet.slack;
         }
-        let timeout = self.mail.exchange_timeout(who, cx.config());
         if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
             && stream.probe(is_stalled, need, timeout, now)
         {
@@ -91,12 +120,12 @@ impl<P: Host> Layer<'_, P> {
         for (member, stream) in Vec::from_iter(unsettled.map(|(member, it)| (*member, *it))) {
             let (who, is_private) = (member.0, stream.is_private);
             let outlet = self.mail.outlet(who, is_private, cx.now(), cx.config());
-            let Some(interest) = self.interest_of(member) else {
+            if self.interest_of(member).is_none() {
                 self.state.outgoing.streams.remove(&member);
                 (self.state).note_missed(Miss::Unconfirmed, "", stream.unsettled(), cx);
                 continue;
-            };
-            if self.is_present(who, interest, is_private, cx)
+            }
+            if self.may_stream(member, is_private, cx)
                 && (occasion == Occasion::Review || !self.is_stalled(who, &stream, outlet, cx))
                 && !self.probe_stream(member, is_private, need, cx)
             {
