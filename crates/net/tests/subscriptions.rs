@@ -2,6 +2,7 @@
 
 mod account;
 mod attempts;
+mod bottleneck;
 mod delivery;
 mod drops;
 mod faults;

@@ -3,6 +3,8 @@
 //! The oracle is the account: what the calls have accepted is read intact, or is logged as dropped
 //! with a cause. `PEERGLASS_LONG=1` runs all cases, and the default tier a sample.
 
+mod lossless;
+
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -68,13 +70,15 @@ struct Case {
     is_durable: bool,
 }
 
+/// Takes the value of one dimension from the number of a case.
+fn pick<T: Copy, const N: usize>(number: &mut usize, all: [T; N]) -> T {
+    let chosen = all[*number % N];
+    *number /= N;
+    chosen
+}
+
 /// Returns the case with this number. `None`: there are fewer.
 fn case(kind: Kind, mut number: usize) -> Option<Case> {
-    fn pick<T: Copy, const N: usize>(number: &mut usize, all: [T; N]) -> T {
-        let chosen = all[*number % N];
-        *number /= N;
-        chosen
-    }
     use Fault::{Close, KillPublisher, KillSubscriber, Outage};
     use Transport::{Connection, Datagrams, Gateway, Radio};
 
