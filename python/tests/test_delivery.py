@@ -183,6 +183,66 @@ def test_the_checker_cuts_a_stream_off_at_its_sender_s_crash() -> None:
     assert found.path[-2]["value"] == Segment(2) and lab.recheck(found).broken
 
 
+class Resending(Burst):
+    def on_unreachable(self, peer: pg.Peer, cx: pg.Context) -> None:
+        if cx.me == 0:
+            cx.send(1, Segment(0))
+
+
+@pytest.mark.parametrize("fifo", [False, True])
+@pytest.mark.parametrize("protocol", [Burst, Notified])
+@pytest.mark.parametrize("kinds", [[Segment] * 3, [Datagram, Segment, Segment]])
+def test_a_restarted_receiver_gets_nothing_of_a_broken_stream(
+    kinds: list[type], protocol: type[Burst], fifo: bool
+) -> None:
+    class Restarted(protocol):
+        def restart(self, cx: pg.Context) -> None:
+            self.got.append(-1)
+
+    def outcomes(search: Callable[[pg.Scenario], Any]) -> set[tuple[int, ...]]:
+        """Returns what arrives of a burst that had begun to arrive before the restart."""
+        seen = set[tuple[int, ...]]()
+
+        def collect(world: pg.World) -> None:
+            seen.add(tuple(getattr(world.peers[1].state, "got", ())))
+
+        search(lab.but(invariants=[collect]))
+        return {it for it in seen if it and it[0] != -1}
+
+    def simulate(lab: pg.Scenario) -> None:
+        for at in (1.5, 2.2, 3, 4):
+            for down in (0.001, 0.5):
+                crash = pg.crash(1, at=at, back=at + down)
+                lab.but(network={"up": "1 Mbit/s"}, every_event=True).simulate(faults=crash)
+
+    lab = burst(kinds, 100_000, protocol=Restarted, model={"fifo": fifo})
+    checked = outcomes(lambda it: it.check(1, kinds=["crash"]))
+    assert outcomes(lambda it: it.hunt(runs=1000, kinds=["crash"], max_faults=1)) == checked
+    assert {(0, -1), (0, 1, -1)} <= outcomes(simulate) <= checked
+    later = {number for it in checked if -1 in it for number in it[it.index(-1) + 1 :]}
+    assert later == ({0} if Datagram in kinds and not fifo else set())
+
+
+def test_a_packet_ahead_of_a_broken_stream_can_still_arrive() -> None:
+    class Forgetful(Notified):
+        survives = ()
+
+    def is_late(world: pg.World) -> bool:
+        sender, receiver = world.peers
+        return bool(sender.events) and receiver.up and receiver.state.got == [0]
+
+    lab = burst([Datagram, Segment], protocol=Forgetful, model={"fifo": True})
+    lab = lab.but(invariants=[lambda world: not is_late(world)])
+    # The sender learns of the refused stream, although the packet was not refused before it.
+    for found in (lab.check(1, kinds=["crash"]), lab.hunt(runs=500, kinds=["crash"])):
+        assert found.broken and lab.recheck(found).path == found.path
+
+
+def test_a_stream_that_is_sent_again_for_ever_does_not_keep_its_receiver_down() -> None:
+    lab = burst([Segment] * 2, protocol=Resending, at_rest=[lambda world: world.peers[1].up])
+    assert not lab.check(1, kinds=["crash"]) and not lab.hunt(runs=200, kinds=["crash"])
+
+
 def test_a_declaration_reaches_worker_processes() -> None:
     source = "@pg.message(delivery='stream')\nclass Far:\n n: int"
     exec(source, scope := {"pg": pg, "__name__": "__main__"})

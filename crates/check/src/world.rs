@@ -366,7 +366,7 @@ impl<'s, S: System> World<'s, S> {
     pub(crate) fn happenings(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
         match self.crossing(row).next() {
             Some(packet) => vec![Happening::Drop { packet }],
-            None => self.options(row, surprises),
+            None => self.closing_streams(row, self.options(row, surprises)),
         }
     }
 

@@ -151,7 +151,7 @@ fn vary<S: System>(
             false => explorer.run(runner),
         };
         runner.count_run();
-        ended.or_else(|stop| if stop.is_final() { Err(stop) } else { Ok(()) })?;
+        ended.or_else(Stop::unless_cut)?;
     }
     runner.totals.has_rested = has_rested;
     Ok(())

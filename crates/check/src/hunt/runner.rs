@@ -35,9 +35,17 @@ pub(super) enum Stop<E> {
 }
 
 impl<E> Stop<E> {
-    /// Returns whether it also ends the search.
-    pub(super) const fn is_final(&self) -> bool {
-        !matches!(self, Stop::Cut(_))
+    /// Fails with itself if it also ends the search, which a cut does not.
+    pub(super) fn unless_cut(self) -> Result<(), Self> {
+        match self {
+            Stop::Cut(_) => Ok(()),
+            _ => Err(self),
+        }
+    }
+
+    /// Returns whether the run was cut because its messages never stop, so that no time passes.
+    pub(super) const fn is_storm(&self) -> bool {
+        matches!(self, Stop::Cut(Some(Gap::Livelock | Gap::EqualMessages)))
     }
 
     pub(super) fn is_interrupt(&self, system: &impl System<Error = E>) -> bool {
@@ -196,6 +204,15 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     pub(super) fn can_arrive(&self, index: usize) -> bool {
         let flights = &self.run.flights;
         self.is_clear(&flights[index], flights[..index].iter())
+            || (self.world).can_pass_packets(&self.run.row, flights[index].packet)
+    }
+
+    /// Returns the index of a stream's message that has to be refused before `peer` can restart.
+    pub(super) fn broken_stream(&self, peer: u32) -> Option<usize> {
+        let Run { row, flights, .. } = &self.run;
+        let is_refused = |it: &Flight| it.to == peer && self.world.is_refused(row, it.packet);
+        let is_restart = self.run.events >= row.peers.len();
+        flights.iter().position(is_refused).filter(|_| is_restart)
     }
 
     /// Returns whether the message at `index` can be lost with its sender, which is no fault.
@@ -229,12 +246,15 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.finish()
     }
 
-    /// Ends a repeated run. It may be cut once it has settled, and reached [`Self::needed`].
+    /// Ends a repeated run. Once it has settled and reached [`Self::needed`], it may be cut for its
+    /// length. A message storm is a change of the protocol's behaviour, and leaves it undecided.
     pub(super) fn finish(&mut self) -> Result<(), Stop<S::Error>> {
         match self.at_rest.is_some().then(|| self.settle()) {
             None => Ok(()),
-            Some(Err(Stop::Cut(_))) if self.run.has_settled && self.run.now >= self.needed => {
-                Ok(())
+            Some(Err(stop))
+                if self.run.has_settled && self.run.now >= self.needed && !stop.is_storm() =>
+            {
+                stop.unless_cut()
             }
             Some(ended) => ended,
         }
@@ -260,11 +280,12 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         // The index that each cue has in this run.
         let mut indices = Vec::<u32>::new();
         for cue in cues {
-            if let Some(Act::Fire {
-                is_early: false, ..
-            }) = cue.map(|cue| &cue.act)
-            {
-                self.deliver_all(&mut Rng::new(0))?;
+            match cue.map(|cue| (cue.peer, &cue.act)) {
+                Some((_, Act::Fire { is_early, .. })) if !is_early => {
+                    self.deliver_all(&mut Rng::new(0))?;
+                }
+                Some((peer, Act::Start)) => self.close_streams(peer, &mut Rng::new(0))?,
+                _ => {}
             }
             let mut cue = cue.cloned();
             if let Some(origin) = cue.as_mut().and_then(|cue| cue.act.origin_mut()) {
@@ -370,7 +391,9 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         let peer = Some(cue.peer).filter(|peer| *peer < self.peers())?;
         let (local, flights) = (self.local(peer), &self.run.flights);
         let what = match &mut cue.act {
-            Act::Start if self.can_start(peer) => Happening::Start { peer },
+            Act::Start if self.can_start(peer) && self.broken_stream(peer).is_none() => {
+                Happening::Start { peer }
+            }
             // As in the checker, all peers start first.
             _ if self.run.events < self.peers() as usize => return None,
             Act::Ask if self.has_ask(peer) && (local.up || self.can_start(peer)) => {

@@ -145,6 +145,7 @@ impl<S: System> Runner<'_, '_, S> {
             self.perform(Cue::drawn(0, Act::Heal, rng))?;
         }
         for peer in 0..peers {
+            self.close_streams(peer, rng)?;
             self.perform(Cue::drawn(peer, Act::Start, rng))?;
         }
         for peer in 0..peers {
@@ -161,19 +162,33 @@ impl<S: System> Runner<'_, '_, S> {
     /// Delivers messages in the order of sending, and returns whether none is left.
     pub(super) fn deliver_all(&mut self, rng: &mut Rng) -> Result<bool, Stop<S::Error>> {
         for _ in 0..self.max_messages() {
-            let Some(flight) = self.run.flights.first() else {
+            if self.run.flights.is_empty() {
                 return Ok(true);
-            };
-            let mut cue = Cue::drawn(flight.to, Act::Deliver(flight.origin), rng);
-            let (is_down, had_choice) = (!self.local(cue.peer).up, self.run.has_choice);
-            if is_down {
-                // The sender always learns that the peer is unreachable.
-                cue.outcome = 1;
             }
-            self.perform(cue)?;
-            self.run.has_choice &= had_choice || !is_down;
+            self.deliver(0, rng)?;
         }
         Ok(false)
+    }
+
+    /// Refuses what is left of the streams to `peer`, if it is down, so that it can restart.
+    pub(super) fn close_streams(&mut self, peer: u32, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
+        while let Some(index) = self.broken_stream(peer) {
+            self.deliver(index, rng)?;
+        }
+        Ok(())
+    }
+
+    fn deliver(&mut self, index: usize, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
+        let flight = self.run.flights[index];
+        let mut cue = Cue::drawn(flight.to, Act::Deliver(flight.origin), rng);
+        let (is_down, had_choice) = (!self.local(cue.peer).up, self.run.has_choice);
+        if is_down {
+            // The sender always learns that the peer is unreachable.
+            cue.outcome = 1;
+        }
+        self.perform(cue)?;
+        self.run.has_choice &= had_choice || !is_down;
+        Ok(())
     }
 
     /// Returns the violation, if it is final. `cues` came before the run began to settle.

@@ -311,10 +311,11 @@ impl Strategy {
             Choice::Release => Some(deliver(runner, any(arriving, rng)?, rng)),
             Choice::Ask => Some((any(up.filter(|it| runner.has_ask(*it)), rng)?, Act::Ask)),
             Choice::Timer if run.flights.is_empty() => self.timer(peers.clone(), runner, rng),
-            Choice::Restart => Some((
-                any((0..runner.peers()).filter(|it| runner.can_start(*it)), rng)?,
-                Act::Start,
-            )),
+            Choice::Restart => {
+                let peer = any((0..runner.peers()).filter(|it| runner.can_start(*it)), rng)?;
+                let broken = runner.broken_stream(peer);
+                Some(broken.map_or((peer, Act::Start), |at| deliver(runner, at, rng)))
+            }
             Choice::Heal => run.partition.as_ref().map(|_| (0, Act::Heal)),
             Choice::Fault if run.faults.total() < self.max_faults => {
                 let fail = |act: fn(_) -> Act, rng: &mut Rng| {

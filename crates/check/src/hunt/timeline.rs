@@ -41,7 +41,8 @@ impl Timelines {
             return Ok(());
         }
         runner.is_limited = true;
-        let ended = runner.run_timeline(self.steps > 0 && options.max_faults > 0, &mut self.rng);
+        let has_faults = self.steps > 0 && options.max_faults > 0;
+        let ended = runner.run_timeline(has_faults, &mut self.rng);
         runner.is_limited = false;
         self.steps += runner.totals.steps - before;
         runner.totals.injected.add(runner.run.faults);
@@ -56,7 +57,11 @@ impl Timelines {
         if let Err(Stop::Cut(gap)) = ended {
             runs.cut = runs.cut.or(gap);
         }
-        ended.or_else(|stop| if stop.is_final() { Err(stop) } else { Ok(()) })
+        // The short runs may all end before the storm begins.
+        if !has_faults && runner.at_rest.is_some() && ended.as_ref().is_err_and(Stop::is_storm) {
+            runner.world.gaps.insert(Gap::Livelock);
+        }
+        ended.or_else(Stop::unless_cut)
     }
 }
 

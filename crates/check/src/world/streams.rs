@@ -1,15 +1,46 @@
 //! Streams that break: a crash or a partition closes their connection.
 //!
 //! As in the simulator, the connection's messages are then lost, and each of its peers that is up
-//! learns that the other is unreachable. [`super::fifo`] keeps the order of streams.
+//! learns that the other is unreachable. A peer restarts only once the messages that were streamed
+//! to it have been refused, because a later one would leave a gap in the stream.
+//! [`super::fifo`] keeps the order of streams.
 
 use std::rc::Rc;
 
-use super::{Effect, World};
+use super::{Effect, Happening, World};
 use crate::row::Row;
 use crate::system::System;
 
 impl<S: System> World<'_, S> {
+    /// Returns whether a packet is on a stream to a peer that is down.
+    pub(crate) fn is_refused(&self, row: &Row, packet: u32) -> bool {
+        self.has_streams && {
+            let packet = self.packet(packet);
+            packet.is_streamed && !self.local(row.peers[packet.to]).up
+        }
+    }
+
+    /// Returns whether a stream's message can be refused before those ahead of it on a FIFO link.
+    /// The packets among them may still reach the peer after its restart.
+    pub(crate) fn can_pass_packets(&self, row: &Row, packet: u32) -> bool {
+        self.model.fifo && self.is_refused(row, packet)
+    }
+
+    /// Makes each restart in `all` wait for the end of the streams to its peer. The restart stays
+    /// [pending](Self::pending) meanwhile, so a cycle without it is not fair.
+    pub(super) fn closing_streams(&self, row: &Row, mut all: Vec<Happening>) -> Vec<Happening> {
+        let packets = row.packets.iter().copied();
+        for packet in packets.filter(|it| self.is_refused(row, *it)) {
+            let peer = self.packet(packet).to as u32;
+            all.retain(|what| *what != Happening::Start { peer });
+            if self.packet(packet).place > 0 && self.can_pass_packets(row, packet) {
+                let copy = false;
+                all.push(Happening::Deliver { packet, copy });
+            }
+        }
+        all
+    }
+
     /// Returns the notices that the loss of a packet causes, as an effect at its receiver.
     pub(super) fn close_stream(&mut self, row: &Row, lost: u32) -> Option<Rc<[Effect]>> {
         let lost = Rc::clone(&self.packets.all[lost as usize]);
