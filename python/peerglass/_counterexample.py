@@ -17,8 +17,9 @@ T = TypeVar("T")
 FORMAT, VERSION = "peerglass-counterexample", 1
 
 NO_RECHECK = (
-    "`recheck` needs a Protocol class. The counterexample of a built-in protocol is a scenario: "
-    "use Scenario.from_file(file).but(builtin_laws=True).simulate()"
+    "`recheck` runs no built-in protocol, Kademlia or Discovery. Their counterexample is a "
+    "scenario: use Scenario.from_file(file).but(builtin_laws=True).simulate(), or for a class, "
+    "scenario.but(tomllib.loads(text_of_file)).simulate()"
 )
 
 _INPUT_IN_STORY = re.compile(
@@ -70,14 +71,13 @@ def of_answer(answer: Mapping[str, Any]) -> Counterexample:
         if it["surprise"] != "partition"
     ]
     sent = _beginnings(shown(message) for it in path for _, message in it["sent"])
-    inputs, invariant = _by_event(json.loads(script), texts), _invariant(answer["says"])
     return Counterexample(
         answer["peers"],
         model,
         script,
-        inputs,
+        _by_event(json.loads(script), texts),
         sent,
-        invariant,
+        answer["invariant"],
         answer["replays"],
         answer["violated_from"],
     )
@@ -93,10 +93,6 @@ def _by_event(events: list[dict[str, Any]], texts: Iterable[str | None]) -> list
 
 def _beginnings(texts: Iterable[str]) -> list[str]:
     return sorted(set(map(beginning, texts)))
-
-
-def _invariant(says: str) -> str | None:
-    return next(iter(re.findall(r"^the invariant `(.*?)` is violated", says)), None)
 
 
 def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
@@ -180,4 +176,5 @@ def _from_story(events: Any, story: Any) -> tuple[list[str | None], list[str], s
     matches = (_INPUT_IN_STORY.match(it) for it in lines if not it.endswith("fault: partition"))
     texts = [it[it.lastindex] if it.lastindex else None for it in matches if it]
     sent = _beginnings(text for it in lines for text in re.findall(r"sends (.*?) to p\d", it))
-    return _by_event(events, texts), sent, _invariant("".join(lines[:1]))
+    violated = re.match(r"the invariant `(.*?)` is violated", "".join(lines[:1]))
+    return _by_event(events, texts), sent, violated[1] if violated else None

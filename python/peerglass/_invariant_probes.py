@@ -3,6 +3,9 @@
 An invariant has a *memory* if its verdict depends on the states that it has seen, as in "the term
 never falls". A search calls it on states of different runs, and once for each, which accuses
 correct protocols and misses bugs. Caches and collectors change variables too, but no verdict.
+
+A simulation leaves its last state in such a memory. So it notes what it has changed, and a later
+search can go back to the values from before.
 """
 
 from __future__ import annotations
@@ -17,21 +20,87 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from peerglass import _probes
 from peerglass._native import PeerglassError
 from peerglass.protocol import World
 
-_MAX_PLACES = 10_000
+_MAX_VALUES = 10_000
+_MAX_SIMULATED_VALUES = 500
+"""A simulation looks at fewer of an invariant's values, because it may be one of thousands."""
+_ATOMS = (int, float, str, bytes)
 _KEPT_WORLDS = 100
-_COMPARED_WORLDS = 16
-"""The variables are compared after each of the first worlds, because they may change back."""
+"""The variables are compared after each of these first worlds, because they may change back."""
 _PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
 
-Place = tuple[Callable[[], list[Any]], Callable[[list[Any]], object]]
-"""Reads the contents of a variable or a container, and puts them back."""
+Contents = list[Any]
+
+
+class Place(NamedTuple):
+    """A variable or a container, whose contents can be read and put back."""
+
+    key: tuple[int, str]
+    """Its owner's `id` and its name. The functions keep the owner alive."""
+    read: Callable[[], Contents]
+    write: Callable[[Contents], object]
+
+
+class _Change(NamedTuple):
+    place: Place
+    before: Contents
+    after: Contents
+
+
+_SIMULATED: deque[dict[tuple[int, str], _Change]] = deque(maxlen=16)
+"""The changes of the latest simulations that made any. Scenarios share them, as they do globals."""
+
+
+class Traces:
+    """A context in which one simulation evaluates its invariants. It can be entered again."""
+
+    def __init__(self, invariants: Iterable[Any]) -> None:
+        self._places = [place for it in invariants for place in _places(it, _MAX_SIMULATED_VALUES)]
+        self._changes: dict[tuple[int, str], _Change] = {}
+
+    @contextmanager
+    def noted(self) -> Iterator[None]:
+        snapshot = [(place, place.read()) for place in self._places]
+        try:
+            yield
+        finally:
+            for place, before in snapshot:
+                if not _is_same(after := place.read(), before):
+                    self._changes[place.key] = _Change(place, _initial(place, before), after)
+            if self._changes and not any(it is self._changes for it in list(_SIMULATED)):
+                _SIMULATED.append(self._changes)
+
+
+def _initial(place: Place, contents: Contents) -> Contents:
+    """Returns what a place held before simulations left `contents` there, or else `contents`."""
+    for changes in reversed(list(_SIMULATED)):
+        if (change := changes.get(place.key)) and _is_same(contents, change.after):
+            return change.before
+    return contents
+
+
+@contextmanager
+def resetting(invariants: Iterable[Any]) -> Iterator[Callable[[], None]]:
+    """Yields a function that clears the invariants' memory. The block's runs leave no trace."""
+    watched, simulated = [Variables(it) for it in invariants], list(_SIMULATED)
+
+    def reset() -> None:
+        for variables in watched:
+            variables.reset()
+
+    try:
+        yield reset
+    finally:
+        for variables in watched:
+            variables.restore()
+        _SIMULATED.clear()
+        _SIMULATED.extend(simulated)
 
 
 class Variables:
@@ -39,13 +108,16 @@ class Variables:
 
     def __init__(self, invariant: Any) -> None:
         self.invariant = invariant
-        self._places = [(read, write, read()) for read, write in _places(invariant)]
+        self._snapshot = [(place, place.read()) for place in _places(invariant, _MAX_VALUES)]
+        self._initial = [(place, _initial(place, contents)) for place, contents in self._snapshot]
         self._has_changed = False
+        self.was_simulated = self.have_changed()
+        """Whether they hold what a simulation has left."""
 
     def have_changed(self) -> bool:
-        """Returns whether this call or an earlier one has seen them differ from the snapshot."""
+        """Returns whether this call or an earlier one has seen other than their initial values."""
         self._has_changed = self._has_changed or any(
-            not _is_same(read(), old) for read, _, old in self._places
+            not _is_same(place.read(), old) for place, old in self._initial
         )
         return self._has_changed
 
@@ -54,20 +126,38 @@ class Variables:
         own = [it.__code__ for it in _functions(self.invariant)[:1]]
         return any(frame.f_code in own for frame, _ in traceback.walk_tb(error.__traceback__))
 
+    def reset(self) -> None:
+        """Gives them their initial values: those of the snapshot, or from before a simulation."""
+        _write(self._initial)
+
     def restore(self) -> None:
-        for read, write, old in self._places:
-            if not _is_same(read(), old):
-                write(old)
+        """Gives them the values of the snapshot."""
+        _write(self._snapshot)
+
+    def excuse(self, world: World) -> bool:
+        """Returns whether `world`, which has passed, would fail with their initial values."""
+        present = [(place, place.read()) for place, _ in self._initial]
+        try:
+            self.reset()
+            return _is_violated(self.invariant, world)
+        finally:
+            _write(present)
 
     @contextmanager
     def preserved(self) -> Iterator[None]:
         """Undoes the block's changes, so that an experiment leaves no trace in the user's data."""
         present = Variables(self.invariant)
-        present._places += [(read, write, read()) for read, write, _ in self._places]
+        present._snapshot += [(place, place.read()) for place, _ in self._snapshot]
         try:
             yield
         finally:
             present.restore()
+
+
+def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
+    for place, old in snapshot:
+        if not _is_same(place.read(), old):
+            place.write(old)
 
 
 class Observer:
@@ -78,12 +168,14 @@ class Observer:
     def __init__(self, invariants: Iterable[Any]) -> None:
         self.watched = [Variables(it) for it in invariants]
         self.worlds: list[World] = []
+        self.excusing: list[Variables] = []
+        """Those without which a world would have failed, as in "a commit follows some vote"."""
 
     def __call__(self, world: World) -> None:
         if len(self.worlds) < _KEPT_WORLDS:
             self.worlds.append(world)
-            for variables in self.watched if len(self.worlds) <= _COMPARED_WORLDS else ():
-                variables.have_changed()
+            changed = [it for it in self.watched if it not in self.excusing and it.have_changed()]
+            self.excusing += [it for it in changed if it.excuse(world)]
 
     def after(self, invariants: Sequence[Any]) -> list[Any]:
         """Returns `invariants`, followed by itself if it watches any."""
@@ -123,36 +215,46 @@ def named(invariant: Any) -> Any:
     return wrapper
 
 
-def _is_same(new: list[Any], old: list[Any]) -> bool:
+def _is_same(new: Contents, old: Contents) -> bool:
     return len(new) == len(old) and all(
-        a is b or (type(a) in (int, float, str, bytes) and type(a) is type(b) and a == b)
+        a is b or (type(a) in _ATOMS and type(a) is type(b) and a == b)
         for a, b in zip(new, old, strict=True)
     )
 
 
-def _places(invariant: Any) -> Iterator[Place]:
+def _places(invariant: Any, most: int) -> Iterator[Place]:
+    """Yields the places that an invariant can reach, among the nearest `most` values."""
     values: list[Any] = [invariant]
     for function in _functions(invariant):
         code, cells = function.__code__, function.__closure__ or ()
         variables = [_item(function.__globals__, name) for name in _probes.names(code)]
         variables += map(_cell, cells)
         yield from variables
-        values += (value for read, _ in variables for value in read())
+        values += (value for place in variables for value in _values(place))
         parameters = inspect.signature(function, follow_wrapped=False).parameters.values()
         values += (it.default for it in parameters)
     seen = set[int]()
     for value in values:
-        if id(value) not in seen and len(seen) < _MAX_PLACES:
+        if len(seen) == most:
+            return
+        if id(value) not in seen and type(value) not in _ATOMS:
             seen.add(id(value))
             contents = _contents(value)
             for place in [contents] if contents else _slots(value):
                 yield place
-                values += place[0]()
+                values += _values(place)
             values += [] if contents else _parts(value)
 
 
+def _values(place: Place) -> Contents:
+    """Returns what a place holds, and what it will hold after a reset."""
+    initial = _initial(place, contents := place.read())
+    return contents if initial is contents else initial + contents
+
+
 def _item(table: dict[str, Any], name: str) -> Place:
-    return (
+    return Place(
+        (id(table), name),
         lambda: [table[name]] if name in table else [],
         lambda old: table.update({name: old[0]}) if old else table.pop(name),
     )
@@ -164,14 +266,15 @@ def _cell(cell: Any) -> Place:
             return [cell.cell_contents]
         return []
 
-    return read, lambda old: old and setattr(cell, "cell_contents", old[0])
+    return Place((id(cell), ""), read, lambda old: old and setattr(cell, "cell_contents", old[0]))
 
 
 def _slots(value: Any) -> list[Place]:
     """Returns the attributes that a user's object keeps in `__slots__`."""
 
     def place(name: str) -> Place:
-        return (
+        return Place(
+            (id(value), name),
             lambda: [getattr(value, name)] if hasattr(value, name) else [],
             lambda old: setattr(value, name, old[0]) if old else delattr(value, name),
         )
@@ -191,21 +294,27 @@ def _contents(value: Any) -> Place | None:
         value.clear()
         (value.extend if isinstance(value, list | deque) else value.update)(items)
 
+    place = functools.partial(Place, (id(value), ""))
     if isinstance(value, dict):
-        return lambda: [it for pair in value.items() for it in pair], lambda old: refill(
-            dict(pairs(old))
+        return place(
+            # A copy, because simulations on other threads may fill it meanwhile.
+            lambda: [it for pair in list(value.items()) for it in pair],
+            lambda old: refill(dict(pairs(old))),
         )
     if isinstance(value, list | deque | set):
-        return lambda: [*value], refill
+        return place(lambda: [*value], refill)
     if isinstance(value, bytearray):
-        return lambda: [bytes(value)], lambda old: value.__setitem__(slice(None), old[0])
+        return place(lambda: [bytes(value)], lambda old: value.__setitem__(slice(None), old[0]))
     numpy = sys.modules.get("numpy")
     if numpy and type(value) is numpy.ndarray and not value.dtype.hasobject:
-        return lambda: [value.tobytes()], lambda old: numpy.copyto(
-            value, numpy.frombuffer(old[0], value.dtype).reshape(value.shape)
+        return place(
+            lambda: [value.tobytes()],
+            lambda old: numpy.copyto(
+                value, numpy.frombuffer(old[0], value.dtype).reshape(value.shape)
+            ),
         )
     if type(value) in _PLAIN_METACLASSES and _is_users(value):
-        return (
+        return place(
             lambda: [it for pair in vars(value).items() if pair[0][:2] != "__" for it in pair],
             lambda old: [setattr(value, name, it) for name, it in pairs(old)],
         )

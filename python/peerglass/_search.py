@@ -14,24 +14,33 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _arguments, _counterexample, _native, _platform, _probes, units
+from peerglass import (
+    _arguments,
+    _counterexample,
+    _native,
+    _platform,
+    _probes,
+    _raised,
+    _simulated_hunt,
+    units,
+)
 from peerglass._global_rngs import SearchRngs
 from peerglass._invariant_probes import Observer, Variables, name_of
 from peerglass._native import PeerglassError
 from peerglass._outcome import Setup
-from peerglass._story import in_lines
 from peerglass.found import duration_in_words, in_words
 from peerglass.progress import Progress, shown
-from peerglass.protocol import Ask, LawBroken, World
+from peerglass.protocol import Ask, World
 from peerglass.run import Run
 
 if TYPE_CHECKING:
     from peerglass.scenario import Scenario
 
-FAULTS = ("lost", "copied", "crash", "early", "partition", "healing-partition")
-"""The kinds of faults that every search has."""
-SIMULATED_FAULTS = ("freeze", "slow", "clock", "throttle", "disk", "byzantine")
-"""The further kinds of a hunt of a built-in protocol."""
+FAULTS, SIMULATED_FAULTS = map(tuple, _native.fault_kinds())
+"""The kinds of faults that every search has, and the further ones of a hunt that simulates."""
+CHECKED_FAULTS = ("lost", "copied", "crash", "early")
+HUNTED_FAULTS = (*CHECKED_FAULTS, "partition")
+"""The kinds that `check` and the hunts inject by default."""
 
 WITHOUT_ASSERTS = (
     "-O or PYTHONOPTIMIZE removes `assert`, so invariants may be unable to fail: run Python "
@@ -136,10 +145,8 @@ def run(
 ) -> dict[str, Any]:
     """Makes a search, and returns what `Found` reads. `model` overrides the scenario's."""
     name = request.method
-    if scenario._has_workloads:
-        kind = "Kademlia" if scenario._shares_files else "Discovery"
-        raise PeerglassError(f"`{name}` runs no workloads: use `simulate` for a {kind}")
-    if scenario._protocol is None and "duration" not in scenario._keys:
+    _refuse_unsupported(scenario, request)
+    if scenario._is_hunted_by_simulation and "duration" not in scenario._keys:
         scenario = scenario.but(duration=_DEFAULT_DURATION)
     with scenario._naming_arguments():
         text, file, protocol = scenario._for_engine()
@@ -148,19 +155,17 @@ def run(
     keys = tomllib.loads(text)
     assumed = {"fifo": False, "permanent_crashes": False} | keys.get("model", {}) | {**model}
     request.fifo, request.permanent_crashes = assumed["fifo"], assumed["permanent_crashes"]
-    if protocol is not None:
-        _warn_of_unused(scenario, name, keys.get("network", {}))
-        _complete(request, scenario, protocol, keys)
     request._start = monotonic()
+    if protocol is None or scenario._has_workloads:
+        with shown("searching", progress) as request._tell:
+            return _needing_asserts(scenario, _of_simulated(scenario, request, text, file))
+    _warn_of_unused(scenario, name, keys.get("network", {}))
+    _complete(request, scenario, protocol, keys)
     with shown("searching", progress) as request._tell:
-        if protocol is None:
-            return _of_built_in(scenario, request, text, file)
         answer = _of_class(scenario, request, protocol)
     protocol.outcome.warn_of_spared()
-    if raised := answer.get("raised"):
-        raise _with_events(
-            raised, answer, name == "check" and not _probes.stand_ins(protocol.classes)
-        )
+    if "raised" in answer:
+        raise _raised.of_answer(answer, name == "check" and not _probes.stand_ins(protocol.classes))
     answer |= {
         "request": request,
         "peers": scenario["peers"],
@@ -172,8 +177,7 @@ def run(
     # The default duration is not the user's demand, so the report only states a cut.
     if long_runs and not whole_runs and "says" not in answer and "duration" in scenario._keys:
         answer["gaps"].append(duration_in_words(answer))
-    if sys.flags.optimize and answer["invariants"]:
-        answer = _with_gaps(answer, [WITHOUT_ASSERTS])
+    answer = _needing_asserts(scenario, answer)
     if interrupt := answer.get("interrupt"):
         interrupt.add_note(in_words(answer))
         raise interrupt
@@ -195,6 +199,30 @@ def recheck(scenario: Scenario, example: _counterexample.Counterexample) -> dict
         asks = [(ask.peer, ask.command) for _, ask in _asks_in_order(scenario)]
         answer["gaps"] += example.differences(answer["invariants"], asks)
     return answer
+
+
+def _refuse_unsupported(scenario: Scenario, request: Request) -> None:
+    """Raises if the model checker would need workloads, or Python's view of a built-in protocol."""
+    if request.method != "check" or not scenario._is_hunted_by_simulation:
+        return
+    if scenario._has_workloads:
+        kind = "Kademlia" if scenario._shares_files else "Discovery"
+        raise PeerglassError(f"`check` runs no workloads: use `hunt` for a {kind}")
+    if scenario._laws:
+        raise PeerglassError(
+            "`check` evaluates only the own invariants of a built-in protocol, and no Python "
+            "function: use `hunt`, or leave out `invariants`"
+        )
+    if request.goal and not request.reach:
+        raise PeerglassError(
+            "the goal of a built-in protocol can be no Python function: pass an event's name as "
+            "`reach`"
+        )
+
+
+def _needing_asserts(scenario: Scenario, answer: dict[str, Any]) -> dict[str, Any]:
+    has_lost_them = sys.flags.optimize and (scenario._laws or scenario._at_rest)
+    return _with_gaps(answer, [WITHOUT_ASSERTS] if has_lost_them else [])
 
 
 def _asks_in_order(scenario: Scenario) -> list[tuple[int, Ask]]:
@@ -240,7 +268,7 @@ def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str
 
     def reset() -> None:
         for memory in memories:
-            memory.restore()
+            memory.reset()
 
     try:
         while True:
@@ -250,12 +278,14 @@ def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str
             if answer.get("interrupt") or not isinstance(raised, Exception | None):
                 return answer
             accusers = [it for it in changed if _accuses(it, scenario, request, protocol, answer)]
-            # Without copies, the peers of the observed worlds have changed since.
             ordered = [
                 it
-                for observer in (() if answer["replays"] else (always, at_rest))
+                for observer in (always, at_rest)
                 for it in observer.watched
-                if it in changed and it not in accusers and observer.depends_on_order(it)
+                if it in changed and it not in accusers
+                # Without copies, the peers of the observed worlds have changed since.
+                if it in observer.excusing
+                or (not answer["replays"] and observer.depends_on_order(it))
             ]
             if not accusers + ordered:
                 return answer
@@ -264,7 +294,8 @@ def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str
                 return _with_memory_gaps(answer, memories, is_unfounded=bool(accusers))
             request = replace(request, reset=reset, _start=monotonic(), _told=0)
     finally:
-        reset()
+        for memory in memories:
+            memory.restore()
 
 
 def _accuses(
@@ -278,15 +309,18 @@ def _accuses(
     if raised := answer.get("raised"):
         # There is no script to repeat. A random search that starts over raises a real error again,
         # except in the grader, where it may come from a solution's process that has ended.
-        can_start_over = request.method != "check" and not _probes.stand_ins(protocol.classes)
-        return can_start_over and variables.is_source_of(raised)
-    is_named = f"`{name_of(variables.invariant)}`" in answer.get("says", "").partition(":")[0]
+        if request.method == "check":
+            return variables.was_simulated and variables.is_source_of(raised)
+        return not _probes.stand_ins(protocol.classes) and variables.is_source_of(raised)
+    is_named = answer.get("invariant") == name_of(variables.invariant)
+    if answer.get("reached"):
+        is_named = variables.invariant is request.goal
     # A livelock of the model checker need not recur.
     if not is_named or (request.method == "check" and answer["cycle"] is not None):
         return False
 
     def reset() -> None:
-        variables.restore()
+        variables.reset()
         if request.reset:
             request.reset()
 
@@ -312,7 +346,8 @@ def _with_memory_gaps(
     ]
     if raised := answer.get("raised"):
         raised.add_note("\n".join(gaps))
-    dropped = ("says", "path", "reached", "cycle") if is_unfounded else ()
+        return answer
+    dropped = ("says", "invariant", "path", "reached", "cycle") if is_unfounded else ()
     return _with_gaps({key: it for key, it in answer.items() if key not in dropped}, gaps)
 
 
@@ -339,51 +374,29 @@ def _with_gaps(answer: dict[str, Any], gaps: Sequence[str]) -> dict[str, Any]:
     return answer | {"gaps": together, "sampled": True} if gaps else answer
 
 
-def _of_built_in(scenario: Scenario, request: Request, text: str, file: Path) -> dict[str, Any]:
-    if request.method == "recheck":
-        raise PeerglassError(_counterexample.NO_RECHECK)
-    if scenario._laws or (request.goal and not request.reach):
-        raise PeerglassError(
-            f"`{request.method}` evaluates only the own invariants of a built-in protocol, and no "
-            "Python function: leave that out, or use `simulate`"
-        )
-    rngs = SearchRngs(())
-    found = _native.search_built_in(text, file, replace(request, rngs=rngs), request.reach)
-    empty = {"states": 0, "runs": 0, "gaps": [], "complete": False, "injected": {}}
-    answer = empty | found | {"request": request, "rested": False, "has_rest_laws": False}
-    if (case := found["case"]) is None:
+def _of_simulated(scenario: Scenario, request: Request, text: str, file: Path) -> dict[str, Any]:
+    """Searches a built-in protocol, or a class that gets its commands as those do."""
+    request.rngs = SearchRngs(())
+    answer = {"states": 0, "runs": 0, "gaps": [], "complete": False, "injected": {}}
+    answer |= {"request": request, "rested": False, "has_rest_laws": bool(scenario._at_rest)}
+    answer["assumed"] = _native.assumptions(request)
+    if scenario._laws or scenario._protocol:
+        return answer | _simulated_hunt.hunt(scenario, request)
+    answer |= _native.search_built_in(text, file, request, request.reach)
+    if (case := answer["case"]) is None:
         return answer
-
-    def simulate() -> Run:
-        try:
-            return scenario.from_text(case, file).but(builtin_laws=True).simulate(progress=False)
-        except LawBroken as broken:
-            return broken.run
-
     tables = tomllib.loads(case)
     path = tables.get("order") or [*tables.get("fault", ()), *tables.get("crash", ())]
-    faults = [f"     fault    {json.dumps(it)}" for it in path]
+    story = answer.get("story")
     return answer | {
         "path": path,
-        "lines": found["story"].splitlines()[1:] if "story" in found else faults,
+        "lines": story.splitlines()[1:] if story else _simulated_hunt.fault_lines(path),
         "again": None,
-        "simulate": simulate,
+        "simulate": lambda: _simulated_hunt.recorded(
+            scenario.from_text(case, file).but(builtin_laws=True)
+        ),
         "file": file,
     }
-
-
-def _with_events(raised: BaseException, answer: Mapping[str, Any], can_hunt: bool) -> BaseException:
-    """Adds to an exception of a handler or an invariant the events that led there."""
-    path = answer["path"]
-    if isinstance(raised, Exception) and path:  # not Ctrl-C
-        raised.add_note("\n".join(["after", *in_lines(path, answer["global_events"])]))
-    has_crashed = any(event["what"] == "crash" for event in path)
-    is_of_law = not any(note.startswith("raised in") for note in getattr(raised, "__notes__", ()))
-    if has_crashed and is_of_law and isinstance(raised, AttributeError):
-        raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the invariant")
-    if answer["lacks_copies"] and can_hunt:
-        raised.add_note("`hunt` needs no copy of a state")
-    return raised
 
 
 def _again(request: Request, answer: Mapping[str, Any], model: Mapping[str, bool]) -> str | None:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from peerglass import _platform
+from peerglass import _platform, _raised
 from peerglass._native import PeerglassError
 from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.protocol import Protocol
@@ -59,8 +59,7 @@ def _report_error(why: Exception, is_loaded: bool, options: dict[str, Any]) -> i
     else:
         is_unparsed = isinstance(why, SyntaxError) and not is_loaded
         traceback.print_exception(why.with_traceback(None) if is_unparsed else why)
-    events = [line for note in notes if note.startswith("after\n") for line in note.split("\n")[1:]]
-    is_of_handler = any(note.startswith("raised in") for note in notes)
+    events, is_of_handler, _ = _raised.circumstances(why)
     # A handler or an invariant that raises is a finding, as a panic is.
     if is_loaded and (is_of_handler or (events and not is_ours)):
         if options["json"]:

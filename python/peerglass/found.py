@@ -47,9 +47,9 @@ class Found:
         """The number of states visited."""
         self.runs: int = answer["runs"]
         """The number of random runs."""
-        self.faults: dict[str, int] = _faults(answer)
+        self.faults: dict[str, int] = dict(answer["injected"])
         """How many faults of each chosen kind the search has injected, in all of its runs. Those
-        of a built-in protocol are not counted."""
+        of a built-in protocol, a `Kademlia` or a `Discovery` are not counted."""
         self.gaps: tuple[str, ...] = tuple(answer["gaps"])
         """Why runs within the fault budget were skipped, one sentence per reason."""
         self.assumed: str = answer["assumed"]
@@ -95,9 +95,12 @@ class Found:
         """Writes the counterexample as JSON, for `Scenario.recheck`, and returns the path.
 
         That of a built-in protocol is a scenario file, which `peerglass sim --check` replays.
+        That of a `Kademlia` or `Discovery` has only the keys `seed` and `fault` of such a file.
         """
         if case := self._answer.get("case"):
-            return _saving.write(path, _native.move_case(case, self._answer["file"], Path(path)))
+            if file := self._answer["file"]:
+                case = _native.move_case(case, file, Path(path))
+            return _saving.write(path, case)
         return _counterexample.write(path, self._example(), _story(self._answer))
 
     def _lines(self) -> list[str]:
@@ -141,7 +144,7 @@ class Found:
 def in_words(answer: Mapping[str, Any]) -> str:
     """Returns the report of a search."""
     request, gaps = answer["request"], answer["gaps"]
-    faults = ", ".join(f"{count:,} {kind}" for kind, count in _faults(answer).items()) or "none"
+    faults = ", ".join(f"{count:,} {kind}" for kind, count in answer["injected"].items()) or "none"
     covered = _covered(answer)
     if request.method != "recheck" and "case" not in answer:
         numbers = f"{answer['states']:,} states, {answer['calls']:,} handler calls"
@@ -194,13 +197,6 @@ def _clocks(answer: Mapping[str, Any]) -> str:
 
 def _is_untried(answer: Mapping[str, Any]) -> bool:
     return bool(answer["has_rest_laws"] and not answer["rested"])
-
-
-def _faults(answer: Mapping[str, Any]) -> dict[str, int]:
-    counts = answer["injected"]
-    if counts and "healing-partition" in answer["request"].kinds:
-        counts = counts | {"partition": counts["partition"] - counts["healing-partition"]}
-    return {kind: counts[kind] for kind in answer["request"].kinds if kind in counts}
 
 
 def _covered(answer: Mapping[str, Any]) -> str:

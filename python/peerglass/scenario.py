@@ -27,7 +27,7 @@ from peerglass import (
     slips,
 )
 from peerglass._global_rngs import GlobalRngs
-from peerglass._invariant_probes import named
+from peerglass._invariant_probes import Traces, named
 from peerglass._iterables import in_order, listed_within
 from peerglass._native import Peer, PeerglassError
 from peerglass._on_demand import OnDemandRun
@@ -44,7 +44,7 @@ from peerglass.simulation import Simulation
 from peerglass.swarm import Swarm
 from peerglass.units import Duration, as_text, nanoseconds
 
-KINDS = ("lost", "copied", "crash", "early")
+KINDS = _search.CHECKED_FAULTS
 """The faults that the model checker injects by default."""
 
 PYTHON_KEYS = (
@@ -57,7 +57,6 @@ PYTHON_KEYS = (
 )
 """The keys that only a scenario about a `Protocol` class has, and no scenario file."""
 
-_HUNTED = (*KINDS, "partition")
 _UNTITLED = "a scenario"
 _DEFAULT_SEED = 1
 _NEEDS_A_CLASS = (
@@ -162,6 +161,10 @@ class Scenario:
     def _has_workloads(self) -> bool:
         """Whether its class joins and gets commands as a built-in protocol does, for comparison."""
         return self._shares_files or discovery.is_discovery(self._protocol)
+
+    @property
+    def _is_hunted_by_simulation(self) -> bool:
+        return self._protocol is None or self._has_workloads
 
     @classmethod
     def from_file(cls, file: str | Path) -> Self:
@@ -379,7 +382,7 @@ class Scenario:
             text, file, protocol = scenario._for_engine(seed)
             outcome = protocol.outcome if protocol else Outcome()
             try:
-                with self._global_rngs(protocol, seed) as rngs:
+                with self._traces().noted(), self._global_rngs(protocol, seed) as rngs:
                     broken = _native.simulate(
                         text,
                         file,
@@ -456,6 +459,9 @@ class Scenario:
     def _global_rngs(self, setup: Setup | None, seed: int | None) -> GlobalRngs:
         seed = self._keys.get("seed") if seed is None else seed
         return GlobalRngs(setup.classes if setup else (), _DEFAULT_SEED if seed is None else seed)
+
+    def _traces(self) -> Traces:
+        return Traces((*self._laws, *self._at_rest))
 
     def _faults_with(self, more: Iterable[Any]) -> list[Any]:
         return [*_several(self._keys.get("fault") or (), dict), *map(as_table, more)]
@@ -537,7 +543,7 @@ class Scenario:
         seed: int = 1,
         *,
         runs: int | None = None,
-        kinds: Iterable[str] = _HUNTED,
+        kinds: Iterable[str] = _search.HUNTED_FAULTS,
         max_faults: int = 8,
         progress: Progress | bool | None = None,
     ) -> Found:
@@ -549,10 +555,11 @@ class Scenario:
         `duration`. A state that cannot be copied is reached by running its handlers again. A search
         that finds nothing proves nothing (docs/hunting.md).
 
-        A built-in protocol is simulated with one seed for each run, from `seed` on. It also takes
-        the kinds `freeze`, `slow`, `clock`, `throttle`, `disk` and `byzantine`.
+        A built-in protocol, a `Kademlia` or a `Discovery` is simulated, with one seed for each run
+        from `seed` on. It also takes the kinds `freeze`, `slow`, `clock`, `throttle`, `disk` and
+        `byzantine`.
         """
-        known = _search.FAULTS + (() if self._protocol else _search.SIMULATED_FAULTS)
+        known = _search.FAULTS + (_search.SIMULATED_FAULTS if self._is_hunted_by_simulation else ())
         request = _search.Request(
             "hunt",
             _search.count("max_faults", max_faults, 0),
@@ -570,6 +577,8 @@ class Scenario:
         differently now, it also tries runs like the saved one. A counterexample that no longer fits
         is a gap, so the test fails.
         """
+        if self._is_hunted_by_simulation:
+            raise PeerglassError(_counterexample.NO_RECHECK)
         if isinstance(counterexample, Found):
             example = counterexample._example()
         else:

@@ -7,7 +7,8 @@ import json
 import math
 import warnings
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, get_args
@@ -93,6 +94,7 @@ class Simulation:
         self._scenario, self._force, self._laws = scenario, force, list(laws)
         self._outcome = setup.outcome if setup else None
         self._rngs = scenario._global_rngs(setup, self.seed)
+        self._traces = scenario._traces()
         self._view = View(self._native, self._outcome)
         self._peers: tuple[LivePeer, ...] = ()
         self._done: list[Action] = []
@@ -190,7 +192,7 @@ class Simulation:
 
     def step(self) -> list[Row]:
         """Lets the next event happen, and returns its records. There are none at the end."""
-        with DeferredInterrupt() as interrupt:
+        with self._working() as interrupt:
             while (reason := self._advance(self._native.duration, "record")) == "busy":
                 interrupt.check()
         return [] if reason == "time" else [*map(json.loads, self._native.latest())]
@@ -208,7 +210,7 @@ class Simulation:
                 f"cannot run until {goal!r}: pass a time, or a function without calling it"
             )
         until = self._instant(goal)
-        with DeferredInterrupt() as interrupt:
+        with self._working() as interrupt:
             while self._advance(until) != "time":
                 interrupt.check()
         return True
@@ -221,7 +223,7 @@ class Simulation:
 
     def _run_while(self, condition: Callable[[], object], pause: str) -> bool:
         """Advances while `condition` holds, and returns whether it ceased to before the end."""
-        with DeferredInterrupt() as interrupt:
+        with self._working() as interrupt:
             while condition():
                 interrupt.check()
                 if self._advance(self._native.duration, pause) == "time":
@@ -235,7 +237,7 @@ class Simulation:
         """
         if self._run is not None or self._stopped_by is not None:
             return self._close(is_complete=False)
-        with shown("simulating", progress) as tell, DeferredInterrupt() as interrupt:
+        with shown("simulating", progress) as tell, self._working() as interrupt:
             told, end = 0.0, self._native.duration
             while self._advance(end) != "time":
                 interrupt.check()
@@ -427,6 +429,12 @@ class Simulation:
 
     # The engine.
 
+    @contextmanager
+    def _working(self) -> Iterator[DeferredInterrupt]:
+        """Surrounds the calls into the engine that one of the user's calls makes."""
+        with DeferredInterrupt() as interrupt, self._traces.noted():
+            yield interrupt
+
     def _simulate(self, progress: Progress | bool | None) -> Run:
         """Runs to the end as `Scenario.simulate` promises: no exception leaves the run open."""
         try:
@@ -453,7 +461,7 @@ class Simulation:
 
     def _catch_up(self, steps: int, now: int) -> None:
         """Repeats all given actions, and stops after exactly `steps` events at the time `now`."""
-        with DeferredInterrupt() as interrupt:
+        with self._working() as interrupt:
             while self._timed or self._native.steps < steps:
                 interrupt.check()
                 if self._advance(now, last=steps) == "time":
@@ -488,7 +496,7 @@ class Simulation:
                 f"cannot {kind.removesuffix('_in_flight')} while given actions are still to come: "
                 "advance past them, or start with fewer"
             )
-        with DeferredInterrupt():
+        with self._working():
             self._apply(self._here(kind, value))
 
     def _here(self, kind: str, value: Any) -> Action:

@@ -134,8 +134,10 @@ def test_a_crash_keeps_the_disk_unless_that_is_among_the_faults() -> None:
 
 def test_what_a_search_cannot_do_is_refused() -> None:
     raft = pg.Scenario(protocol="raft", peers=3)
-    with pytest.raises(pg.PeerglassError, match="no Python function"):
-        raft.but(invariants=[lambda world: True]).hunt(runs=1)
+    with pytest.raises(pg.PeerglassError, match="no Python function: use `hunt`"):
+        raft.but(invariants=[lambda world: True]).check()
+    with pytest.raises(pg.PeerglassError, match="pass an event's name"):
+        raft.check(reach=lambda world: True)
     with pytest.raises(pg.PeerglassError, match="is a scenario"):
         raft.recheck(raft.check(0, reach="leader"))
     with pytest.raises(pg.PeerglassError, match="built-in protocol injects"):

@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 import peerglass as pg
 import pytest
+from peerglass._invariant_probes import resetting
 from programs import python
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
@@ -140,6 +141,29 @@ def test_a_message_storm_is_not_blamed_on_the_duration() -> None:
 
     found = pg.Scenario(Storm, peers=1, duration=1000).hunt(runs=1, kinds=[])
     assert "messages never stop" in found.gaps[0]
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+@pytest.mark.parametrize("tick", [2, 20])
+def test_a_message_storm_never_passes_for_a_fix(tick: int, copies: int) -> None:
+    class Ready(Hoards):
+        is_ready, storm_at = False, None
+
+        def on_timer(self, timer: None, cx: pg.Context) -> None:
+            super().on_timer(timer, cx)
+            if self.ticks == self.storm_at:
+                cx.send(0, None)
+
+        def on_message(self, sender: pg.Peer, message: None, cx: pg.Context) -> None:
+            for _ in range(copies):
+                cx.send(0, None)
+
+    lab = pg.Scenario(Ready, peers=1, at_rest=[lambda world: world.peers[0].state.is_ready])
+    found = lab.hunt(runs=1, kinds=[])
+    assert found.broken and not lab.but(parameters={"is_ready": True}).recheck(found)
+    stormy = lab.but(parameters={"is_ready": True, "storm_at": tick})
+    for again in (stormy.recheck(found), stormy.hunt(runs=1, kinds=[])):
+        assert again.gaps and again.broken is None
 
 
 def test_shrinking_a_long_run_keeps_to_its_budget() -> None:
@@ -366,6 +390,14 @@ def in_class(world: pg.World) -> None:
     Monitor.highest = world.peers[0].state.term
 
 
+SIMULATIONS: dict[str, Any] = {
+    "none": lambda lab: None,
+    "whole": lambda lab: lab.simulate(capture="off"),
+    "unfinished": lambda lab: (sim := lab.start(), sim.run_for(0.5), sim.run_for(5)),
+}
+
+
+@pytest.mark.parametrize("simulation", SIMULATIONS)
 @pytest.mark.parametrize(
     "law",
     [
@@ -383,15 +415,17 @@ def in_class(world: pg.World) -> None:
         functools.partial(remember, {}),
     ],
 )
-def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any) -> None:
-    asks = [pg.ask(peer, None) for peer in (0, 0, 1)]
-    right = pg.Scenario(Terms, peers=2, asks=asks, invariants=[law])
-    wrong = right.but(parameters={"falls": True})
-    assert not right.hunt(runs=100, max_faults=0)
-    found = wrong.hunt(runs=100, max_faults=0)
-    assert "term 2 -> 1" in str(found) and wrong.recheck(found).broken and not right.recheck(found)
-    checked = right.check(0)
-    assert checked.broken is None and "remembers" in checked.gaps[0]
+def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any, simulation: str) -> None:
+    right, wrong = terms(Terms, law)
+    # The cases share their invariants.
+    with resetting([law]):
+        SIMULATIONS[simulation](terms(Terms, law)[0])
+        assert not right.hunt(runs=100, max_faults=0)
+        found = wrong.hunt(runs=100, max_faults=0)
+        assert "term 2 -> 1" in str(found)
+        assert wrong.recheck(found).broken and not right.recheck(found)
+        checked = right.check(0)
+        assert checked.broken is None and "remembers" in checked.gaps[0]
 
 
 class Locked(Terms):
@@ -413,8 +447,41 @@ def test_a_real_violation_leaves_no_memory_for_the_next_search(protocol: type[Te
     assert wrong.recheck(found).broken and not right.recheck(found)
 
 
+@pytest.mark.parametrize("simulation", SIMULATIONS)
 @pytest.mark.parametrize("protocol", [Terms, Locked])
-def test_an_invariant_with_a_memory_may_raise_any_error(protocol: type[Terms]) -> None:
+def test_a_memory_of_another_run_excuses_no_state(protocol: type[Terms], simulation: str) -> None:
+    has_led = set[bool]()
+
+    def first_to_lead(world: pg.World) -> None:
+        own, other = (peer.state.term if peer.up else 0 for peer in world.peers)
+        has_led.update([True] * (own > other))
+        assert has_led or not other
+
+    asks = [pg.ask(0, None, at=1), pg.ask(1, None, at=2)]
+    lab = pg.Scenario(protocol, peers=2, asks=asks, invariants=[first_to_lead], every_event=True)
+    SIMULATIONS[simulation](lab)
+    assert all(lab.hunt(seed=seed, runs=50, max_faults=0).broken for seed in range(4))
+
+
+def test_a_search_keeps_what_a_simulation_has_collected_and_the_user_has_set() -> None:
+    limit, seen = 9, set[int]()
+
+    def collect(world: pg.World) -> bool:
+        seen.add(world.peers[0].state.term)
+        return world.peers[0].state.term <= limit
+
+    lab = pg.Scenario(Terms, peers=2, asks=[pg.ask(0, None)] * 2, invariants=[collect])
+    lab.simulate()
+    assert 1 not in seen and not lab.but(asks=lab.asks[:1]).check(0) and seen == {0, 1, 2}
+    limit = 1
+    assert lab.check(0).broken and lab.hunt(runs=9, kinds=[]).broken
+
+
+@pytest.mark.parametrize("simulation", SIMULATIONS)
+@pytest.mark.parametrize("protocol", [Terms, Locked])
+def test_an_invariant_with_a_memory_may_raise_any_error(
+    protocol: type[Terms], simulation: str
+) -> None:
     seen = [0]
 
     def never_falls(world: pg.World) -> None:
@@ -423,6 +490,7 @@ def test_an_invariant_with_a_memory_may_raise_any_error(protocol: type[Terms]) -
         seen.append(world.peers[0].state.term)
 
     right, wrong = terms(protocol, never_falls)
+    SIMULATIONS[simulation](right)
     assert not right.hunt(runs=100, max_faults=0)
     with pytest.raises(ValueError, match="term 2 -> 1"):
         wrong.hunt(runs=100, max_faults=0)

@@ -20,7 +20,7 @@ use peerglass_check::search::{Aborted, Exploration, Law};
 use peerglass_check::{Gap, Model, Moment, Surprise, View, explore_under};
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyString};
+use pyo3::types::{IntoPyDict, PyDict, PyString};
 
 use crate::class::{Class, Setup};
 use crate::data::Data;
@@ -32,8 +32,9 @@ use replays::Replays;
 use request::{Method, Request};
 pub(crate) use sent::Sent;
 
-/// How the text about a run that reaches the goal begins.
-const GOAL: &str = "the goal";
+/// The searches pass on only a text for a violation, so that begins with the invariant's name and
+/// this character. The text for a goal has neither.
+const AFTER_NAME: char = '\0';
 /// A random search tests only its first handler calls for nondeterminism, and whether laws change
 /// their results. Both tests take longer than the calls.
 const PROBED_CALLS: u64 = 2000;
@@ -155,10 +156,10 @@ pub(crate) fn search(
         Ok(mut explored) => {
             system.check_shared(&snapshot)?;
             let global_events = core::mem::take(&mut explored.global_events);
-            (
-                system.answer(py, explored, &method, &folder)?,
-                global_events,
-            )
+            let injected = request.by_kind(explored.injected)?.into_py_dict(py)?;
+            let found = system.answer(py, explored, &method, &folder)?;
+            found.set_item("injected", injected)?;
+            (found, global_events)
         }
         Err(Aborted {
             mut failed,
@@ -323,12 +324,13 @@ impl Students {
         }
         let verdict = || {
             if let Some((law, says)) = judge(laws, &world, &mut |law| self.note_untimed(law))? {
-                return Ok(Some(format!("the invariant `{law}` is violated: {says}")));
+                let says = format!("{law}{AFTER_NAME}the invariant `{law}` is violated: {says}");
+                return Ok(Some(says));
             }
             match goal.map(|goal| goal.bind(py)) {
                 Some(goal) if goal.call1((&world,))?.is_truthy()? => {
                     let name = goal.getattr("__name__").unwrap_or_else(|_| goal.clone());
-                    Ok(Some(format!("{GOAL} `{name}` is reached")))
+                    Ok(Some(format!("the goal `{name}` is reached")))
                 }
                 _ => Ok(None),
             }
@@ -370,17 +372,8 @@ impl Students {
         found.set_item("gaps", gaps.chain(own).collect::<Vec<_>>())?;
         found.set_item("interrupt", interrupt.map(|why| why.into_value(py)))?;
         found.set_item("assumed", self.model.to_string())?;
-        let (report, all) = (explored.report, explored.injected);
-        let injected = [
-            ("lost", all.lost),
-            ("copied", all.copied),
-            ("crash", all.crash),
-            ("early", all.early),
-            ("partition", all.partition),
-            ("healing-partition", all.partition - all.lasting),
-        ];
-        found.set_item("injected", BTreeMap::from(injected))?;
-        let long = explored.long_runs;
+        found.set_item("at_state_limit", explored.gaps.contains(&Gap::StateLimit))?;
+        let (report, long) = (explored.report, explored.long_runs);
         let cut = long.cut.map(|gap| match gap {
             Gap::Interrupted => "the time limit was reached: raise `seconds`".to_owned(),
             Gap::Livelock => "messages never stop arriving, so no time passes".to_owned(),
@@ -399,11 +392,14 @@ impl Students {
         found.set_item("rested", explored.has_rested)?;
         if let Some(mut broken) = report.broken {
             hide_internals(&mut broken.path);
-            crate::found::record(self, &broken.path, &explored.details, &broken.says, folder)?;
+            let named = broken.says.split_once(AFTER_NAME);
+            let says = named.map_or(broken.says.as_str(), |(_, says)| says);
+            crate::found::record(self, &broken.path, &explored.details, says, folder)?;
             let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
             found.set_item("shortest", is_exhaustive && !has_stopped)?;
-            found.set_item("reached", broken.says.starts_with(GOAL))?;
-            found.set_item("says", broken.says)?;
+            found.set_item("reached", named.is_none())?;
+            found.set_item("invariant", named.map(|(name, _)| name))?;
+            found.set_item("says", says)?;
             found.set_item("surprises", broken.surprises)?;
             found.set_item("path", self.path(py, &broken.path, &explored.details)?)?;
             found.set_item("cycle", explored.cycle)?;

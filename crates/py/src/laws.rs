@@ -23,6 +23,8 @@ type Broken = Option<(String, String)>;
 
 /// What a violation says of a function in `laws`, and of one in `at_rest`.
 pub(crate) const ALWAYS: &str = "it must hold in every state";
+/// What it says of an `assert` without a message. The grader then explains that.
+pub(crate) const BARE_ASSERTION: &str = "an assertion failed";
 const AT_REST: &str = "it must hold once the run is at rest";
 const IN_TIME: &str = "it must come to hold within `progress_within`";
 
@@ -285,7 +287,7 @@ fn complaint(
         Err(error) if error.is_instance_of::<pyo3::exceptions::PyAssertionError>(py) => {
             let says = error.value(py).str()?.extract::<String>()?;
             Ok(Some(match says.is_empty() {
-                true => "an assertion failed".to_owned(),
+                true => BARE_ASSERTION.to_owned(),
                 false => says,
             }))
         }

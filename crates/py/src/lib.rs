@@ -80,8 +80,8 @@ mod _native {
     use super::call::completions::Completions;
     #[pymodule_export]
     use super::check::{
-        built_in::{move_case, search_built_in},
-        request::check_script,
+        built_in::{draw_faults, move_case, search_built_in},
+        request::{assumptions, check_script, fault_kinds},
         search,
     };
     #[cfg(feature = "command")]
@@ -149,6 +149,7 @@ mod _native {
         super::call::finish_callbacks_at_exit(module.py())?;
         #[cfg(feature = "net")]
         super::net::register(module)?;
+        module.add("BARE_ASSERTION", super::laws::BARE_ASSERTION)?;
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import linecache
-import re
 import traceback
 from collections.abc import Iterable
 from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from peerglass._native import PeerglassError
+from peerglass import _raised
+from peerglass._native import BARE_ASSERTION, PeerglassError
 from peerglass.assignment._limits import OVERWORKED, TIMED_OUT, too_large
 from peerglass.found import Found
 
@@ -21,6 +21,7 @@ _BARE = "assertion failed: "
 """How the explanation of an `assert` without a message begins."""
 
 _INCOMPLETE, _STATE_LIMIT = "the search is undecided", "the search reached its state limit"
+_NO_COPY = "the search cannot copy a state"
 """The line that is put before the report of such a search, whose own wording may change."""
 
 Namespace = dict[str, Any]
@@ -69,6 +70,8 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, s
     else:
         says = f"the test raised {type(why).__name__}: {why}"
         says += f"\nin {place}: {line}" if own else ""
+    if _raised.circumstances(why).lacks_copies:
+        says = f"{_NO_COPY}\n{says}"
     notes = "".join(f"\n{note}" for note in getattr(why, "__notes__", ()))
     return says + notes, f"{type(why).__name__} in {place}"
 
@@ -81,13 +84,13 @@ def _about_search(why: AssertionError) -> str:
         if type(found) is not Found or found.broken is not None or found.reached:
             continue
         if found and str(found) in str(why):
-            return f"{_STATE_LIMIT if '`states`' in ''.join(found.gaps) else _INCOMPLETE}\n"
+            return f"{_STATE_LIMIT if found._answer.get('at_state_limit') else _INCOMPLETE}\n"
     return ""
 
 
 def is_bare(says: str) -> bool:
     """Returns whether a test or a law failed at an `assert` without a message."""
-    return says.startswith(_BARE) or "an assertion failed\n" in f"{says}\n"
+    return says.startswith(_BARE) or f"{BARE_ASSERTION}\n" in f"{says}\n"
 
 
 def with_values(bare: str, rewritten: str) -> str:
@@ -123,7 +126,7 @@ def undecided(says: str) -> str | None:
             "sets with `sorted`, use no clock and no random values (`cx.now`, `cx.random`, `time`, "
             "`random`, `uuid`), and make sure that messages and timers stop."
         )
-    if re.match(r"(`\w+`|the state) of p\d+ holds ", first):
+    if first == _NO_COPY:
         return (
             "The model checker cannot copy a peer's state. Keep only data in `self`: no `cx`, "
             "lock, thread-safe queue or bound method, and no mutable object in two places."

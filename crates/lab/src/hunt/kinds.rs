@@ -68,6 +68,17 @@ pub enum FaultKindError {
 }
 
 impl FaultKind {
+    /// Returns all kinds.
+    pub fn all() -> impl Iterator<Item = Self> {
+        NAMES.into_iter().map(|it| it.0)
+    }
+
+    /// Returns whether only simulations have this kind, and the model checker does not.
+    #[must_use]
+    pub const fn is_only_simulated(self) -> bool {
+        self as usize > Self::HealingPartition as usize
+    }
+
     /// Makes `kinds` the faults of the model checker.
     ///
     /// # Errors
@@ -80,10 +91,10 @@ impl FaultKind {
         model.partitions = Partitions::None;
         for kind in kinds {
             let partitions = match kind {
-                Self::Lost | Self::Copied | Self::Crash | Self::Early => Partitions::None,
+                _ if kind.is_only_simulated() => return Err(FaultKindError::OnlySimulated(*kind)),
                 Self::HealingPartition => Partitions::Healing,
                 Self::Partition => Partitions::Any,
-                _ => return Err(FaultKindError::OnlySimulated(*kind)),
+                _ => Partitions::None,
             };
             model.partitions = model.partitions.max(partitions);
         }

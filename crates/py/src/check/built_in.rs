@@ -12,6 +12,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::request::Request;
+use crate::class::{Class, Setup};
 use crate::error::raise;
 use crate::interrupt;
 use crate::simulate::read;
@@ -33,7 +34,6 @@ pub(crate) fn search_built_in(
     let names = invariant_names(&scenario, &Laws::all(), request.seed.is_some());
     answer.set_item("invariants", names)?;
     let scenario = scenario.with_model(request.model());
-    answer.set_item("assumed", scenario.model().to_string())?;
     let case = match request.seed {
         Some(seed) => hunt(scenario, &request, seed, &answer)?,
         None => check(scenario, &request, reach, &answer)?,
@@ -48,6 +48,34 @@ pub(crate) fn search_built_in(
 pub(crate) fn move_case(text: String, from: PathBuf, to: PathBuf) -> PyResult<String> {
     let moved = read(text, &from, None)?.0.moved_to(&to);
     moved.to_toml().map_err(|why| raise("write the case", &why))
+}
+
+/// Returns the scenario as TOML with only the faults that a hunt draws for `seed`. The package
+/// simulates those itself if a run needs Python code (`peerglass._simulated_hunt`).
+#[pyfunction]
+pub(crate) fn draw_faults(
+    text: String,
+    file: PathBuf,
+    protocol: Option<Setup>,
+    request: Request,
+    seed: u64,
+) -> PyResult<String> {
+    let class = protocol.map(Class::new).transpose()?;
+    let (scenario, _registered) = read(text, &file, class.as_ref())?;
+    let own = scenario.fault.len();
+    let mut drawn = prepare(scenario, &request)?.scenario(seed);
+    drawn.fault.drain(..own);
+    (drawn.to_toml()).map_err(|why| raise("write the faults", &why))
+}
+
+fn prepare(scenario: Scenario, request: &Request) -> PyResult<Hunt> {
+    let drawing = Drawing {
+        most: request.max_faults as usize,
+        byzantine: false,
+    };
+    let hunt = Hunt::new(scenario, Laws::all(), drawing);
+    let hunt = hunt.map_err(|why| raise("use the scenario", &why))?;
+    Ok(hunt.with_kinds(&request.kinds()?))
 }
 
 fn check(
@@ -96,16 +124,8 @@ fn hunt(
     answer: &Bound<'_, PyDict>,
 ) -> PyResult<Option<Scenario>> {
     let py = answer.py();
-    let drawing = Drawing {
-        most: request.max_faults as usize,
-        byzantine: false,
-    };
-    let hunt = Hunt::new(scenario, Laws::all(), drawing);
-    let hunt = hunt.map_err(|why| raise("use the scenario", &why))?;
-    let (hunt, watch) = (
-        hunt.with_kinds(&request.kinds()?),
-        Watch::new(Some(request)),
-    );
+    let hunt = prepare(scenario, request)?;
+    let watch = Watch::new(Some(request));
     let outcome = py.detach(|| hunt.run(seed..u64::MAX, 1, false, &watch));
     watch.finish()?;
     let outcome = outcome.map_err(|why| raise("continue the hunt", &why))?;

@@ -319,9 +319,15 @@ impl Students {
 
 /// Adds to an exception the call that raised it.
 fn noted(py: Python<'_>, why: PyErr, call: &Call<'_>) -> PyErr {
-    let note = format!("raised in {} of p{}", told(&call.input), call.peer);
-    // An exception that takes no notes is raised all the same.
-    let _ = why.value(py).call_method1("add_note", (note,));
+    raised_in(py, why, &told(&call.input), call.peer)
+}
+
+/// Marks an exception as a handler's, for `peerglass._raised`, and notes its `place`.
+fn raised_in(py: Python<'_>, why: PyErr, place: &str, peer: usize) -> PyErr {
+    let (error, note) = (why.value(py), format!("raised in {place} of p{peer}"));
+    // An exception that takes no notes or attributes is raised all the same.
+    let _ = error.call_method1("add_note", (note,));
+    let _ = error.setattr("_peerglass_of_handler", true);
     why
 }
 
@@ -493,9 +499,7 @@ impl System for Students {
                 let ends = |told: &Said| told.0 == name && told.1.first() == fields.first();
                 if let Some(by) = peers.iter().position(|view| view.told.iter().any(ends)) {
                     let why = not_issued(number);
-                    let note = format!("raised in cx.done of p{by}");
-                    Python::attach(|py| why.value(py).call_method1("add_note", (note,)).map(drop))?;
-                    return Err(why);
+                    return Err(Python::attach(|py| raised_in(py, why, "cx.done", by)));
                 }
             }
         }

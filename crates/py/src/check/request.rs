@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use peerglass_check::hunt::{Hunt, Recorded};
 use peerglass_check::script::Cue;
+use peerglass_check::search::Injected;
 use peerglass_check::{Limits, Model, Surprise};
 use peerglass_lab::hunt::{FaultKind, FaultKindError};
 use peerglass_lab::internal::stream_threshold;
@@ -90,6 +91,24 @@ impl Request {
         kinds.collect()
     }
 
+    /// Returns how many of the `injected` faults are of each chosen kind.
+    pub(super) fn by_kind(&self, injected: Injected) -> PyResult<Vec<(&'static str, u64)>> {
+        let (kinds, healing) = (self.kinds()?, injected.partition - injected.lasting);
+        let count = |kind| match kind {
+            FaultKind::Lost => injected.lost,
+            FaultKind::Copied => injected.copied,
+            FaultKind::Crash => injected.crash,
+            FaultKind::Early => injected.early,
+            FaultKind::HealingPartition => healing,
+            FaultKind::Partition if kinds.contains(&FaultKind::HealingPartition) => {
+                injected.lasting
+            }
+            FaultKind::Partition => injected.partition,
+            _ => 0,
+        };
+        Ok(kinds.iter().map(|it| (it.name(), count(*it))).collect())
+    }
+
     /// Returns the limits of the model checker, and its model with the partitions.
     pub(super) fn limits(&self) -> PyResult<(Limits, Model)> {
         let mut model = self.model();
@@ -127,6 +146,21 @@ impl Request {
             (None, _, None) => Method::Check(limits),
         })
     }
+}
+
+/// Returns what a search assumes about links and crashes, in words.
+#[pyfunction]
+pub(crate) fn assumptions(request: Request) -> String {
+    request.model().to_string()
+}
+
+/// Returns the kinds of faults that every search has, and those that only simulations have.
+#[pyfunction]
+pub(crate) fn fault_kinds() -> [Vec<&'static str>; 2] {
+    [false, true].map(|is_simulated| {
+        let kinds = FaultKind::all().filter(|it| it.is_only_simulated() == is_simulated);
+        kinds.map(FaultKind::name).collect()
+    })
 }
 
 fn refused(why: FaultKindError) -> PyErr {
