@@ -11,7 +11,6 @@ from __future__ import annotations
 import importlib
 import os
 import random
-import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -121,11 +120,11 @@ class SearchRngs(GlobalRngs):
 
 
 class WorldRngs(GlobalRngs):
-    """For the applications of a world, which may reach any module that is loaded."""
+    """For the code in a world. It leaves NumPy to the seed that the test may have given it."""
 
     def __init__(self, seed: int) -> None:
         super().__init__((), seed)
-        self._rngs = _rngs(with_numpy="numpy" in sys.modules)
+        self._rngs = _rngs(with_numpy=False)
 
 
 def _rngs(*, with_numpy: bool) -> list[_Rng]:

@@ -18,7 +18,6 @@ from peerglass._world_inputs import is_users
 if TYPE_CHECKING:
     from peerglass.world import World
 
-KINDS = ("lost", "copied", "crash", "early", "partition")
 PARTITIONS = ("partition", "healing-partition")
 """In a world they are the same, because every fault ends."""
 

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from peerglass import _counterexample, _saving
+from peerglass import _counterexample, _saving, _search
 from peerglass._native import PeerglassError
-from peerglass._world_faults import KINDS, PARTITIONS, Fault, Injector, Point
+from peerglass._world_faults import Fault, Injector, Point
 from peerglass._world_inputs import is_users
 from peerglass.replay import Replay
 
@@ -157,7 +157,7 @@ def _parse_fault(saved: Any) -> Fault:
             "lasting": lasting,
             "targets": [_, *_] as targets,
         } if (
-            kind in (*KINDS, *PARTITIONS)
+            kind in _search.FAULTS
             and (type(at.get("step")), type(at.get("is_after"))) == (int, bool)
             and _is_time(lasting)
             and all(isinstance(it, str) for it in targets)

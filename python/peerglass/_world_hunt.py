@@ -33,6 +33,9 @@ Test = Callable[["World"], object]
 _LENGTHS = (1 / 30_000, 1 / 3000, 1 / 300, 1 / 30, 1 / 10, 1 / 2, 1)
 """The durations of faults, as fractions of the longest."""
 
+_DATE = "2025-01-01"
+"""All runs begin then, so that a failure also recurs on another day."""
+
 _MAX_SHRINKING_RUNS = 200
 """The limit for each of the two phases of shrinking."""
 
@@ -149,7 +152,7 @@ class Search:
         ]
 
     def _run(self, plan: Plan) -> Outcome:
-        world = self.new_world(plan.seed, transports=plan.transports)
+        world = self.new_world(plan.seed, transports=plan.transports, date=_DATE)
         injector, error = Injector(world, plan.faults), None
         try:
             with warnings.catch_warnings(action="error", category=WorldWarning), world:

@@ -1,9 +1,13 @@
-"""Gives the code in a world its clocks and its entropy, and reports real threads and sockets.
+"""Gives the code in a world its clocks and `random`, and reports real threads and sockets.
 
 While a world runs, functions such as `time.time` are replaced, also where a module has another name
 for one. A replacement acts as the original on other threads, and for the standard library and
 development tools, whose timeouts need real time. It also does during an import and in a forked
 process, because what those create outlives the world.
+
+Unless a world has a date, its clocks begin at the real ones, because tests bring tokens, files and
+timers from outside. They begin at whole seconds, so that the time between two readings is the same
+in every run, to the last bit. The system's entropy is never replaced: keys have to stay secret.
 """
 
 from __future__ import annotations
@@ -13,6 +17,7 @@ import ctypes
 import functools
 import gc
 import logging
+import math
 import os
 import random
 import socket
@@ -32,19 +37,19 @@ from peerglass._global_rngs import WorldRngs
 from peerglass._world_loop import _Loop
 from peerglass._world_patches import Aliases, Patch, patched
 
-EPOCH = datetime(2025, 1, 1, tzinfo=UTC).timestamp()
-"""The date at which every world begins."""
+_TICK = 2**-20
+"""The resolution of the clocks in seconds, which a float keeps at any date. Each reading takes one
+tick, so that a loop that polls a clock ends."""
 
-_TICK = 1000
-"""The least nanoseconds between two readings of a clock, so that a loop that polls one ends."""
+_logger = logging.getLogger("peerglass.world")
 
 _REAL = sys.stdlib_module_names | {
     *("pytest", "_pytest", "pytest_timeout", "pluggy", "xdist", "execnet", "coverage"),
     *("IPython", "ipykernel", "jupyter_client", "zmq", "tornado", "debugpy", "_pydevd_bundle"),
 }
-"""The packages that keep the system's clocks and entropy."""
+"""The packages that keep the system's clocks and seeds."""
 
-_FORWARDING = {__name__, "random", "uuid", "secrets", "sched"}
+_FORWARDING = {__name__, "random", "sched"}
 """The modules that act for their caller."""
 
 _ENTRANCES = {"peerglass._world_runner", "peerglass._world_hunt"}
@@ -87,8 +92,12 @@ def _frames_in_world() -> Iterator[FrameType]:
 class Inputs:
     """The clocks and random numbers of one world."""
 
-    def __init__(self, loop: _Loop, seed: int, is_isolated: bool) -> None:
+    def __init__(self, loop: _Loop, seed: int, is_isolated: bool, date: datetime | None) -> None:
         self.loop, self._seed, self._is_isolated = loop, seed, is_isolated
+        self._date = date.timestamp() if date else 0.0
+        self._uptime = 0
+        """What the monotonic clock shows at `_date`."""
+        self._has_real_date = self._must_log_date = date is None
         self._rngs: WorldRngs | None = None
         self._streams: dict[str, random.Random] = {}
         self._last_reading = -_TICK
@@ -113,27 +122,49 @@ class Inputs:
             return
         if self._rngs is None:
             self._rngs = WorldRngs(self._seed)
+            if self._has_real_date:
+                with outside():
+                    self._date, self._uptime = math.ceil(time.time()), math.ceil(time.monotonic())
             self.cover(vars(sys.modules["__main__"]))
         # Its lock also keeps the worlds of other threads from undoing the patches.
         with self._rngs, _replacing(self), _installed(*self._aliases.values()):
             yield
 
-    def nanoseconds(self) -> int:
-        """Reads the monotonic clock."""
-        self._last_reading = max(self._last_reading + _TICK, round(self.loop.time() * 1e9))
-        return self._last_reading
+    def monotonic(self) -> float:
+        return self._uptime + self._elapsed()
+
+    def perf_counter(self) -> float:
+        # With this clock, a test measures how long the simulation takes.
+        return _perf_counter() if self.loop.process is self.loop.test else self.monotonic()
 
     def timestamp(self) -> float:
-        return EPOCH + self.nanoseconds() / 1e9
+        if self._must_log_date:
+            self._must_log_date = False
+            # Not a warning, which `-W error` would turn into the failure of a correct test.
+            with outside():
+                _logger.warning(
+                    "%s reads the date, which begins at the real one, so the seed alone may not "
+                    'repeat the run: pass date="%s" to the World',
+                    self.loop.process,
+                    datetime.fromtimestamp(self._date, UTC).isoformat(),
+                )
+        return self._date + self._elapsed()
+
+    def _elapsed(self) -> float:
+        self._last_reading = max(
+            self._last_reading + _TICK, math.ceil(self.loop.time() / _TICK) * _TICK
+        )
+        return self._last_reading
 
     def sleep(self, seconds: float) -> None:
         # The caller may wait for a real thread. A negative time raises.
         if self._reported or seconds < 0:
             _sleep(seconds)
-        self.loop.block(seconds)
+        # One more tick, or rounding could make it look too short.
+        self.loop.block(seconds + _TICK)
 
-    def entropy(self) -> random.Random:
-        """Returns the caller's RNG. One that all shared would depend on which imports have run."""
+    def seeds(self) -> random.Random:
+        """Returns the caller's source of seeds. A shared one would depend on earlier imports."""
         module = _caller()
         if module not in self._streams:
             self._streams[module] = random.Random(f"{module} {self._seed}")
@@ -219,6 +250,7 @@ def _installed(*more: list[Patch]) -> Iterator[None]:
 
 
 _sleep, _strftime, _localtime, _seed = time.sleep, time.strftime, time.localtime, random.Random.seed
+_perf_counter = time.perf_counter
 
 _type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 """Drops the cached attributes of a class and its subclasses, after a write to its dictionary."""
@@ -228,8 +260,12 @@ def _of_now(real: Callable[[float], Any]) -> Callable[..., Any]:
     return lambda inputs, when=None: real(inputs.timestamp() if when is None else when)
 
 
+def _in_nanoseconds(read: Callable[[Inputs], float]) -> Callable[[Inputs], int]:
+    return lambda inputs: round(read(inputs) / _TICK) * 10**9 // round(1 / _TICK)
+
+
 def _seeded(inputs: Inputs, rng: random.Random, a: Any = None, version: int = 2) -> None:
-    _seed(rng, inputs.entropy().getrandbits(128) if a is None else a, version)
+    _seed(rng, inputs.seeds().getrandbits(128) if a is None else a, version)
 
 
 def _as_completed(_: Inputs, fs: Any, **options: Any) -> Any:
@@ -242,19 +278,17 @@ def _as_completed(_: Inputs, fs: Any, **options: Any) -> Any:
 
 _FUNCTIONS: list[tuple[ModuleType, str, Callable[..., Any]]] = [
     (time, "time", Inputs.timestamp),
-    (time, "time_ns", lambda inputs: int(EPOCH) * 10**9 + inputs.nanoseconds()),
-    (time, "monotonic", lambda inputs: inputs.nanoseconds() / 1e9),
-    (time, "monotonic_ns", Inputs.nanoseconds),
-    (time, "perf_counter", lambda inputs: inputs.nanoseconds() / 1e9),
-    (time, "perf_counter_ns", Inputs.nanoseconds),
+    (time, "time_ns", _in_nanoseconds(Inputs.timestamp)),
+    (time, "monotonic", Inputs.monotonic),
+    (time, "monotonic_ns", _in_nanoseconds(Inputs.monotonic)),
+    (time, "perf_counter", Inputs.perf_counter),
+    (time, "perf_counter_ns", _in_nanoseconds(Inputs.perf_counter)),
     (time, "localtime", _of_now(time.localtime)),
     (time, "gmtime", _of_now(time.gmtime)),
     (time, "ctime", _of_now(time.ctime)),
     (time, "strftime", lambda it, how, t=None: _strftime(how, t or _localtime(it.timestamp()))),
     (time, "sleep", Inputs.sleep),
     (asyncio, "as_completed", _as_completed),
-    (os, "urandom", lambda inputs, size: inputs.entropy().randbytes(size)),
-    (random, "_urandom", lambda inputs, size: inputs.entropy().randbytes(size)),
 ]
 
 _CLASS_METHODS: list[tuple[type, str, Callable[..., Any]]] = [

@@ -8,6 +8,7 @@ import threading
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import ExitStack, contextmanager
+from datetime import datetime
 from typing import Any, TypeVar
 
 from peerglass import _native, _world_inputs
@@ -25,13 +26,15 @@ _LAST_TURNS = 100
 class Runner:
     """Runs coroutines while a world advances."""
 
-    def __init__(self, world: _native.NetWorld, seed: int, is_isolated: bool) -> None:
+    def __init__(
+        self, world: _native.NetWorld, seed: int, is_isolated: bool, date: datetime | None
+    ) -> None:
         self._world, self._seed = world, seed
         with _world_inputs.outside():
             self.loop = _Loop(world, seed)
         self._runner = asyncio.Runner(loop_factory=lambda: self.loop)
         self._runner.get_loop()
-        self.inputs = _world_inputs.Inputs(self.loop, seed, is_isolated)
+        self.inputs = _world_inputs.Inputs(self.loop, seed, is_isolated, date)
         self.loop.on_escape = self.inputs.report_escape
         self._killed: list[Process] = []
         self._has_failed = False

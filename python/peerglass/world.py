@@ -23,6 +23,7 @@ import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from os import PathLike, fspath
 from pathlib import Path
 from random import Random
@@ -31,7 +32,6 @@ from typing import Any, Self, TypeVar
 from peerglass import _native, _search, net
 from peerglass._arguments import renamed
 from peerglass._native import PeerglassError
-from peerglass._world_faults import KINDS
 from peerglass._world_found import WorldFound, plan_of
 from peerglass._world_hunt import Choices, Search
 from peerglass._world_inputs import WorldWarning
@@ -71,8 +71,9 @@ class World:
     take a `timedelta`, and `carriers` is the older name of `transports`.
 
     Seeds other than 0 vary the order of simultaneous events. While the world runs, it supplies
-    `random`, `uuid`, `secrets`, `time` and `datetime`, and warns of real threads and sockets. With
-    `isolated=False` it does neither, and the seed may not repeat a run.
+    `random`, `time` and `datetime`, and warns of real threads and sockets. With `isolated=False` it
+    does neither, and the seed may not repeat a run. Its clocks begin at `date`, such as
+    `"2030-01-01"` (in UTC unless it has a zone), and by default at the real time.
     """
 
     def __init__(
@@ -83,12 +84,13 @@ class World:
         transports: Mapping[str, Duration] | None = None,
         record: bool = True,
         isolated: bool = True,
+        date: datetime | str | None = None,
     ) -> None:
         self._record = record
         self._seed = seed
         self._carriers = _round_trips(renamed("transports", transports, "carriers", carriers))
         self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
-        self._runner = Runner(self._world, seed, isolated)
+        self._runner = Runner(self._world, seed, isolated, _date(date, isolated))
         self._runner.loop.is_control = _is_method_of_world
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
@@ -298,7 +300,7 @@ class World:
         seed: int = 1,
         *,
         runs: int | None = None,
-        kinds: Iterable[str] = KINDS,
+        kinds: Iterable[str] = _search.HUNTED_FAULTS,
         max_faults: int = 8,
         max_outage: Duration = 30,
         may_crash: Iterable[str] | None = None,
@@ -365,6 +367,18 @@ def _round_trips(transports: Mapping[str, Duration] | None) -> dict[str, float]:
     if is_list and any(isinstance(it, str) for it in transports or ()):
         raise TypeError('`transports` maps names to round-trip times, such as {"lan": 0.002}')
     return {name: _seconds(time) for name, time in dict(transports or {"lan": 0.002}).items()}
+
+
+def _date(date: datetime | str | None, is_isolated: bool) -> datetime | None:
+    if date is None:
+        return None
+    if not is_isolated:
+        raise PeerglassError("with `isolated=False` the clocks are real: remove that, or `date`")
+    try:
+        date = datetime.fromisoformat(str(date))
+    except ValueError:
+        raise PeerglassError(f'`date` is {date!r}: pass a datetime, or "2030-01-01"') from None
+    return date if date.tzinfo else date.replace(tzinfo=UTC)
 
 
 def _known(what: str, name: str, names: Collection[str]) -> str:

@@ -7,7 +7,6 @@ import importlib
 import inspect
 import os
 import random
-import secrets
 import sys
 import time
 from datetime import datetime
@@ -16,7 +15,7 @@ from pathlib import Path
 import pytest
 from peerglass import net
 from peerglass.world import World, WorldWarning
-from test_world_strictness import read_in_world
+from worlds import read_in_world
 
 
 @pytest.mark.filterwarnings("error")
@@ -24,8 +23,8 @@ def test_a_module_that_is_imported_in_a_world_gets_real_inputs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "imported_late.py").write_text("""
-import secrets, socket, time
-KEY, LOADED = secrets.token_hex(), time.time()
+import random, socket, time
+KEY, LOADED = random.Random().random(), time.time()
 socket.socket().close()  # as urllib3 does to detect IPv6
 """)
     monkeypatch.syspath_prepend(tmp_path)
@@ -43,7 +42,7 @@ def test_a_world_that_runs_during_an_import_is_simulated(
 ) -> None:
     (tmp_path / "runs_a_world.py").write_text("""
 import time
-from test_world_strictness import read_in_world
+from worlds import read_in_world
 NOW = read_in_world(1, lambda: time.monotonic())
 """)
     monkeypatch.syspath_prepend(tmp_path)
@@ -56,7 +55,7 @@ def test_a_forked_process_is_reported_and_has_real_entropy() -> None:
     def key_of_child() -> bytes:
         reader, writer = os.pipe()
         if (child := os.fork()) == 0:
-            os.write(writer, secrets.token_bytes(16))
+            os.write(writer, random.Random().randbytes(16))
             os._exit(0)
         os.waitpid(child, 0)
         os.close(writer)
@@ -98,13 +97,13 @@ def test_a_warning_points_at_the_line_of_the_application() -> None:
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("is_nested", [False, True])
 def test_a_world_that_is_not_isolated_has_real_inputs(is_nested: bool) -> None:
-    async def read() -> tuple[float, str]:
+    async def read() -> tuple[float, bytes]:
         random.seed(3)
         await asyncio.to_thread(int)
         await asyncio.sleep(3600)
-        return datetime.now().timestamp(), secrets.token_hex()
+        return datetime.now().timestamp(), random.Random().randbytes(16)
 
-    def run() -> tuple[float, str]:
+    def run() -> tuple[float, bytes]:
         with World(1, isolated=False) as world:
             result = world.run(read(), timeout=None)
         assert random.random() == random.Random(3).random()

@@ -87,7 +87,7 @@ class _Attempts:
             try:
                 result = self._attempt()
             except Exception as why:
-                time.sleep(self._delay_or_raise(why, time.time()))
+                time.sleep(self._delay_or_raise(why, None))
             else:
                 # A lambda around a coroutine function fails only when its result is awaited.
                 return self.run_async(result) if inspect.iscoroutine(result) else result
@@ -100,7 +100,7 @@ class _Attempts:
                 first = None
                 await asyncio.sleep(self._delay_or_raise(why, asyncio.get_running_loop().time()))
 
-    def _delay_or_raise(self, why: Exception, now: float) -> float:
+    def _delay_or_raise(self, why: Exception, seed: float | None) -> float:
         self._left -= 1
         required = (why.retry_after or 0) if isinstance(why, CallError | Exhausted) else 0
         if self._left <= 0 or required > self._max_delay or not self._is_retried(why):
@@ -108,8 +108,8 @@ class _Attempts:
         delay = min(self._delay, self._max_delay)
         self._delay = delay * 2
         logger.info("retrying error=%s attempts_left=%d", type(why).__name__, self._left)
-        # Seeded by the clock, the jitter is reproducible in a `World`.
-        return max(delay * Random(now).uniform(1, 2), required)
+        # A `World` repeats the jitter, because it supplies the loop's time and a missing seed.
+        return max(delay * Random(seed).uniform(1, 2), required)
 
     def _is_retried(self, why: Exception) -> bool:
         if self._on is not None:

@@ -1,0 +1,213 @@
+"""A crash in a world ends all that its peer has started."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import gc
+import sqlite3
+import weakref
+from collections.abc import AsyncIterator, Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from peerglass import _world_process, net
+from peerglass.world import World
+from programs import python
+from worlds import STARTS, dropped, forever, in_group
+
+
+@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("start", STARTS)
+def test_a_crash_ends_all_work_of_its_peer_and_runs_no_clean_up(start: str, seed: int) -> None:
+    log: list[str] = []
+
+    def application(name: str) -> Callable[[net.Net], Any]:
+        @contextlib.contextmanager
+        def plain() -> Iterator[None]:
+            try:
+                yield
+            finally:
+                log.append(f"{name} cleans")
+
+        @contextlib.asynccontextmanager
+        async def resource() -> AsyncIterator[None]:
+            with plain():
+                yield
+
+        async def work() -> None:
+            async with resource():
+                with plain():
+                    while True:
+                        log.append(name)
+                        asyncio.get_running_loop().call_later(0.9, log.append, name)
+                        await asyncio.sleep(1)
+
+        return lambda _: STARTS[start](work)
+
+    with World(seed) as world:
+        for name in ("alice", "bob"):
+            world.start(name, application(name))
+        world.run_for(2.5)
+        assert log.count("bob") == 5
+        world.crash("bob")
+        log.clear()
+        gc.collect(0)
+        world.run_for(2)
+        assert log == ["alice"] * 4
+    del world
+    gc.collect(1)
+    assert set(log) == {"alice", "alice cleans"}
+
+
+def test_no_clean_up_of_a_crashed_peer_runs_at_exit() -> None:
+    program = """
+import asyncio, gc
+from peerglass.world import World
+
+async def application(peer):
+    try:
+        await asyncio.sleep(100)
+    finally:
+        print("cleaned")
+
+with World() as closed:
+    for world in (closed, World()):
+        world.start("bob", application)
+        world.run_for(1)
+        world.crash("bob")
+        world.start("never ran", application)
+        world.crash("never ran")
+del world, closed
+gc.collect()
+"""
+    done = python("-c", program)
+    assert done.stdout + done.stderr == ""
+
+
+@pytest.mark.filterwarnings("error")
+def test_the_remains_of_old_worlds_are_freed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_world_process, "KEPT", 2)
+    alive: weakref.WeakSet[asyncio.Event] = weakref.WeakSet()
+
+    async def application(_: net.Net) -> None:
+        alive.add(event := asyncio.Event())
+        try:
+            await in_group(event.wait)
+        finally:
+            try:
+                await asyncio.sleep(0)
+            finally:
+                pytest.fail("the clean-up of an old world must not fail a later one")
+
+    for _ in range(10):
+        with World() as world:
+            world.start("bob", application)
+            world.run_for(1)
+            world.crash("bob")
+    gc.collect()
+    assert len(alive) == 3
+
+
+def test_a_task_may_crash_or_restart_its_own_peer() -> None:
+    log: list[str] = []
+
+    async def application(_: net.Net) -> None:
+        log.append("starts")
+        try:
+            (world.restart if len(log) == 1 else world.crash)("bob")
+            await dropped(note)
+            asyncio.get_running_loop().call_soon(log.append, "a callback runs")
+            await asyncio.sleep(0)
+            log.append("goes on")
+        finally:
+            log.append("cleans")
+
+    async def note() -> None:
+        log.append("a task runs")
+
+    async def raises_when_dead(_: net.Net) -> None:
+        async def work() -> None:
+            world.crash("carol")
+            raise KeyError
+
+        await dropped(work)
+
+    with World() as world:
+        world.start("bob", application)
+        world.start("carol", raises_when_dead)
+        world.run_for(5)
+    assert log == ["starts", "starts"]
+
+
+def test_a_peer_that_another_one_starts_outlives_it() -> None:
+    async def supervisor(_: net.Net) -> None:
+        world.start("worker", lambda _: dropped(lambda: asyncio.wait_for(done.wait(), 5)))
+
+    done = asyncio.Event()
+    with pytest.raises(TimeoutError, match=r"in worker at 5\.000 s"), World() as world:
+        world.start("supervisor", supervisor)
+        world.run_for(1)
+        world.crash("supervisor")
+        world.run_for(10)
+
+
+def test_a_crash_leaves_the_objects_of_the_test_usable() -> None:
+    orders: asyncio.Queue[int] = asyncio.Queue()
+    tasks: list[asyncio.Task[int]] = []
+
+    async def application(_: net.Net) -> None:
+        tasks.append(asyncio.create_task(orders.get()))
+
+    async def test() -> None:
+        for _ in range(2):
+            world.start("bob", application)
+            await asyncio.sleep(1)
+        orders.put_nowait(7)
+        await asyncio.wait(tasks)
+        assert tasks[0].cancelled() and tasks[1].result() == 7
+
+    with World() as world:
+        world.run(test())
+
+
+@pytest.mark.parametrize("isolated", [True, False])
+def test_a_crash_rolls_back_an_open_transaction(isolated: bool, tmp_path: Path) -> None:
+    rows: list[int] = []
+
+    async def application(_: net.Net) -> None:
+        database = sqlite3.connect(tmp_path / "shop.db", timeout=0)
+        with contextlib.closing(database), database:
+            database.execute("create table if not exists orders (n)")
+            database.execute("insert into orders values (1)")
+            rows.extend(database.execute("select count(*) from orders").fetchone())
+            for _row in database.execute("select * from orders, (values (1), (2), (3))"):
+                await asyncio.sleep(1)
+
+    with World(isolated=isolated) as world:
+        for lasting in (1.5, 5, 1.5):
+            world.start("bob", application)
+            world.run_for(lasting)
+    assert rows == [1, 1, 2]
+
+
+@pytest.mark.parametrize("is_partial", [False, True])
+def test_a_peer_that_crashes_itself_can_schedule_its_restart(is_partial: bool) -> None:
+    starts, fired = [], []
+    with World(seed=1) as world:
+
+        async def application(peer: net.Peer) -> None:
+            starts.append(world.now)
+            if len(starts) == 1:
+                loop = asyncio.get_running_loop()
+                restart = [functools.partial(world.restart, "a")]
+                loop.call_later(2, *restart if is_partial else [world.restart, "a"])
+                loop.call_later(1, fired.append, "its own timer")
+                world.crash("a")
+            await forever()
+
+        world.start("a", application)
+        world.run_for(10)
+    assert starts == pytest.approx([0, 2], abs=0.01) and not fired

@@ -1,0 +1,152 @@
+"""The exceptions that fail a world's test."""
+
+from __future__ import annotations
+
+import asyncio
+import warnings
+from pathlib import Path
+from typing import Any
+
+import pytest
+from peerglass import net
+from peerglass.world import World
+from test_net_testing import run_pytest
+from worlds import STARTS, dropped, forever, held, in_group
+
+
+@pytest.mark.parametrize("is_crashed", [False, True])
+@pytest.mark.parametrize("start", STARTS)
+def test_an_exception_that_is_not_retrieved_fails_the_test(start: str, is_crashed: bool) -> None:
+    async def audit() -> None:
+        await asyncio.sleep(1)
+        raise KeyError("the stock")
+
+    with pytest.raises((KeyError, ExceptionGroup)) as raised, World(3) as world:
+        world.start("bob", lambda _: STARTS[start](audit))
+        world.run_for(10)
+        if is_crashed:
+            world.crash("bob")
+    assert "the stock" in repr(raised.value)
+    assert "in bob at 1." in raised.value.__notes__[0] and "seed=3" in raised.value.__notes__[0]
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        lambda loop: loop.call_later(1, pytest.fail, "planted"),
+        lambda loop: loop.create_future().set_exception(pytest.fail.Exception("planted")),
+        lambda loop: pytest.fail("planted"),
+    ],
+)
+def test_a_failure_that_cannot_be_retrieved_ends_the_run_at_once(mistake: Any) -> None:
+    async def application(_: net.Net) -> None:
+        mistake(asyncio.get_running_loop())
+
+    with World() as world:
+        world.start("bob", application)
+        with pytest.raises(pytest.fail.Exception, match="planted"):
+            world.run_for(100)
+        assert world.now < 2
+
+
+async def fails() -> None:
+    raise KeyError("the stock")
+
+
+def test_an_exception_that_is_retrieved_late_is_no_failure() -> None:
+    async def start() -> asyncio.Task[None]:
+        return asyncio.create_task(fails())
+
+    async def application(_: net.Net) -> None:
+        asyncio.get_running_loop().set_exception_handler(
+            lambda _, why: seen.append(why["exception"])
+        )
+        await dropped(fails)
+
+    seen: list[BaseException] = []
+    with World() as world:
+        task = world.run(start())
+        world.run_for(100)
+        with pytest.raises(KeyError):
+            world.run(task)
+        world.start("bob", application)
+        world.run_for(1)
+    assert len(seen) == 1
+
+
+@pytest.mark.parametrize("turns", range(12))
+def test_an_exception_that_is_on_its_way_when_the_test_ends_is_no_failure(turns: int) -> None:
+    async def application(_: net.Net) -> None:
+        while True:
+            done, _pending = await asyncio.wait([asyncio.create_task(fails())])
+            assert done.pop().exception()
+
+    async def test() -> None:
+        for _ in range(turns):
+            await asyncio.sleep(0)
+
+    with World() as world:
+        world.start("bob", application)
+        world.run(test())
+
+
+def test_the_errors_that_a_crash_causes_or_cuts_short_are_no_failures() -> None:
+    async def application(peer: net.Net) -> None:
+        await held(asyncio.create_task(peer.request(bob.key, "topic", timeout=1)))
+
+    with World() as world:
+        bob = world.open("bob")
+        world.start("alice", application)
+        world.run(dropped(lambda: in_group(bob.run)))
+        world.run_for(5)
+        world.crash("alice")
+        world.crash("bob")
+        world.run_for(5)
+
+
+def test_a_failed_test_shows_the_exception_that_may_have_caused_it() -> None:
+    with pytest.raises(TimeoutError, match=r"(?s)may be the cause.*the stock"), World() as world:
+        world.start("bob", lambda _: STARTS["held task"](fails))
+        world.run(forever(), timeout=10)
+
+
+def test_the_fixture_fails_the_test_itself(tmp_path: Path) -> None:
+    tests = """
+import asyncio
+
+async def audit():
+    assert False, "the stock is negative"
+
+async def shop(peer):
+    task = asyncio.create_task(audit())
+    await asyncio.Event().wait()
+
+async def test_inside(world):
+    world.start("shop", shop)
+    await asyncio.sleep(1)
+
+def test_outside(world):
+    world.start("shop", shop)
+    world.run_for(1)
+    assert False
+"""
+    output = run_pytest(tmp_path, tests, "-rN")
+    assert "2 failed in" in output and output.count("never retrieved, in shop") == 2
+
+
+def test_an_assertion_in_a_handler_is_reported() -> None:
+    async def application(peer: net.Net) -> None:
+        @peer.on("order")
+        def order(message: net.Question) -> None:
+            assert int(message.text) > 0, "the stock is negative"
+
+        await peer.run()
+
+    with World() as world:
+        alice, _ = world.open("alice"), world.start("bob", application)
+        to = world.introduce("alice", "bob")
+        with warnings.catch_warnings(action="error"):
+            with pytest.raises(net.Unanswered, match="ValueError"):
+                world.run(alice.request(to, "order", "many"))
+            with pytest.raises(AssertionError, match=r"(?s)the stock is negative.*in bob"):
+                world.run(alice.request(to, "order", "-1"))
