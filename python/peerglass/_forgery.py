@@ -10,7 +10,7 @@ from dataclasses import replace
 from peerglass._native import Peer
 from peerglass._warn import warn
 from peerglass.kademlia import BITS, Find, Forged, Found, Kademlia, Store, is_malformed
-from peerglass.swarm import Block, Have, Offer, Request, Swarm
+from peerglass.swarm import Block, Offer, Swarm, _Message
 
 Response = tuple[int, list[Peer], bytes | None, list[Peer]]
 """The number of a lookup, and the contacts, value and providers that answer it."""
@@ -23,7 +23,7 @@ def has_files(classes: Iterable[type]) -> bool:
 
 
 def warn_if_unknown(message: object) -> None:
-    if not isinstance(message, Find | Found | Store | Have | Offer | Request | Block):
+    if not isinstance(message, Find | Found | Store | _Message):
         warn(
             f"Byzantine peers send `{type(message).__name__}` unchanged, because it is no message "
             "of pg.Kademlia or pg.Swarm: to alter it, give them another class with `classes`"

@@ -9,14 +9,21 @@ blocks. Override `next_block` and `whom_to_serve` to change their decisions.
         ── Request(block) ────────▶            `next_block`, or None to decline
         ◀───── Block(block) ───────
 
+These exchanges overlap, so that the uplink does not wait for their round trips (`_pipeline.py`).
+All but `Block` can be lost, so each `period` the receiver repeats unconfirmed requests, and the
+uploader sends a `Have` that confirms them.
+
 The command `("fetch", key, size)` ends with `True`, or with the reason for its failure.
 """
 
-from collections import Counter
+import json
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
 from peerglass._native import Context, Peer
+from peerglass._pipeline import PROBE_SIZE, Requests, Uploads
 from peerglass.kademlia import Found, Kademlia, Lookup, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.show import Show
@@ -30,6 +37,8 @@ class Have:
     blocks: frozenset[int]
     greeting: bool = False
     others: tuple[Peer, ...] = ()
+    sending: tuple[int, ...] | None = None
+    """The blocks on their way to the receiver, or `None` if the sender uploads to no peer."""
 
 
 @message
@@ -52,6 +61,25 @@ class Block:
     block: int | None
 
 
+@message(delivery="stream")
+class _Sent:
+    """Follows `blocks` on their stream, so those that have not arrived before it are lost."""
+
+    file: int
+    blocks: tuple[int, ...]
+
+
+@message
+class _Lost:
+    """Answers `_Sent`, so that the uploader stops waiting for an acknowledgement."""
+
+    file: int
+    blocks: tuple[int, ...]
+
+
+_Message = Have | Offer | Request | Block | _Sent | _Lost
+
+
 @dataclass
 class File:
     """A file that a peer shares or fetches."""
@@ -67,26 +95,26 @@ class File:
     """How many blocks each neighbour has sent us."""
     sent: Counter[int] = field(default_factory=Counter)
     """How often we have sent each block."""
-    coming: dict[Peer, tuple[int, float]] = field(default_factory=dict)  # which block, since when
-    serving: dict[Peer, int | None] = field(default_factory=dict)  # None until it has chosen
+    coming: dict[Peer, tuple[int, float]] = field(default_factory=dict)
+    """The latest request, and its time, at each neighbour that owes us a block."""
+    serving: dict[Peer, int | None] = field(default_factory=dict)
+    """The latest block of each neighbour that has a slot; `None` until it has chosen one."""
     declined: set[Peer] = field(default_factory=set)
     asks: list[int] = field(default_factory=list)
     operation: int = 0
     progress: float = 0
-    corrupt: set[Peer] = field(default_factory=set)
-    """The neighbours whose last block was corrupt, and that have offered none since."""
 
     def copies(self, block: int) -> int:
         """Returns how many neighbours have a block."""
         return sum(block in blocks for blocks in self.neighbours.values())
 
 
-def _is_well_formed(message: Have | Offer | Request | Block) -> bool:
+def _is_well_formed(message: _Message) -> bool:
     """Returns whether the fields still have their types, which packet corruption can change."""
     match message:
-        case Have(int(), frozenset() | set() as blocks, _, others):
-            return are_numbers(blocks) and are_numbers(others)
-        case Offer(int(), blocks):
+        case Have(int(), frozenset() | set() as blocks, _, others, sending):
+            return are_numbers(blocks) and are_numbers(others) and are_numbers(sending or ())
+        case Offer(int(), blocks) | _Sent(int(), blocks) | _Lost(int(), blocks):
             return are_numbers(blocks)
         case Request(int(), int() | None) | Block(int(), _):
             return True
@@ -99,15 +127,15 @@ class Swarm(Kademlia):
 
     block_size = 1 << 20
     slots = 2
-    """The number of uploads of a file that run at once."""
+    """The number of uploads of a file that share the uplink. More wait for their round trips."""
     introductions = 12
     """The number of other members that a peer names to a new neighbour."""
     period = 5.0
     """The seconds after which it repeats what may have been lost."""
     patience = 120.0
-    """The seconds without a block after which a download fails."""
+    """The seconds without progress after which a download fails."""
 
-    survives = (*Kademlia.survives, "files")
+    survives = (*Kademlia.survives, "_disk")
 
     # The decisions.
 
@@ -130,6 +158,9 @@ class Swarm(Kademlia):
     def start(self, cx: Context) -> None:
         super().start(cx)
         self.files: dict[int, File] = {}
+        self._requests: defaultdict[int, Requests] = defaultdict(Requests)
+        self._uploads: defaultdict[int, Uploads] = defaultdict(Uploads)
+        self._saved: tuple[object, str] = (None, "")
 
     def restart(self, cx: Context) -> None:
         """Keeps the blocks, and forgets the neighbours and downloads.
@@ -166,7 +197,7 @@ class Swarm(Kademlia):
         super().on_answer(lookup, sender, answer, cx)
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
-        if not isinstance(message, Have | Offer | Request | Block):
+        if not isinstance(message, _Message):
             return super().on_message(sender, message, cx)
         if not _is_well_formed(message):
             return None
@@ -174,42 +205,54 @@ class Swarm(Kademlia):
             return self.refuse(sender, message, cx)
         match message:
             case Have():
+                self._note_have(file, sender, message, cx)
                 self.on_have(file, sender, message, cx)
-            case Offer(_, blocks):
+            case Offer(_, blocks) if blocks:
                 self.on_offer(file, sender, blocks, cx)
             case Request(_, block):
-                self.on_request(file, sender, block, cx)
+                self._note_request(file, sender, block, cx)
             case Block(_, int(block)) if 0 <= block < file.count:
+                self._note_block(file, sender, block, cx)
                 self.on_block(file, sender, block, cx)
-            case Block():  # It is corrupt: discard it, and decline for now.
+            case Block() | Offer():  # The oldest block is corrupt, or withheld: decline for now.
+                self._give_up(file, sender, self._requests[file.key].blocks(sender)[:1])
                 self.on_offer(file, sender, (), cx)
-                file.corrupt.add(sender)
+            case _Sent(_, blocks) if lost := [it for it in blocks if it not in file.have]:
+                self._give_up(file, sender, lost)
+                cx.send(sender, _Lost(file.key, tuple(lost)))
+            case _Lost(_, blocks):
+                self._release(file, sender, blocks)
         self.serve(file, cx)
 
     def on_timer(self, timer: Any, cx: Context) -> None:
-        if timer not in self.files:
-            return super().on_timer(timer, cx)
-        file = self.files[timer]
-        if file.asks and cx.now - file.progress > self.patience:
-            self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
-        elif file.asks and not file.coming:
-            for peer in sorted(file.corrupt):  # Its slot stays taken if our answer was lost.
-                cx.send(peer, Request(file.key, None))
-            self.search(file, cx)
-            self.tell(file, list(file.neighbours), cx, greeting=True)
-        # An offer, its answer or an acknowledgement may be lost, or its receiver stalled.
-        self.tell(file, list(file.serving), cx, greeting=True)
-        file.serving = {peer: it for peer, it in file.serving.items() if it is not None}
-        file.declined.clear()
-        self.serve(file, cx)
-        cx.wake_in(self.period, timer)
+        match timer:
+            case ("next offer", key):
+                self._uploads[key].is_paused = False
+                self.serve(self.files[key], cx)
+            case int() if file := self.files.get(timer):
+                if file.asks and cx.now - file.progress > self.patience:
+                    self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
+                self._on_period(file, cx)
+                cx.wake_in(self.period, timer)
+            case _:
+                super().on_timer(timer, cx)
 
     def on_unreachable(self, peer: Peer, cx: Context) -> None:
         for file in self.files.values():
-            for table in (file.neighbours, file.coming, file.serving):
-                table.pop(peer, None)
-            file.corrupt.discard(peer)
+            file.neighbours.pop(peer, None)
+            self._give_up(file, peer, self._requests[file.key].blocks(peer))
+            del self._requests[file.key].failures[peer]
+            uploads = self._uploads[file.key]
+            uploads.withdraw([peer])
+            self._release(file, peer, uploads.blocks(peer))
             self.serve(file, cx)
+
+    def _on_period(self, file: File, cx: Context) -> None:
+        self._repeat_requests(file, cx)
+        if file.asks and not file.coming:
+            self._look_for_sources(file, cx)
+        self._review_uploads(file, cx)
+        self.serve(file, cx)
 
     # Meeting.
 
@@ -224,89 +267,197 @@ class Swarm(Kademlia):
         self.meet(file, tuple(sorted(self.providers.get(file.key, ()))), cx)
         self.look_up("find providers", file.key, None, cx)
 
+    def _look_for_sources(self, file: File, cx: Context) -> None:
+        self.search(file, cx)
+        self.tell(file, list(file.neighbours), cx, greeting=True)
+
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
         new = [peer for peer in peers if peer not in file.neighbours and peer != cx.me]
-        # Until it answers, a peer counts as one that needs nothing.
-        file.neighbours |= dict.fromkeys(new, frozenset(range(file.count)))
+        self._await_answers(file, new)
         self.tell(file, new, cx, greeting=True)
 
+    def _await_answers(self, file: File, peers: list[Peer]) -> None:
+        """Until it answers a greeting, a peer counts as one that needs nothing."""
+        if peers:
+            file.neighbours |= dict.fromkeys(peers, frozenset(range(file.count)))
+
     def tell(self, file: File, peers: list[Peer], cx: Context, greeting: bool = False) -> None:
+        have = frozenset(file.have)
         for peer in peers:
-            cx.send(peer, Have(file.key, frozenset(file.have), greeting))
+            cx.send(peer, Have(file.key, have, greeting, sending=self._sending(file, peer)))
 
     def on_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         if have.greeting:
             others = () if sender in file.neighbours else tuple(file.neighbours)
             others = others[-self.introductions :]
-            cx.send(sender, Have(file.key, frozenset(file.have), others=others))
+            sending = self._sending(file, sender)
+            cx.send(sender, Have(file.key, frozenset(file.have), False, others, sending))
         file.neighbours[sender] = have.blocks
         file.declined.discard(sender)
-        if file.serving.get(sender) in have.blocks:
-            del file.serving[sender]
         if file.asks:
             self.meet(file, have.others, cx)
 
-    def refuse(self, sender: Peer, message: Have | Offer | Request | Block, cx: Context) -> None:
+    def _note_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
+        """Takes a `Have` as an acknowledgement of our uploads, and a report on the sender's."""
+        self._uploads[file.key].acknowledged(sender, have.blocks, cx.now)
+        self._release(file, sender)
+        requests = self._requests[file.key]
+        requests.confirm(sender, have.sending or (), cx.now)
+        # On a slow link, one block or the wait for a slot can outlast `patience`.
+        is_source = requests.is_reliable(sender) and not have.blocks <= file.have
+        if is_source and have.sending is not None:
+            file.progress = cx.now
+
+    def refuse(self, sender: Peer, message: _Message, cx: Context) -> None:
         """Frees the slot of a peer that knew us before we lost our disk."""
-        if isinstance(message, Offer) or (isinstance(message, Have) and message.greeting):
+        if isinstance(message, Offer):
             cx.send(sender, Request(message.file, None))
+        elif isinstance(message, _Sent):
+            cx.send(sender, _Lost(message.file, message.blocks))
 
     # Uploading.
 
     def serve(self, file: File, cx: Context) -> None:
-        # One offer at a time, or two receivers would choose the same new block.
-        while len(file.serving) < self.slots and None not in file.serving.values():
-            busy = file.serving.keys() | file.declined
-            waiting = [it for it, has in file.neighbours.items() if file.have - has]
-            waiting = [peer for peer in waiting if peer not in busy]
-            choice = self.whom_to_serve([*waiting], file, cx) if waiting else None
+        uploads = self._uploads[file.key]
+        while not uploads.is_paused and (waiting := self._waiting(file, cx)):
+            if len(file.neighbours) > 1 and (pause := uploads.pause(cx.now)) > 1e-6:
+                uploads.is_paused = True
+                return cx.wake_in(pause, ("next offer", file.key))
+            choice = self.whom_to_serve([*waiting], file, cx)
             if (peer := decided("whom_to_serve", choice, [*waiting, None])) is None:
                 return
-            blocks = sorted(file.have - file.neighbours[peer], key=lambda it: (file.sent[it], it))
-            file.serving[peer] = None
+            # Each offer begins with another block, or its receivers would all choose the same.
+            first = Counter(block for _, block, _ in uploads.offers)
+            blocks = sorted(self._lacks(file, peer), key=lambda it: (file.sent[it], first[it], it))
+            uploads.offer(peer, blocks[0], cx.now)
+            file.serving.setdefault(peer, None)
             file.neighbours[peer] = file.neighbours.pop(peer)  # to the end of the queue
-            cx.send(peer, Offer(file.key, tuple(blocks)))
+            cx.send(peer, Offer(file.key, tuple(blocks)), size=0 if uploads.starts else PROBE_SIZE)
+
+    def _waiting(self, file: File, cx: Context) -> list[Peer]:
+        """Returns the peers that may get an offer now: those with the fewest blocks in flight."""
+        uploads = self._uploads[file.key]
+        window = self.slots + uploads.spare(self.block_size, is_shared=len(file.neighbours) > 1)
+        loads = uploads.loads()
+        # A slow receiver hardly uses the uplink, so it keeps its blocks but not its slot.
+        slow = {peer for peer, _ in uploads.overdue(cx.now, self.period)}
+        busy = [load for peer, load in loads.items() if peer not in slow]
+        if len(busy) >= window:
+            return []
+        offers = Counter(peer for peer, _, _ in uploads.offers)
+        waiting = [
+            peer
+            for peer in file.neighbours
+            if peer not in file.declined and peer not in slow
+            if (not loads[peer] or sum(busy) < window)
+            and len(self._lacks(file, peer)) > offers[peer]
+        ]
+        fewest = min((loads[peer] for peer in waiting), default=0)
+        return [peer for peer in waiting if loads[peer] == fewest]
+
+    def _lacks(self, file: File, peer: Peer) -> set[int]:
+        return file.have.difference(file.neighbours[peer], self._uploads[file.key].blocks(peer))
+
+    def _sending(self, file: File, peer: Peer) -> tuple[int, ...] | None:
+        uploads = self._uploads[file.key]
+        return tuple(uploads.blocks(peer)) if uploads else None
+
+    def _note_request(self, file: File, sender: Peer, block: int | None, cx: Context) -> None:
+        uploads = self._uploads[file.key]
+        if (sender, block) in uploads or block in file.neighbours.get(sender, ()):
+            return  # A repeated request: the block is on its way, or has arrived.
+        uploads.answered(sender, cx.now)
+        self.on_request(file, sender, block, cx)
+        if block is not None and file.serving.get(sender) == block:
+            uploads.begin(sender, block, cx.now)
+        self._release(file, sender)
 
     def on_request(self, file: File, sender: Peer, block: int | None, cx: Context) -> None:
         if block is None or block not in file.have:
-            file.serving.pop(sender, None)
             file.declined.add(sender)
             return
-        if block == file.serving.get(sender) or block in file.neighbours.get(sender, ()):
-            return  # A repeated request: the block is on its way, or has arrived.
         file.serving[sender] = block
         file.sent[block] += 1
         size = min(self.block_size, file.size - block * self.block_size)
         cx.send(sender, Block(file.key, block), size=size)
 
+    def _release(self, file: File, peer: Peer, blocks: Iterable[int] = ()) -> None:
+        """Abandons the uploads of `blocks` to `peer`, and frees its slot if it has no others."""
+        uploads = self._uploads[file.key]
+        for block in blocks:
+            uploads.pop((peer, block), None)
+        if peer in file.serving and not uploads.loads()[peer]:
+            del file.serving[peer]
+
+    def _review_uploads(self, file: File, cx: Context) -> None:
+        """An offer, its answer, a block or its acknowledgement may be lost."""
+        uploads = self._uploads[file.key]
+        self.tell(file, list(file.serving), cx, greeting=True)
+        silent = [peer for peer, _, since in uploads.offers if cx.now - since > self.period / 2]
+        uploads.withdraw(silent)
+        for peer, block in uploads.unconfirmed(cx.now - self.patience / 4):
+            del uploads[peer, block]
+            silent.append(peer)
+        self._await_answers(file, silent)
+        for peer in list(file.serving):
+            self._release(file, peer)
+            if blocks := uploads.blocks(peer):
+                cx.send(peer, _Sent(file.key, tuple(blocks)))
+        file.declined.clear()
+
     # Downloading.
 
     def on_offer(self, file: File, sender: Peer, blocks: tuple[int, ...], cx: Context) -> None:
-        file.corrupt.discard(sender)
-        recent = cx.now - self.patience / 4
-        block, since = file.coming.get(sender, (None, 0))
-        if block in blocks and block not in file.have and since > recent:
-            # A repeated offer has crossed our request, or the request is lost.
-            return cx.send(sender, Request(file.key, block))
-        file.coming.pop(sender, None)
-        taken = file.have | {block for block, since in file.coming.values() if since > recent}
-        offered = [block for block in blocks if file.asks and block not in taken]
+        requests = self._requests[file.key]
+        wanted = [it for it in blocks if file.asks and it not in file.have]
+        requested = {block for _, block in requests}
+        if not (offered := [block for block in wanted if block not in requested]):
+            # A second copy is better than a long wait for a slow source.
+            overdue = requests.overdue(cx.now, self.period)
+            taken = {it for peer, it in requests if peer == sender or (peer, it) not in overdue}
+            offered = [block for block in wanted if block not in taken]
         block = None
         if offered:
             block = decided("next_block", self.next_block([*offered], file, cx), offered)
+            requests.begin(sender, block, cx.now)
             file.coming[sender] = block, cx.now
             cx.trace(file.operation, "ask", peer=sender, block=block)
         cx.send(sender, Request(file.key, block))
 
+    def _repeat_requests(self, file: File, cx: Context) -> None:
+        requests = self._requests[file.key]
+        for peer, block in requests.unconfirmed(cx.now - self.patience / 4):
+            self._give_up(file, peer, [block])
+        for peer, block in requests.unconfirmed(cx.now - self.period):
+            if block not in file.have:
+                cx.send(peer, Request(file.key, block))
+
+    def _give_up(self, file: File, source: Peer, blocks: Iterable[int]) -> None:
+        requests = self._requests[file.key]
+        for block in blocks:
+            if requests.pop((source, block), None):
+                requests.failures[source] += 1
+        if not requests.blocks(source):
+            file.coming.pop(source, None)
+
+    def _note_block(self, file: File, sender: Peer, block: int, cx: Context) -> None:
+        requests = self._requests[file.key]
+        requests.end(sender, block, cx.now)
+        del requests.failures[sender]
+        if not requests.blocks(sender):
+            file.coming.pop(sender, None)
+
     def on_block(self, file: File, sender: Peer, block: int, cx: Context) -> None:
-        file.coming.pop(sender, None)
         file.have.add(block)
         file.received[sender] += 1
         file.declined.clear()
         cx.trace(file.operation, "block", peer=sender, block=block)
-        self.tell(file, list(file.neighbours), cx)
+        self._announce(file, block, cx)
         if self.on_progress(file, cx):
             self.look_up("share", file.key, None, cx)
+
+    def _announce(self, file: File, block: int, cx: Context) -> None:
+        self.tell(file, list(file.neighbours), cx)
 
     def on_progress(self, file: File, cx: Context) -> bool:
         """Ends the download if the file is complete, and returns whether it did."""
@@ -322,6 +473,27 @@ class Swarm(Kademlia):
             cx.trace(file.operation, "failed", why=result)
         while file.asks:
             cx.done(file.asks.pop(), result)
+
+    # What a crash keeps.
+
+    @property
+    def _disk(self) -> str:
+        """The files without their neighbours. It is read after every handler, so it is cached."""
+        files = self.files.values()
+        version = [(it.key, len(it.have), len(it.asks)) for it in files]
+        if version != self._saved[0]:
+            rows = [
+                (it.key, it.size, it.count, sorted(it.have), it.asks, [*it.received.items()])
+                for it in files
+            ]
+            self._saved = version, json.dumps(rows, default=int)
+        return self._saved[1]
+
+    @_disk.setter
+    def _disk(self, saved: str) -> None:
+        for key, size, count, have, asks, received in json.loads(saved):
+            counts = Counter({Peer(peer): blocks for peer, blocks in received})
+            self.files[key] = File(key, size, count, set(have), received=counts, asks=asks)
 
     def show(self, show: Show) -> None:
         if self.files:

@@ -6,7 +6,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass.kademlia import Find, Found, Store
-from peerglass.swarm import Block, Have, Offer, Request
+from peerglass.swarm import Block, Have, Offer, Request, _Lost, _Sent
 
 _WHEN: Any = {"from": 4, "until": 8}
 _VALUES: Any = {**_WHEN, "popularity": {"exponent": 0.0, "items": 2, "size": "16 B"}}
@@ -39,8 +39,8 @@ def test_a_run_goes_on(protocol: Any, seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_corrupted_block_of_the_only_source_is_requested_again(seed: int) -> None:
-    content = [FILM | {"size": "8 MiB", "fetchers": 1}]
-    lab = LAB.but(content=content, workload=[], duration=200)
+    content = [FILM | {"size": "16 MiB", "fetchers": 1}]
+    lab = LAB.but(content=content, workload=[], duration=200, network={"up": "8 Mbit/s"})
     run = lab.simulate(seed, faults=[pg.corrupt(0.2, at=9.5)])
     assert list(run.rows("kind == fault && type == garbled && why ~ Block"))
     assert run.summary["contents"][0]["whole"] == 1
@@ -70,7 +70,7 @@ def test_no_damaged_field_ends_a_run_or_counts_as_a_block() -> None:
     liars = pg.byzantine(range(4), at=3, behaviour="lie", lie="values")
     run = LAB.but(protocol=Damaging, content=[FILM], faults=[liars]).simulate(1)
     peers = run.states.values()
-    messages = (Find, Found, Store, Have, Offer, Request, Block)
+    messages = (Find, Found, Store, Have, Offer, Request, Block, _Sent, _Lost)
     assert {name for it in peers for name in it.damaged} == {it.__name__ for it in messages}
     assert {block for it in peers for file in it.files.values() for block in file.have} == {
         *range(4)

@@ -1,0 +1,167 @@
+"""`pg.Swarm` is a fair baseline: the built-in swarm is its oracle (docs/network.md)."""
+
+import itertools
+import statistics
+from collections import Counter
+from typing import Any
+
+import peerglass as pg
+import pytest
+from peerglass.swarm import Block, File, Offer, Request
+from sizes import sampled, sized
+
+START = 25
+RATES = [64, 1_000, 8_000, 100_000, 1_000_000]
+"""In kbit/s."""
+
+
+def swarm(
+    protocol: Any, rate: int, latency: int = 40, receivers: int = 4, blocks: int = 16, **keys: Any
+) -> pg.Scenario:
+    """Returns a swarm that p0 seeds, and that runs for as long as three copies take."""
+    film: Any = {"name": "film", "size": f"{blocks} MiB", "swarm": True, "order": "rarest-first"}
+    film |= {"publishers": 1, "publishers_from": {"peers": [0]}, "publish_at": 15}
+    film |= {"fetchers": receivers, "fetch_at": START}
+    return pg.Scenario(
+        protocol=protocol,
+        peers=receivers + 1,
+        duration=START + 20 + 3 * blocks * 2**23 // (1000 * rate),
+        network={"up": f"{rate} kbit/s", "latency": f"{latency} ms"},
+        content=[film],
+    ).but(**keys)
+
+
+def seconds(lab: pg.Scenario, seed: int = 1) -> float:
+    """Returns the duration of the longest download. All must finish."""
+    [film] = lab.simulate(seed, capture="off").summary["contents"]
+    assert film["whole"] == film["fetchers"]
+    return film["seconds"]["max"]
+
+
+def copies(run: pg.Run) -> Counter[tuple[int, int]]:
+    """Counts the blocks that were sent, by receiver and number."""
+    rows = run.rows("kind == sent && type == Block")
+    return Counter((row["other"], row["fields"]["block"]) for row in rows)
+
+
+GRID = itertools.product(RATES, [1, 40, 200], sized([1, 3], [1, 3, 12]))
+
+
+@pytest.mark.untraced
+@pytest.mark.parametrize(("rate", "latency", "receivers"), sampled(GRID, 2, per=lambda it: it[0]))
+def test_it_takes_as_long_as_the_built_in_swarm(rate: int, latency: int, receivers: int) -> None:
+    # Single runs of either differ by up to a fifth from seed to seed.
+    seeds = [11] if rate == 64 or receivers == 1 else [11, 12, 13]
+    built_in, python = (
+        statistics.mean(seconds(swarm(it, rate, latency, receivers), seed) for seed in seeds)
+        for it in ("files", pg.Swarm)
+    )
+    assert python > 16 * 2**23 / (1000 * rate)
+    assert python == pytest.approx(built_in, rel=0.2)
+
+
+def test_a_block_that_takes_longer_than_the_patience_is_awaited_and_sent_once() -> None:
+    run = swarm(pg.Swarm, 64, receivers=3, blocks=2, parameters={"slots": 1}).simulate(1)
+    assert pg.Swarm.patience < 2**23 / 64_000
+    assert run.summary["contents"][0]["whole"] == 3
+    assert list(copies(run).values()) == [1] * 6
+
+
+@pytest.mark.parametrize("link", ["up", "down"])
+def test_slow_peers_do_not_hold_up_the_others(link: Any) -> None:
+    def median(*faults: Any) -> float:
+        lab = swarm(pg.Swarm, 8_000, receivers=8, faults=list(faults), duration=START + 80)
+        [film] = lab.simulate(1, capture="off").summary["contents"]
+        assert film["whole"] >= (8 if link == "up" else 6)
+        return film["seconds"]["p50"]
+
+    # One block takes 84 s at this rate.
+    assert median(pg.throttle(5, 6, at=START + 4, **{link: "100 kbit/s"})) < 2 * median()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_blocks_that_a_source_drops_are_requested_again(seed: int) -> None:
+    fault = pg.byzantine(0, behaviour="drop", share=0.3, at=START + 1)
+    seconds(swarm(pg.Swarm, 8_000, receivers=1, blocks=8, faults=[fault], duration=150), seed)
+
+
+@pytest.mark.parametrize("behaviour", ["corrupt", "free-ride", "silent"])
+def test_a_download_fails_if_its_only_source_sends_nothing_of_use(behaviour: Any) -> None:
+    fault = pg.byzantine(0, behaviour=behaviour, at=START + 3)
+    lab = swarm(pg.Swarm, 8_000, receivers=3, faults=[fault], duration=START + 200)
+    assert lab.simulate(1, capture="off").summary["contents"][0]["failed"] == 3
+
+
+def test_silent_receivers_lose_their_slots() -> None:
+    fault = pg.byzantine(1, 2, 3, behaviour="silent", at=START + 0.5)
+    lab = swarm(pg.Swarm, 8_000, blocks=4, faults=[fault], duration=START + 60)
+    [file] = lab.simulate(1, capture="off").states[4].files.values()
+    assert len(file.have) == 4
+
+
+def test_a_receiver_that_lost_its_disk_frees_its_slot() -> None:
+    # Its acknowledgement is lost, so the seeder still waits for one.
+    faults = [
+        pg.loss(1, at=START + 1, until=START + 1.9),
+        pg.crash(1, at=START + 2, back=START + 3, keep_state=False),
+    ]
+    lab = swarm(pg.Swarm, 8_000, receivers=1, blocks=1, faults=faults, duration=START + 12)
+    lab = lab.but({"content.0.size": "900 kB"})
+    [file] = lab.simulate(1, capture="off").states[0].files.values()
+    assert (file.sent[0], file.serving) == (1, {})
+
+
+@pytest.mark.parametrize("protocol", ["files", pg.Swarm], ids=["built-in", "python"])
+@pytest.mark.parametrize(("peer", "whole"), [(0, 4), (3, 3)], ids=["seeder", "receiver"])
+def test_a_full_disk_stops_a_download_and_no_upload(protocol: Any, peer: int, whole: int) -> None:
+    fault = pg.disk(peer, state="full", at=START + 1)
+    lab = swarm(protocol, 8_000, blocks=4, faults=[fault])
+    [film] = lab.simulate(1, capture="off").summary["contents"]
+    assert film["whole"] == whole
+
+
+class OwnUploads(pg.Swarm):
+    """Replaces `serve` and `on_request`, with the fields of `File` that version 0.1.3 has."""
+
+    def serve(self, file: File, cx: pg.Context) -> None:
+        for peer, has in file.neighbours.items():
+            is_free = len(file.serving) < self.slots and peer not in file.serving
+            if is_free and file.have - has and peer not in file.declined:
+                file.serving[peer] = None
+                cx.send(peer, Offer(file.key, tuple(sorted(file.have - has))))
+
+    def on_request(self, file: File, sender: pg.Peer, block: int | None, cx: pg.Context) -> None:
+        if block is None:
+            file.serving.pop(sender, None)
+            file.declined.add(sender)
+        else:
+            file.serving[sender] = block
+            cx.send(sender, Block(file.key, block), size=self.block_size)
+
+
+class OwnDownloads(pg.Swarm):
+    """Replaces `on_offer` likewise, and resumes from what a crash has kept."""
+
+    def on_offer(self, file: File, sender: pg.Peer, blocks: Any, cx: pg.Context) -> None:
+        taken = file.have | {block for block, _ in file.coming.values()}
+        block = next((it for it in blocks if it not in taken), None)
+        if block is not None:
+            file.coming[sender] = block, cx.now
+        cx.send(sender, Request(file.key, block))
+
+    def restart(self, cx: pg.Context) -> None:
+        self.kept = [(len(it.have), len(it.asks), it.received) for it in self.files.values()]
+        super().restart(cx)
+
+
+@pytest.mark.parametrize("protocol", [OwnUploads, OwnDownloads])
+def test_a_subclass_can_replace_either_side(protocol: Any) -> None:
+    assert seconds(swarm(protocol, 8_000, blocks=4, duration=60)) < 20
+
+
+@pytest.mark.parametrize("survives", [pg.Swarm.survives, (*pg.Kademlia.survives, "files")])
+def test_a_restart_sees_the_files_of_before_the_crash(survives: tuple[str, ...]) -> None:
+    protocol = type("Kept", (OwnDownloads,), {"survives": survives})
+    fault = pg.crash(1, at=START + 2.6, back=START + 4)
+    run = swarm(protocol, 8_000, receivers=1, blocks=4, faults=[fault]).simulate(1, capture="off")
+    assert run.states[1].kept == [(2, 1, {0: 2})]
