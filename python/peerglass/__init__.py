@@ -22,6 +22,7 @@ from peerglass import _features, _guesses, _platform, history
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
 from peerglass._secrets import redact_errors as _redact_errors
+from peerglass.bittorrent import BitTorrent
 from peerglass.discovery import Discovery, Holders
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import (
@@ -100,6 +101,7 @@ __all__ = [
     "Action",
     "Address",
     "Ask",
+    "BitTorrent",
     "Call",
     "Comparison",
     "Context",

@@ -11,7 +11,9 @@ from typing import Any
 from peerglass import slips
 from peerglass._arguments import peer_number
 from peerglass._native import PeerglassError
+from peerglass.bittorrent import BitTorrent
 from peerglass.protocol import Protocol
+from peerglass.swarm import Swarm
 
 
 def by_peer(
@@ -55,10 +57,20 @@ def configured(
     That is a subclass in which the parameters override the class attributes of the same names.
     They are thus no part of a peer's state, and the original is never changed.
     """
+    _refuse_mixed_swarms(protocols)
     for name in parameters:
         if not any(_has(protocol, name) for protocol in protocols):
             raise _unknown(name, protocols)
     return {protocol: _subclass(protocol, parameters) for protocol in protocols}
+
+
+def _refuse_mixed_swarms(protocols: Collection[type[Protocol]]) -> None:
+    swarms = {issubclass(it, BitTorrent): it for it in protocols if issubclass(it, Swarm)}
+    if len(swarms) > 1:
+        raise PeerglassError(
+            f"{swarms[False].__name__} and {swarms[True].__name__} cannot exchange blocks, because "
+            "only the second is a pg.BitTorrent: derive both from it, or neither"
+        )
 
 
 def _has(protocol: type[Protocol], name: str) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from peerglass._native import Peer
+from peerglass._peer_wire import MESSAGES
 from peerglass._warn import warn
 from peerglass.kademlia import BITS, Find, Forged, Found, Kademlia, Store, is_malformed
 from peerglass.swarm import Block, Offer, Swarm, _Message
@@ -23,7 +24,7 @@ def has_files(classes: Iterable[type]) -> bool:
 
 
 def warn_if_unknown(message: object) -> None:
-    if not isinstance(message, Find | Found | Store | _Message):
+    if not isinstance(message, (Find, Found, Store, _Message, *MESSAGES)):
         warn(
             f"Byzantine peers send `{type(message).__name__}` unchanged, because it is no message "
             "of pg.Kademlia or pg.Swarm: to alter it, give them another class with `classes`"

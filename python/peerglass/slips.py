@@ -11,6 +11,7 @@ from typing import Any
 from peerglass import _unreached
 from peerglass._native import PeerglassError
 from peerglass._warn import warn
+from peerglass.bittorrent import BitTorrent
 from peerglass.kademlia import Kademlia
 from peerglass.protocol import Protocol, survivors
 
@@ -101,6 +102,7 @@ def _prefixed(protocol: type[Protocol], own: list[type[Protocol]]) -> Iterator[s
 def _meant(name: str, protocol: type[Protocol]) -> str | None:
     """Returns the handler or decision of which `name` is a misspelling, if any."""
     called = [*HANDLERS, *(DECISIONS if issubclass(protocol, Kademlia) else ())]
+    called += ["unchoke"] if issubclass(protocol, BitTorrent) else []
     if name in called:
         return None
     plain = {method.replace("_", ""): method for method in called}

@@ -59,6 +59,8 @@ class Block:
 
     file: int
     block: int | None
+    part: int = 0
+    """Its position in the block, if blocks travel in parts, as in `BitTorrent`."""
 
 
 @message(delivery="stream")
@@ -103,6 +105,11 @@ class File:
     asks: list[int] = field(default_factory=list)
     operation: int = 0
     progress: float = 0
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether we have all of its blocks."""
+        return len(self.have) == self.count
 
     def copies(self, block: int) -> int:
         """Returns how many neighbours have a block."""
@@ -378,8 +385,10 @@ class Swarm(Kademlia):
             return
         file.serving[sender] = block
         file.sent[block] += 1
-        size = min(self.block_size, file.size - block * self.block_size)
-        cx.send(sender, Block(file.key, block), size=size)
+        cx.send(sender, Block(file.key, block), size=self._block_size(file, block))
+
+    def _block_size(self, file: File, block: int) -> int:
+        return min(self.block_size, file.size - block * self.block_size)
 
     def _release(self, file: File, peer: Peer, blocks: Iterable[int] = ()) -> None:
         """Abandons the uploads of `blocks` to `peer`, and frees its slot if it has no others."""
@@ -462,7 +471,7 @@ class Swarm(Kademlia):
     def on_progress(self, file: File, cx: Context) -> bool:
         """Ends the download if the file is complete, and returns whether it did."""
         file.progress = cx.now
-        if is_done := bool(file.asks) and len(file.have) == file.count:
+        if is_done := bool(file.asks) and file.is_complete:
             self.finish(file, True, cx)
         return is_done
 
@@ -497,7 +506,7 @@ class Swarm(Kademlia):
 
     def show(self, show: Show) -> None:
         if self.files:
-            is_seeder = all(len(file.have) == file.count for file in self.files.values())
+            is_seeder = all(file.is_complete for file in self.files.values())
             show.role("role", "seeder" if is_seeder else "leecher")
         for number, file in enumerate(self.files.values()):
             cells = ["#" if block in file.have else None for block in range(file.count)]

@@ -1,0 +1,138 @@
+"""BitTorrent's choking (BEP 3; Cohen, 2003) in plain Python, for reading and subclassing.
+
+Once a round, `unchoke` decides whom a peer uploads to, and at what rate. The default is tit for
+tat: it rewards the neighbours that give most, and tries one other, the *optimistic unchoke*, to
+find better ones and to give newcomers a start.
+
+BitTorrent's *pieces* are this package's blocks. `_peer_wire.py` has their transfer and the endgame.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from itertools import chain
+from numbers import Real
+
+from peerglass._native import Context, Peer, PeerglassError
+from peerglass._peer_wire import PeerWire
+from peerglass._torrent import Wire
+from peerglass.kademlia import decided
+from peerglass.swarm import File
+
+__all__ = ["BitTorrent", "Neighbour"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Neighbour:
+    """An interested neighbour, as `BitTorrent.unchoke` sees it."""
+
+    peer: Peer
+    download_rate: float
+    """The bytes a second that it has sent us, over the last two rounds."""
+    upload_rate: float
+    """The bytes a second that we have sent it, over the last two rounds."""
+    unchokes_us: bool
+    is_optimistic: bool
+    """Whether it is the one whose turn it is for the optimistic unchoke."""
+
+
+class BitTorrent(PeerWire):
+    """A peer that shares files by tit for tat (docs/bittorrent.md)."""
+
+    block_size = 256 << 10
+    slots = 4
+    """The number of neighbours that the default `unchoke` serves, with the optimistic one."""
+    period = 10.0
+    """The seconds of a round."""
+    optimistic_rounds = 3
+    """The number of rounds for which one neighbour is the optimistic one."""
+
+    # The decisions.
+
+    def unchoke(self, interested: list[Neighbour], file: File, cx: Context) -> Mapping[Peer, float]:
+        """Returns whom to upload to in this round, each with a limit in bytes a second.
+
+        `math.inf` is no limit. All others are choked. `interested` are in random order. The default
+        takes the optimistic neighbour and those that give us most, or as a seeder, that take most.
+        """
+
+        def rank(it: Neighbour) -> tuple[bool, float]:
+            return it.is_optimistic, it.upload_rate if file.is_complete else it.download_rate
+
+        best = sorted(interested, key=rank, reverse=True)[: self.slots]
+        return {it.peer: math.inf for it in best}
+
+    def next_block(self, offered: list[int], file: File, cx: Context) -> int:
+        """Returns which block to begin: a random one until we have one, and then a rarest one."""
+        if not file.have:
+            return cx.choose(offered)
+        wanted = set(offered)
+        copies = Counter(chain.from_iterable(wanted & has for has in file.neighbours.values()))
+        fewest = min(copies.values())
+        return cx.choose([block for block in offered if copies[block] == fewest])
+
+    def whom_to_serve(self, waiting: list[Peer], file: File, cx: Context) -> Peer | None:
+        """Returns the next optimistic neighbour, or `None`. A new one is three times as likely."""
+        recently = cx.now - self.optimistic_rounds * self.period
+        new = [peer for peer in waiting if self._wire(file, peer, cx).met > recently]
+        return cx.choose(waiting + 2 * new)
+
+    # A round.
+
+    def _on_period(self, file: File, cx: Context) -> None:
+        # An unchoked neighbour often lacks nothing for a moment, and would lose its slot for that.
+        wires = [
+            wire
+            for peer, has in file.neighbours.items()
+            if len(has) < file.count
+            if (wire := self._wire(file, peer, cx)).sent or not file.have <= has
+        ]
+        wires.sort(key=lambda _: cx.random())
+        optimistic, seconds = self._optimistic(file, wires, cx), 2 * self.period
+        interested = [
+            Neighbour(
+                peer=wire.peer,
+                download_rate=(wire.received + wire.received_before) / seconds,
+                upload_rate=(wire.sent + wire.sent_before) / seconds,
+                unchokes_us=wire.unchokes_us,
+                is_optimistic=wire.peer == optimistic,
+            )
+            for wire in wires
+        ]
+        if rates := _validated(self.unchoke([*interested], file, cx), interested):
+            cx.step("unchoke", peers=list(rates))
+        self._begin_round(file, rates, cx)
+
+    def _optimistic(self, file: File, interested: list[Wire], cx: Context) -> Peer | None:
+        torrent = self._torrents[file.key]
+        torrent.optimistic_age += 1
+        is_interested = any(wire.peer == torrent.optimistic for wire in interested)
+        if torrent.optimistic_age >= self.optimistic_rounds or not is_interested:
+            choked = [wire.peer for wire in interested if not wire.rate]
+            choice = self.whom_to_serve([*choked], file, cx) if choked else None
+            torrent.optimistic = decided("whom_to_serve", choice, [*choked, None])
+            torrent.optimistic_age = 0
+        return torrent.optimistic
+
+
+def _validated(rates: object, interested: list[Neighbour]) -> dict[Peer, float]:
+    """Returns the positive rates of a result of `unchoke`."""
+    peers = sorted(it.peer for it in interested)
+    if not isinstance(rates, Mapping):
+        raise PeerglassError(
+            f"`unchoke` returned {rates!r}: return a dict of peers and their rates, as in "
+            "{neighbour.peer: math.inf}, or {} to choke all"
+        )
+    for peer, rate in rates.items():
+        if isinstance(peer, bool) or peer not in peers:
+            raise PeerglassError(
+                f"`unchoke` returned the key {peer!r}: use the `peer` of an interested neighbour, "
+                f"one of {peers}"
+            )
+        if isinstance(rate, bool) or not isinstance(rate, Real) or not float(rate) >= 0:
+            raise PeerglassError(
+                f"`unchoke` returned the rate {rate!r} for {peer}: give it in bytes a second, or "
+                "math.inf for no limit"
+            )
+    return {peer: float(rates[peer]) for peer in peers if rates.get(peer)}
