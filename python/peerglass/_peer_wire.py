@@ -130,7 +130,7 @@ class PeerWire(Swarm):
 
     def _size(self, file: File, block: int, position: int) -> int:
         """Returns the bytes of a part, or 0 if it is beyond the end of its block."""
-        rest = self._block_size(file, block) - position * self.part_size
+        rest = self._size_of_block(file, block) - position * self.part_size
         return max(0, min(self.part_size, rest))
 
     # Rounds.
@@ -152,7 +152,7 @@ class PeerWire(Swarm):
         if file.asks and (not file.neighbours or cx.now - file.progress > self.patience / 4):
             self._look_for_sources(file, cx)
 
-    def _announce(self, file: File, block: int, cx: Context) -> None:
+    def _announce_block(self, file: File, block: int, cx: Context) -> None:
         # Telling all neighbours of each block would double the number of messages.
         torrent = self._torrents[file.key]
         torrent.completed.append(block)
@@ -168,7 +168,7 @@ class PeerWire(Swarm):
 
     # Uploading.
 
-    def _sending(self, file: File, peer: Peer) -> tuple[int, ...] | None:
+    def _in_flight_to(self, file: File, peer: Peer) -> tuple[int, ...] | None:
         wires = self._torrents[file.key].wires.values()
         return () if any(wire.sent or wire.sent_before for wire in wires) else None
 
@@ -232,7 +232,7 @@ class PeerWire(Swarm):
         new = sorted((has - file.have).difference(torrent.missing))
         if offered := [block for block in new if 0 <= block < file.count]:
             block = decided("next_block", self.next_block([*offered], file, cx), offered)
-            torrent.begin(block, -(-self._block_size(file, block) // self.part_size))
+            torrent.begin(block, -(-self._size_of_block(file, block) // self.part_size))
             cx.trace(file.operation, "ask", peer=wire.peer, block=block)
             if is_seeder:
                 torrent.from_seeders.add(block)
@@ -267,7 +267,7 @@ class PeerWire(Swarm):
                     self._send_want(file, other, cx)
             if not missing:
                 del torrent.missing[block]
-                del self._requests[file.key].failures[wire.peer]
+                del self._requests_of[file.key].failures[wire.peer]
                 self.on_block(file, wire.peer, block, cx)
         self._request(file, wire, cx)
         if torrent.is_endgame:
@@ -275,7 +275,7 @@ class PeerWire(Swarm):
 
     def _on_failure(self, file: File, wire: Wire, cx: Context) -> None:
         """After a corrupt or withheld part, a source gets no request until its next round."""
-        self._requests[file.key].failures[wire.peer] += 1
+        self._requests_of[file.key].failures[wire.peer] += 1
         self._on_choke(file, wire, cx)
 
     def _on_choke(self, file: File, wire: Wire, cx: Context) -> None:

@@ -120,7 +120,8 @@ class Uploads(Transfers):
     def answered(self, peer: Peer, now: float) -> None:
         if offer := next((it for it in self.offers if it[0] == peer), None):
             self.offers.remove(offer)
-            self.round_trip = min(self.round_trip, now - offer[2])
+            if now >= offer[2]:  # The clock may have been set back.
+                self.round_trip = min(self.round_trip, now - offer[2])
             if not self.starts and self._answer and self._answer[:2] == (peer, offer[2]):
                 self.gap = max(now - self._answer[2], 1e-9)
             self._answer = peer, offer[2], now

@@ -142,7 +142,7 @@ class Swarm(Kademlia):
     patience = 120.0
     """The seconds without progress after which a download fails."""
 
-    survives = (*Kademlia.survives, "_disk")
+    survives = (*Kademlia.survives, "_saved_files")
 
     # The decisions.
 
@@ -165,9 +165,9 @@ class Swarm(Kademlia):
     def start(self, cx: Context) -> None:
         super().start(cx)
         self.files: dict[int, File] = {}
-        self._requests: defaultdict[int, Requests] = defaultdict(Requests)
-        self._uploads: defaultdict[int, Uploads] = defaultdict(Uploads)
-        self._saved: tuple[object, str] = (None, "")
+        self._requests_of: defaultdict[int, Requests] = defaultdict(Requests)
+        self._uploads_of: defaultdict[int, Uploads] = defaultdict(Uploads)
+        self._last_saved: tuple[object, str] = (None, "")
 
     def restart(self, cx: Context) -> None:
         """Keeps the blocks, and forgets the neighbours and downloads.
@@ -222,19 +222,19 @@ class Swarm(Kademlia):
                 self._note_block(file, sender, block, cx)
                 self.on_block(file, sender, block, cx)
             case Block() | Offer():  # The oldest block is corrupt, or withheld: decline for now.
-                self._give_up(file, sender, self._requests[file.key].blocks(sender)[:1])
+                self._give_up(file, sender, self._requests_of[file.key].blocks(sender)[:1])
                 self.on_offer(file, sender, (), cx)
             case _Sent(_, blocks) if lost := [it for it in blocks if it not in file.have]:
                 self._give_up(file, sender, lost)
                 cx.send(sender, _Lost(file.key, tuple(lost)))
             case _Lost(_, blocks):
-                self._release(file, sender, blocks)
+                self._end_uploads(file, sender, blocks)
         self.serve(file, cx)
 
     def on_timer(self, timer: Any, cx: Context) -> None:
         match timer:
             case ("next offer", key):
-                self._uploads[key].is_paused = False
+                self._uploads_of[key].is_paused = False
                 self.serve(self.files[key], cx)
             case int() if file := self.files.get(timer):
                 if file.asks and cx.now - file.progress > self.patience:
@@ -247,11 +247,11 @@ class Swarm(Kademlia):
     def on_unreachable(self, peer: Peer, cx: Context) -> None:
         for file in self.files.values():
             file.neighbours.pop(peer, None)
-            self._give_up(file, peer, self._requests[file.key].blocks(peer))
-            del self._requests[file.key].failures[peer]
-            uploads = self._uploads[file.key]
+            self._give_up(file, peer, self._requests_of[file.key].blocks(peer))
+            del self._requests_of[file.key].failures[peer]
+            uploads = self._uploads_of[file.key]
             uploads.withdraw([peer])
-            self._release(file, peer, uploads.blocks(peer))
+            self._end_uploads(file, peer, uploads.blocks(peer))
             self.serve(file, cx)
 
     def _on_period(self, file: File, cx: Context) -> None:
@@ -291,13 +291,13 @@ class Swarm(Kademlia):
     def tell(self, file: File, peers: list[Peer], cx: Context, greeting: bool = False) -> None:
         have = frozenset(file.have)
         for peer in peers:
-            cx.send(peer, Have(file.key, have, greeting, sending=self._sending(file, peer)))
+            cx.send(peer, Have(file.key, have, greeting, sending=self._in_flight_to(file, peer)))
 
     def on_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         if have.greeting:
             others = () if sender in file.neighbours else tuple(file.neighbours)
             others = others[-self.introductions :]
-            sending = self._sending(file, sender)
+            sending = self._in_flight_to(file, sender)
             cx.send(sender, Have(file.key, frozenset(file.have), False, others, sending))
         file.neighbours[sender] = have.blocks
         file.declined.discard(sender)
@@ -306,9 +306,9 @@ class Swarm(Kademlia):
 
     def _note_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         """Takes a `Have` as an acknowledgement of our uploads, and a report on the sender's."""
-        self._uploads[file.key].acknowledged(sender, have.blocks, cx.now)
-        self._release(file, sender)
-        requests = self._requests[file.key]
+        self._uploads_of[file.key].acknowledged(sender, have.blocks, cx.now)
+        self._end_uploads(file, sender)
+        requests = self._requests_of[file.key]
         requests.confirm(sender, have.sending or (), cx.now)
         # On a slow link, one block or the wait for a slot can outlast `patience`.
         is_source = requests.is_reliable(sender) and not have.blocks <= file.have
@@ -325,8 +325,8 @@ class Swarm(Kademlia):
     # Uploading.
 
     def serve(self, file: File, cx: Context) -> None:
-        uploads = self._uploads[file.key]
-        while not uploads.is_paused and (waiting := self._waiting(file, cx)):
+        uploads = self._uploads_of[file.key]
+        while not uploads.is_paused and (waiting := self._next_receivers(file, cx)):
             if len(file.neighbours) > 1 and (pause := uploads.pause(cx.now)) > 1e-6:
                 uploads.is_paused = True
                 return cx.wake_in(pause, ("next offer", file.key))
@@ -341,9 +341,9 @@ class Swarm(Kademlia):
             file.neighbours[peer] = file.neighbours.pop(peer)  # to the end of the queue
             cx.send(peer, Offer(file.key, tuple(blocks)), size=0 if uploads.starts else PROBE_SIZE)
 
-    def _waiting(self, file: File, cx: Context) -> list[Peer]:
+    def _next_receivers(self, file: File, cx: Context) -> list[Peer]:
         """Returns the peers that may get an offer now: those with the fewest blocks in flight."""
-        uploads = self._uploads[file.key]
+        uploads = self._uploads_of[file.key]
         window = self.slots + uploads.spare(self.block_size, is_shared=len(file.neighbours) > 1)
         loads = uploads.loads()
         # A slow receiver hardly uses the uplink, so it keeps its blocks but not its slot.
@@ -363,21 +363,23 @@ class Swarm(Kademlia):
         return [peer for peer in waiting if loads[peer] == fewest]
 
     def _lacks(self, file: File, peer: Peer) -> set[int]:
-        return file.have.difference(file.neighbours[peer], self._uploads[file.key].blocks(peer))
+        return file.have.difference(file.neighbours[peer], self._uploads_of[file.key].blocks(peer))
 
-    def _sending(self, file: File, peer: Peer) -> tuple[int, ...] | None:
-        uploads = self._uploads[file.key]
+    def _in_flight_to(self, file: File, peer: Peer) -> tuple[int, ...] | None:
+        uploads = self._uploads_of[file.key]
         return tuple(uploads.blocks(peer)) if uploads else None
 
     def _note_request(self, file: File, sender: Peer, block: int | None, cx: Context) -> None:
-        uploads = self._uploads[file.key]
+        uploads = self._uploads_of[file.key]
         if (sender, block) in uploads or block in file.neighbours.get(sender, ()):
             return  # A repeated request: the block is on its way, or has arrived.
-        uploads.answered(sender, cx.now)
         self.on_request(file, sender, block, cx)
         if block is not None and file.serving.get(sender) == block:
             uploads.begin(sender, block, cx.now)
-        self._release(file, sender)
+        elif sender not in file.declined:
+            return  # A subclass has ignored it. More offers would tie up more of the peer's blocks.
+        uploads.answered(sender, cx.now)
+        self._end_uploads(file, sender)
 
     def on_request(self, file: File, sender: Peer, block: int | None, cx: Context) -> None:
         if block is None or block not in file.have:
@@ -385,14 +387,14 @@ class Swarm(Kademlia):
             return
         file.serving[sender] = block
         file.sent[block] += 1
-        cx.send(sender, Block(file.key, block), size=self._block_size(file, block))
+        cx.send(sender, Block(file.key, block), size=self._size_of_block(file, block))
 
-    def _block_size(self, file: File, block: int) -> int:
+    def _size_of_block(self, file: File, block: int) -> int:
         return min(self.block_size, file.size - block * self.block_size)
 
-    def _release(self, file: File, peer: Peer, blocks: Iterable[int] = ()) -> None:
+    def _end_uploads(self, file: File, peer: Peer, blocks: Iterable[int] = ()) -> None:
         """Abandons the uploads of `blocks` to `peer`, and frees its slot if it has no others."""
-        uploads = self._uploads[file.key]
+        uploads = self._uploads_of[file.key]
         for block in blocks:
             uploads.pop((peer, block), None)
         if peer in file.serving and not uploads.loads()[peer]:
@@ -400,7 +402,7 @@ class Swarm(Kademlia):
 
     def _review_uploads(self, file: File, cx: Context) -> None:
         """An offer, its answer, a block or its acknowledgement may be lost."""
-        uploads = self._uploads[file.key]
+        uploads = self._uploads_of[file.key]
         self.tell(file, list(file.serving), cx, greeting=True)
         silent = [peer for peer, _, since in uploads.offers if cx.now - since > self.period / 2]
         uploads.withdraw(silent)
@@ -409,7 +411,7 @@ class Swarm(Kademlia):
             silent.append(peer)
         self._await_answers(file, silent)
         for peer in list(file.serving):
-            self._release(file, peer)
+            self._end_uploads(file, peer)
             if blocks := uploads.blocks(peer):
                 cx.send(peer, _Sent(file.key, tuple(blocks)))
         file.declined.clear()
@@ -417,7 +419,7 @@ class Swarm(Kademlia):
     # Downloading.
 
     def on_offer(self, file: File, sender: Peer, blocks: tuple[int, ...], cx: Context) -> None:
-        requests = self._requests[file.key]
+        requests = self._requests_of[file.key]
         wanted = [it for it in blocks if file.asks and it not in file.have]
         requested = {block for _, block in requests}
         if not (offered := [block for block in wanted if block not in requested]):
@@ -434,7 +436,7 @@ class Swarm(Kademlia):
         cx.send(sender, Request(file.key, block))
 
     def _repeat_requests(self, file: File, cx: Context) -> None:
-        requests = self._requests[file.key]
+        requests = self._requests_of[file.key]
         for peer, block in requests.unconfirmed(cx.now - self.patience / 4):
             self._give_up(file, peer, [block])
         for peer, block in requests.unconfirmed(cx.now - self.period):
@@ -442,7 +444,7 @@ class Swarm(Kademlia):
                 cx.send(peer, Request(file.key, block))
 
     def _give_up(self, file: File, source: Peer, blocks: Iterable[int]) -> None:
-        requests = self._requests[file.key]
+        requests = self._requests_of[file.key]
         for block in blocks:
             if requests.pop((source, block), None):
                 requests.failures[source] += 1
@@ -450,7 +452,7 @@ class Swarm(Kademlia):
             file.coming.pop(source, None)
 
     def _note_block(self, file: File, sender: Peer, block: int, cx: Context) -> None:
-        requests = self._requests[file.key]
+        requests = self._requests_of[file.key]
         requests.end(sender, block, cx.now)
         del requests.failures[sender]
         if not requests.blocks(sender):
@@ -461,11 +463,11 @@ class Swarm(Kademlia):
         file.received[sender] += 1
         file.declined.clear()
         cx.trace(file.operation, "block", peer=sender, block=block)
-        self._announce(file, block, cx)
+        self._announce_block(file, block, cx)
         if self.on_progress(file, cx):
             self.look_up("share", file.key, None, cx)
 
-    def _announce(self, file: File, block: int, cx: Context) -> None:
+    def _announce_block(self, file: File, block: int, cx: Context) -> None:
         self.tell(file, list(file.neighbours), cx)
 
     def on_progress(self, file: File, cx: Context) -> bool:
@@ -486,20 +488,20 @@ class Swarm(Kademlia):
     # What a crash keeps.
 
     @property
-    def _disk(self) -> str:
+    def _saved_files(self) -> str:
         """The files without their neighbours. It is read after every handler, so it is cached."""
         files = self.files.values()
         version = [(it.key, len(it.have), len(it.asks)) for it in files]
-        if version != self._saved[0]:
+        if version != self._last_saved[0]:
             rows = [
                 (it.key, it.size, it.count, sorted(it.have), it.asks, [*it.received.items()])
                 for it in files
             ]
-            self._saved = version, json.dumps(rows, default=int)
-        return self._saved[1]
+            self._last_saved = version, json.dumps(rows, default=int)
+        return self._last_saved[1]
 
-    @_disk.setter
-    def _disk(self, saved: str) -> None:
+    @_saved_files.setter
+    def _saved_files(self, saved: str) -> None:
         for key, size, count, have, asks, received in json.loads(saved):
             counts = Counter({Peer(peer): blocks for peer, blocks in received})
             self.files[key] = File(key, size, count, set(have), received=counts, asks=asks)

@@ -154,6 +154,20 @@ class OwnDownloads(pg.Swarm):
         super().restart(cx)
 
 
+def test_a_peer_that_ignores_requests_ties_up_few_blocks() -> None:
+    deaf = type("Deaf", (pg.Swarm,), {"on_request": lambda *_: None})
+    lab = swarm(pg.Swarm, 8_000, receivers=2, classes={1: deaf})
+    run = lab.simulate(1)
+    assert run.summary["contents"][0]["whole"] == 2
+    assert run.count(f"kind == sent && type == Offer && peer == 1 && time < {START + 10}s") <= 4
+
+
+@pytest.mark.parametrize("skew", [-20, 20])
+def test_a_clock_that_jumps_during_an_offer_stops_no_upload(skew: int) -> None:
+    fault = pg.clock(0, skew=f"{skew} s", at=START + 0.1)
+    assert seconds(swarm(pg.Swarm, 8_000, receivers=1, faults=[fault])) < 20
+
+
 @pytest.mark.parametrize("protocol", [OwnUploads, OwnDownloads])
 def test_a_subclass_can_replace_either_side(protocol: Any) -> None:
     assert seconds(swarm(protocol, 8_000, blocks=4, duration=60)) < 20
