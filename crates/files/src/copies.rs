@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_store::disk::{QuotaError, Root};
 use peerglass_store::export::{Found, look, resolve};
+use peerglass_store::update::Records;
 use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityError, parity};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -123,6 +124,7 @@ pub(crate) fn execute_on_store(
             })
         }
         _ => {
+            Records::new(store.dir()).prune();
             let removed = store.collect().while_doing(|| "clean up".to_owned())?;
             let (blocks, bytes) = (removed.blocks, removed.bytes);
             serde_json::to_value(Cleaned { blocks, bytes })

@@ -1,43 +1,54 @@
 //! Fetching by ticket or CID: resolve the path, receive and verify the blocks, write the target,
 //! and report the outcome to the ticket's peer.
 
+mod change;
+mod choice;
+mod destination;
 mod present;
 mod remedy;
 mod seeding;
+mod target;
+mod tree;
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
-use peerglass_core::plain::one_line;
 use peerglass_node::reports::{Claim, Reply, Reporting, Stage as Outcome};
 use peerglass_node::{Available, Get, GetError, Node};
 use peerglass_store::cid::RAW;
+use peerglass_store::download::Scope;
 use peerglass_store::export::Found;
+use peerglass_store::update::Records;
 use peerglass_store::{Cid, DownloadError, StorageError};
 use peerglass_transfer::FetchError;
 use serde::Serialize;
 use tokio::sync::Notify;
 
-use self::present::{flush, size_if_present};
+pub use self::change::{Change, ChangeKind};
+use self::destination::{Destination, Failure, Policy, Prepared, Written};
+use self::present::flush;
 pub(crate) use self::remedy::output_exists;
-use self::remedy::{CLEAR_READ_ONLY, Omissions, is_read_only, part_exists};
+use self::remedy::{CLEAR_READ_ONLY, OR_UPDATE, Omissions, is_read_only, part_exists};
 use self::seeding::Lingering;
 pub use self::seeding::Seeding;
 pub(crate) use self::seeding::{finish_uploads, report_uploads};
+use self::target::To;
+pub(crate) use self::target::{is_folder, make_folder};
 use crate::anywhere::when_reachable;
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
 use crate::node::{Launcher, Lease};
+use crate::patterns::Patterns;
 use crate::piped::{MAX_TEXT, text_too_long};
 use crate::report::{Emit, Progress, Stage};
 use crate::share::outcome::LeftOut;
 use crate::source::Source;
 use crate::status::count_ways;
 use crate::tasks::blocking;
-use crate::text::name;
 
 /// How long a cancelled fetch may take to flush and release its target.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
@@ -69,6 +80,10 @@ pub struct Fetched {
     /// The entries that could not be fetched or written.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,
+    /// What an [update](crate::GetOptions::update) did, or the files that an
+    /// [overwrite](crate::GetOptions::overwrite) replaced, sorted by path.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<Change>,
     /// The number of blocks that each peer sent, by peer id.
     #[serde(skip)]
     pub blocks_by_peer: BTreeMap<String, u64>,
@@ -99,6 +114,10 @@ pub(crate) struct Fetcher<'a> {
     pub(crate) launcher: &'a Launcher,
     /// Whether existing files may be replaced.
     pub(crate) overwrite: bool,
+    /// Whether an existing target is brought to the new version.
+    pub(crate) update: bool,
+    /// The paths and patterns of the entries to fetch. Empty for all.
+    pub(crate) only: &'a [String],
     /// How long the content is served afterwards.
     pub(crate) seeding: Option<Seeding>,
     /// The maximum number of missing entries that an error names.
@@ -126,6 +145,10 @@ pub(crate) struct Job {
     pub(crate) bytes: Option<u64>,
     /// Whether the content is a text: one file of a limited size, which is not saved.
     is_text: bool,
+    /// The name that a code offers for all of the content.
+    pub(crate) name: Option<PathBuf>,
+    /// What chooses the entries, unless all are fetched.
+    patterns: Option<Arc<Patterns>>,
 }
 
 impl Job {
@@ -145,6 +168,8 @@ impl Job {
             is_last: true,
             bytes: None,
             is_text: false,
+            name: None,
+            patterns: None,
         })
     }
 
@@ -209,12 +234,23 @@ impl Fetcher<'_> {
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
     ) -> Result<Reply, Error> {
-        match out {
-            _ if job.is_text => self.spool(&job, emit).await,
-            Some(out) if out == Path::new("-") => self.spool(&job, emit).await,
-            Some(out) => self.save(&job, out, emit).await,
-            None => self.save(&job, &job.what.name(), emit).await,
+        if job.is_text {
+            return self.spool(&job, emit).await;
         }
+        let job = Box::pin(self.choose(job)).await?;
+        let why = match out {
+            Some(out) if out != Path::new("-") => return self.save(&job, out, emit).await,
+            Some(_) if job.patterns.is_some() => {
+                "standard output takes one file: give its path, or a folder with -o"
+            }
+            Some(_) if self.update => "standard output cannot be updated: give -o a path",
+            Some(_) => return self.spool(&job, emit).await,
+            None if self.update && !job.is_named() && !job.default_name().exists() => {
+                "a ticket has no name: give the path of the earlier download with -o"
+            }
+            None => return self.save(&job, &job.default_name(), emit).await,
+        };
+        Err(Error::new(Code::Usage, &job.doing, why))
     }
 
     /// Returns a node for the step `id`. `timeout` is as for [`Launcher::configure`].
@@ -238,13 +274,19 @@ impl Fetcher<'_> {
         let (began, what) = (Instant::now(), &job.what);
         let conclude = &mut |fetched: Fetched| {
             emit(job.delivery(fetched.clone(), None))?;
-            fetched.check_complete(self.overwrite, self.max_named)
+            fetched.check_complete(self.overwrite || self.update, self.max_named)
         };
-        // The CID at a path is only known once a peer was asked. A seeder has to index the blocks.
-        if what.path.is_empty()
-            && self.seeding.is_none()
-            && let Some(bytes) = size_if_present(what.root, out, &self.dir.reporter).await
+        // The CID at a path is only known once a peer was asked.
+        let (policy, mut known) = (self.policy(job), None);
+        if what.path.is_empty() && job.patterns.is_none() {
+            known = Some(policy.inspect(what.root, out, None).await?);
+        }
+        // A seeder has to index the blocks.
+        if self.seeding.is_none()
+            && let Some(bytes) = known.as_ref().and_then(|it| it.size_if(what.root))
+            && let Some(known) = known.take()
         {
+            policy.note_present(known, what.root).await?;
             let fetched = Fetched {
                 bytes,
                 bytes_found: bytes,
@@ -260,11 +302,13 @@ impl Fetcher<'_> {
             return conclude(fetched).map(|()| reply);
         }
         // A code has named its item already, so a directory at that path is in the way of a file.
-        let to = match job.is_by_code && job.what.path.is_empty() {
+        // The type of a copy is known too, without asking a peer.
+        let is_copy = known.as_ref().is_some_and(|it| it.is_copy_of(what.root));
+        let to = match is_copy || job.is_by_code && job.what.path.is_empty() {
             true => To::Exactly(out),
             false => To::Place(out),
         };
-        self.fetch(job, to, &mut |_| Ok(()), conclude).await
+        self.fetch(job, to, known, &mut |_| Ok(()), conclude).await
     }
 
     /// Fetches a file into the data directory, where a repeated command resumes it, and emits it
@@ -279,7 +323,7 @@ impl Fetcher<'_> {
             fs::remove_file(&path).while_doing(doing)?;
             emit(job.delivery(fetched, Some(file)))
         };
-        self.fetch(job, To::Output(&path), deliver, &mut |_| Ok(()))
+        self.fetch(job, To::Output(&path), None, deliver, &mut |_| Ok(()))
             .await
     }
 
@@ -289,25 +333,22 @@ impl Fetcher<'_> {
         &self,
         job: &Job,
         to: To<'_>,
+        known: Option<Destination>,
         deliver: Emit<'_, Fetched>,
         conclude: Emit<'_, Fetched>,
     ) -> Result<Reply, Error> {
-        if job.has_ended {
-            let why = "it was shared with --once, and the share ended when you received or \
-                       declined it: ask the sender for a new code";
-            return Err(Error::new(Code::NotFound, "fetch by the code", why));
-        }
-        if job.what.ticket.is_none() && self.launcher.options.is_anywhere() {
-            let why = "--anywhere discloses no CID: give a code or ticket, or use --network ipfs";
-            return Err(Error::new(Code::Usage, &job.doing, why));
-        }
+        let is_copy = known
+            .as_ref()
+            .is_some_and(|it| it.is_copy_of(job.what.root));
+        self.check_source(job, is_copy && (self.seeding.is_some() || self.update))?;
         let timeout = Some(self.launcher.timeout());
         let lease = self.lease(&job.what.id(), timeout).await?;
         let node = &lease.node;
         let fetching = async {
             let reporting = job.report(node);
-            let download = Box::pin(self.download(node, job, to, reporting.as_ref()));
-            let fetched = match job.what.sources().pop().filter(|_| node.is_anywhere()) {
+            let download = Box::pin(self.download(node, job, to, known, reporting.as_ref()));
+            let sender = job.what.sources().pop();
+            let fetched = match sender.filter(|_| node.is_anywhere() && !is_copy) {
                 Some(sender) => when_reachable(node, sender, job.bytes, download).await,
                 None => download.await,
             };
@@ -353,62 +394,108 @@ impl Fetcher<'_> {
         lease.fetch_and_serve(fetching, job.is_last).await
     }
 
+    /// Fails if no peer can be asked for the content.
+    fn check_source(&self, job: &Job, has_copy: bool) -> Result<(), Error> {
+        if job.has_ended && !has_copy {
+            let why = "it was shared with --once, and the share ended when you received or \
+                       declined it: ask the sender for a new code";
+            return Err(Error::new(Code::NotFound, "fetch by the code", why));
+        }
+        if job.what.ticket.is_none() && self.launcher.options.is_anywhere() {
+            let why = "--anywhere discloses no CID: give a code or ticket, or use --network ipfs";
+            return Err(Error::new(Code::Usage, &job.doing, why));
+        }
+        Ok(())
+    }
+
     /// Returns once the content is verified and flushed to the disk.
     async fn download(
         &self,
         node: &Node,
         job: &Job,
         to: To<'_>,
+        known: Option<Destination>,
         reporting: Option<&Reporting>,
     ) -> Result<Fetched, Error> {
-        let meter = self.dir.reporter.display(Stage::Fetching, 0);
-        let node = job.what.confine(node);
+        let (began, node, policy) = (Instant::now(), job.what.confine(node), self.policy(job));
         let get = self.locate(&node, job, to).await?;
-        let (root, mut senders, too_long) = (get.root, BTreeMap::new(), Notify::new());
-        let progress = |progress: peerglass_node::Progress| {
-            // The received bytes include inner blocks, which the total does not.
-            let total = progress.download.total;
-            let done = progress.download.bytes.min(total);
-            reporting.inspect(|reporting| reporting.set_progress(done));
-            if let Some(peer) = progress.from {
-                *senders.entry(peer).or_default() += 1;
-            }
-            meter(Progress::fetching(done, total, senders.len()));
-            // A text is fetched without confirmation, whatever size its sender has claimed.
-            if job.is_text && total > MAX_TEXT {
-                too_long.notify_one();
-            }
+        let (root, is_in_order) = (get.root, matches!(to, To::Output(_)));
+        let mut prepared = match is_in_order {
+            true => Prepared::unrecorded(get),
+            false => match Box::pin(policy.prepare(&node, get, known)).await {
+                Ok(prepared) => prepared,
+                Err(Failure::Get(error)) => return Err(job.explain(&node, error).await),
+                Err(Failure::Other(error)) => return Err(error),
+            },
         };
-        let (is_in_order, outlives) = (matches!(to, To::Output(_)), self.dir.service.is_some());
-        let available = tokio::select! {
-            available = get_when_free(&node, &get, is_in_order, progress, outlives) => available,
-            () = too_long.notified() => return Err(text_too_long()),
-        };
-        let Available {
-            fetched,
-            shortfall,
-            ways,
-            ..
-        } = match available {
-            Ok(available) => available,
-            Err(error) => return Err(self.explain(&node, job, &get, error).await),
-        };
-        // Blocks that were found in place are not reported one by one.
-        let total = fetched.finished.progress.total;
-        meter(Progress::fetching(total, total, senders.len()));
+        let (arrivals, mut senders) = (std::mem::take(&mut prepared.arrivals), BTreeMap::new());
+        for peer in arrivals.iter().filter_map(|it| it.from) {
+            *senders.entry(peer).or_default() += 1;
+        }
+        let inner_blocks: u64 = senders.values().sum();
+        let (mut available, is_update) = (None, prepared.is_update());
+        if let Some((get, scope)) = prepared.download.take() {
+            let (meter, too_long) = (self.dir.reporter.display(Stage::Fetching, 0), Notify::new());
+            let progress = |progress: peerglass_node::Progress| {
+                // The received bytes include inner blocks, which the total does not.
+                let total = progress.download.total;
+                let done = progress.download.bytes.min(total);
+                reporting.inspect(|reporting| reporting.set_progress(done));
+                if let Some(peer) = progress.from {
+                    *senders.entry(peer).or_default() += 1;
+                }
+                meter(Progress::fetching(done, total, senders.len()));
+                // A text is fetched without confirmation, whatever size its sender has claimed.
+                if job.is_text && total > MAX_TEXT {
+                    too_long.notify_one();
+                }
+            };
+            let outlives = self.dir.service.is_some();
+            let getting = get_when_free(&node, &get, &scope, is_in_order, progress, outlives);
+            let got = tokio::select! {
+                got = getting => got,
+                () = too_long.notified() => return Err(text_too_long()),
+            };
+            let got = match got {
+                Ok(got) => available.insert(got),
+                Err(error) => return Err(self.explain(&node, job, &get, error).await),
+            };
+            // Blocks that were found in place are not reported one by one.
+            let total = got.fetched.finished.progress.total;
+            meter(Progress::fetching(total, total, senders.len()));
+        }
+        let written = Box::pin(policy.finish(&node, prepared, available.as_ref())).await?;
         // A source that is still there may have a better connection by now.
-        let mut ways =
-            BTreeMap::from_iter(ways.iter().filter_map(|(id, way)| Some((*id, (*way)?))));
+        let ways = available.iter().flat_map(|it| &it.ways);
+        let mut ways = BTreeMap::from_iter(ways.filter_map(|(id, way)| Some((*id, (*way)?))));
         ways.extend(node.status().await.into_iter().flat_map(|it| it.ways));
-        let omissions = Omissions::new(fetched.finished.left_out.clone(), shortfall);
         let blocks = senders
             .iter()
             .map(|(peer, blocks)| (peer.to_string(), *blocks));
-        Ok(Fetched {
+        let mut fetched = Fetched {
             blocks_by_peer: blocks.collect(),
             ways: count_ways(&ways, |peer| senders.contains_key(peer)),
-            ..Fetched::of(root, &fetched, omissions)
-        })
+            ..Fetched::of(root, written, available.as_ref().map(|it| &it.fetched))
+        };
+        fetched.blocks += inner_blocks;
+        fetched.bytes_received += arrivals.iter().map(|it| it.bytes).sum::<u64>();
+        fetched.sources = fetched.sources.max(senders.len() as u32);
+        if is_update {
+            fetched.seconds = began.elapsed().as_secs_f64();
+            fetched.bytes_found = fetched.bytes.saturating_sub(fetched.bytes_received);
+            fetched.was_present = senders.is_empty() && fetched.changes.is_empty();
+        }
+        Ok(fetched)
+    }
+
+    fn policy(&self, job: &Job) -> Policy {
+        Policy {
+            records: Records::new(self.dir.path()),
+            reporter: self.dir.reporter.clone(),
+            patterns: job.patterns.clone(),
+            update: self.update,
+            serves: self.seeding.is_some() || self.dir.service.is_some() || self.dir.is_named(),
+        }
     }
 
     /// Resolves the path inside the share, and chooses the target.
@@ -450,7 +537,11 @@ impl Fetcher<'_> {
                         node.look(get.root, &get.sources).await,
                         Ok(Found::Directory)
                     );
-                output_exists(&path, is_folder, self.overwrite)
+                let why = output_exists(&path, is_folder, self.overwrite);
+                match self.overwrite || self.update || is_folder != path.is_dir() {
+                    true => why,
+                    false => format!("{why}. {OR_UPDATE}"),
+                }
             }
             GetError::Download(DownloadError::PartExists(part)) => {
                 part_exists(node.store(), get, &part).await
@@ -491,6 +582,7 @@ async fn forget_spooled(node: &Node, path: &Path) -> Result<(), Error> {
 async fn get_when_free(
     node: &Node,
     get: &Get,
+    scope: &Scope,
     is_in_order: bool,
     mut progress: impl FnMut(peerglass_node::Progress) + Send,
     outlives: bool,
@@ -498,7 +590,7 @@ async fn get_when_free(
     let began = Instant::now();
     loop {
         match node
-            .get_available(get.clone(), is_in_order, &mut progress)
+            .get_available(get.clone(), scope.clone(), is_in_order, &mut progress)
             .await
         {
             Err(GetError::Download(DownloadError::Busy(_)))
@@ -520,84 +612,22 @@ impl Fetched {
         }
     }
 
-    fn of(cid: Cid, fetched: &peerglass_node::Fetched, omissions: Omissions) -> Self {
-        let summary = &fetched.summary;
+    /// Describes a fetch by what it has `written`, and by its download if it had one.
+    fn of(cid: Cid, written: Written, download: Option<&peerglass_node::Fetched>) -> Self {
+        let summary = download.map(|it| it.summary.clone()).unwrap_or_default();
+        let omissions = Omissions::new(written.left_out, written.shortfall);
         Self {
             left_out: omissions.entries(),
             omissions,
-            bytes: fetched.finished.progress.total,
+            changes: written.changes,
+            bytes: written.bytes,
             bytes_received: summary.bytes,
-            bytes_found: fetched.finished.progress.found,
+            bytes_found: download.map_or(0, |it| it.finished.progress.found),
             blocks: summary.blocks,
             sources: summary.sources,
             seconds: summary.took.as_secs_f64(),
-            ..Self::new(cid, &fetched.finished.path)
+            ..Self::new(cid, &written.path)
         }
-    }
-}
-
-/// The destination of a fetch.
-#[derive(Clone, Copy)]
-enum To<'a> {
-    /// Standard output, through this file.
-    Output(&'a Path),
-    /// This path, or for a file a name inside it if it is a directory.
-    Place(&'a Path),
-    /// This path.
-    Exactly(&'a Path),
-}
-
-impl To<'_> {
-    /// Returns whether the path depends on the type of the content.
-    fn depends(self) -> bool {
-        match self {
-            To::Output(_) => true,
-            To::Place(out) => is_folder(out),
-            To::Exactly(_) => false,
-        }
-    }
-
-    /// Returns the path for the `found` content, or why there is none.
-    fn path(self, found: Option<&Found>, what: &Source) -> Result<PathBuf, String> {
-        match (self, found) {
-            (To::Output(_), Some(Found::Directory)) => Err(
-                "it is a folder: name a place for it with -o, or the PATH of one file in it"
-                    .to_owned(),
-            ),
-            // A lone link would dangle, or point to a local file that the sender chose.
-            (_, Some(Found::Link(target))) => Err(format!(
-                "it is a link to {}, which does not come with it: name that PATH instead",
-                one_line(target)
-            )),
-            (To::Place(out), Some(Found::File)) if is_folder(out) => Ok(out.join(what.name())),
-            (To::Output(out) | To::Place(out) | To::Exactly(out), _) => Ok(out.to_owned()),
-        }
-    }
-}
-
-/// Returns whether `out` is a directory or ends with a separator.
-pub(crate) fn is_folder(out: &Path) -> bool {
-    let written = out.as_os_str().as_encoded_bytes();
-    out.is_dir()
-        || written
-            .last()
-            .is_some_and(|last| std::path::is_separator((*last).into()))
-}
-
-/// Creates a target directory, but not its parent: a missing parent is more likely a typo.
-pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
-    let doing = || format!("make the folder {}", name(folder));
-    match fs::create_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let above = folder.parent().unwrap_or(folder);
-            let why = format!(
-                "{} is not there: make it first, or name another",
-                name(above)
-            );
-            Err(Error::new(Code::Usage, doing(), why))
-        }
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error).while_doing(doing),
-        _ => Ok(()),
     }
 }
 

@@ -353,6 +353,7 @@ pub enum Hash {
 pub struct ShareOptions {
     pub(crate) hash: Option<Hash>,
     pub(crate) hidden: bool,
+    pub(crate) exclude: Vec<String>,
     pub(crate) permissions: bool,
     pub(crate) times: bool,
     pub(crate) parity: Option<String>,
@@ -371,6 +372,7 @@ impl Default for ShareOptions {
         Self {
             hash: None,
             hidden: true,
+            exclude: Vec::new(),
             permissions: true,
             times: false,
             parity: None,
@@ -407,6 +409,14 @@ impl ShareOptions {
     #[must_use]
     pub fn hidden(mut self, included: bool) -> Self {
         self.hidden = included;
+        self
+    }
+
+    /// Adds a pattern of entries to leave out, as a line of `.gitignore` in the shared directory:
+    /// `*.tmp`, `/solutions/`, or `!keep.tmp` for an exception.
+    #[must_use]
+    pub fn exclude(mut self, pattern: impl Into<String>) -> Self {
+        self.exclude.push(pattern.into());
         self
     }
 
@@ -505,6 +515,8 @@ impl ShareOptions {
 #[derive(Clone, Debug, Default)]
 pub struct GetOptions {
     pub(crate) overwrite: bool,
+    pub(crate) update: bool,
+    pub(crate) only: Vec<String>,
     pub(crate) seeding: Option<Seeding>,
     pub(crate) max_named: Option<usize>,
 }
@@ -520,6 +532,24 @@ impl GetOptions {
     #[must_use]
     pub fn overwrite(mut self, enabled: bool) -> Self {
         self.overwrite = enabled;
+        self
+    }
+
+    /// Sets whether to bring an earlier download at the target to this version. Files that only the
+    /// sender changed or removed follow, and the receiver's changes stay. Where both changed a file,
+    /// the receiver's is renamed. [`Fetched::changes`](crate::Fetched::changes) tells what was done.
+    /// It excludes [`GetOptions::overwrite`]. Default: no.
+    #[must_use]
+    pub fn update(mut self, enabled: bool) -> Self {
+        self.update = enabled;
+        self
+    }
+
+    /// Adds a path in the shared directory, or a pattern as in `.gitignore` such as `*.pdf`. Only
+    /// what these choose is fetched, to the same paths below the target. Default: everything.
+    #[must_use]
+    pub fn only(mut self, path_or_pattern: impl Into<String>) -> Self {
+        self.only.push(path_or_pattern.into());
         self
     }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures::{StreamExt, stream};
 use peerglass_core::plain::one_line;
-use peerglass_node::{Near, Node, comparable};
+use peerglass_node::{Inside, Near, Node, PeerInfo, Ticket, comparable};
 use serde::Serialize;
 
 use crate::codes::from_parcel;
@@ -14,7 +15,7 @@ use crate::follow::refresh;
 use crate::nearby::near_of;
 use crate::node::Launcher;
 use crate::options::SearchOptions;
-use crate::report::Emit;
+use crate::report::{Emit, Reporter};
 use crate::text::count;
 
 /// A file that a search found.
@@ -33,6 +34,10 @@ pub struct Match {
 
 /// The maximum number of unknown peers that are asked.
 const MAX_STRANGERS: usize = 20;
+/// The maximum number of files that are searched in one listed folder.
+const MAX_FILES: usize = 100_000;
+/// The number of listed folders that are read at once. Each takes a quarter of the node's fetches.
+const FOLDERS_AT_ONCE: usize = 3;
 
 impl Match {
     /// Returns all files that a peer publishes.
@@ -57,8 +62,8 @@ pub(crate) async fn search(
     emit: Emit<'_, Match>,
 ) -> Result<(), Error> {
     let words: Vec<String> = terms.iter().map(|term| comparable(term)).collect();
-    let is_match = |found: &Match| {
-        let path = comparable(&found.path);
+    let is_match = |path: &str| {
+        let path = comparable(path);
         words.iter().all(|word| path.contains(word.as_str()))
     };
     let all = load_followed(dir)?;
@@ -69,7 +74,7 @@ pub(crate) async fn search(
 
         let near = near_of(&lease).await.while_doing(doing)?;
         let (around, followed, strangers) = tokio::join!(
-            around(&near, options.timeout),
+            listed(node, &near, &is_match, options.timeout, &dir.reporter),
             refresh(node, all, options.timeout),
             strangers(node, terms, options)
         );
@@ -82,7 +87,7 @@ pub(crate) async fn search(
         let strangers = strangers.filter(|one| !known.contains(&one.peer.as_str()));
         let everybody = followed.iter().map(|(one, _)| one).chain(strangers);
         let found = everybody.flat_map(Match::all_of).chain(around);
-        let found: Vec<Match> = found.filter(is_match).collect();
+        let found: Vec<Match> = found.filter(|it| is_match(&it.path)).collect();
         if found.is_empty() {
             let people = count(followed.len() as u64, "person");
             let others = match options.everywhere {
@@ -99,6 +104,62 @@ pub(crate) async fn search(
         found.into_iter().try_for_each(emit)
     };
     lease.run(looking).await
+}
+
+/// Returns the shares that are listed on the LAN, and the matching files in them.
+async fn listed(
+    node: &Node,
+    near: &Near,
+    is_match: &(dyn Fn(&str) -> bool + Sync),
+    timeout: Duration,
+    reporter: &Reporter,
+) -> Result<Vec<Match>, Error> {
+    let search = |share: Match| async move {
+        let files = tokio::time::timeout(timeout, files_in(node, &share, is_match)).await;
+        let (files, is_complete) = files.ok().flatten().unwrap_or_default();
+        if !is_complete {
+            reporter.warn(format_args!(
+                "not all files of {} ({}) were searched: it is large, or its peer is slow",
+                one_line(&share.path),
+                one_line(&share.who)
+            ));
+        }
+        stream::iter(std::iter::once(share).chain(files))
+    };
+    let searches = stream::iter(around(near, timeout).await?).map(search);
+    Ok(searches.buffered(FOLDERS_AT_ONCE).flatten().collect().await)
+}
+
+/// Returns the matching files in a listed share, and whether all were seen. A folder that matches
+/// stands for the files that match only through its name.
+async fn files_in(
+    node: &Node,
+    share: &Match,
+    is_match: &(dyn Fn(&str) -> bool + Sync),
+) -> Option<(Vec<Match>, bool)> {
+    let ticket: Ticket = share.ticket.parse().ok()?;
+    let sender = [PeerInfo {
+        id: ticket.peer,
+        addresses: ticket.addresses.clone(),
+    }];
+    let listing = node.list(ticket.cid, &sender, MAX_FILES).await.ok()?;
+    let stands_for_all = is_match(&share.path);
+    let matching = |file: Inside| {
+        let path = format!("{}/{}", share.path, file.path);
+        let cid = file.cid;
+        is_match(if stands_for_all { &file.path } else { &path }).then(|| Match {
+            path,
+            bytes: file.bytes,
+            who: share.who.clone(),
+            ticket: Ticket {
+                cid,
+                ..ticket.clone()
+            }
+            .to_string(),
+        })
+    };
+    let files = listing.files.into_iter().filter_map(matching);
+    Some((files.collect(), listing.missing == 0))
 }
 
 /// Returns the shares that are listed on the LAN.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use libp2p::PeerId;
-use peerglass_store::download::{DownloadProgress, Finished, PartCheck};
+use peerglass_store::download::{DownloadProgress, Finished, PartCheck, Scope};
 use peerglass_store::parity::{Code, Protection};
 use peerglass_store::{
     Cid, Download, DownloadError, ImportError, ImportOptions, Imported, ParityError, StorageError,
@@ -119,11 +119,14 @@ pub struct Available {
     pub shortfall: Option<Shortfall>,
     /// The sources, and how each was connected when its last block arrived.
     pub ways: BTreeMap<PeerId, Option<Way>>,
+    /// Where a file or link was overwritten.
+    pub overwritten: Vec<PathBuf>,
 }
 
 /// How a download runs: see [`Node::get_available`].
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Manner {
+    scope: Scope,
     may_fall_short: bool,
     is_in_order: bool,
 }
@@ -139,16 +142,19 @@ impl Node {
         options: ImportOptions,
         progress: impl FnMut(u64) + Send + 'static,
     ) -> Result<Shared, ShareError> {
-        self.share_as(path, options, false, progress).await
+        self.share_as(path, options, false, |_, _| false, progress)
+            .await
     }
 
-    /// As [`Node::share`]. A share that `is_temporary` ends with the node at the latest.
+    /// As [`Node::share`], without the entries that it `excludes`, given their absolute paths and
+    /// whether they are directories. A share that `is_temporary` ends with the node at the latest.
     #[doc(hidden)]
     pub async fn share_as(
         &self,
         path: &Path,
         options: ImportOptions,
         is_temporary: bool,
+        excludes: impl Fn(&Path, bool) -> bool + Send + Sync + 'static,
         progress: impl FnMut(u64) + Send + 'static,
     ) -> Result<Shared, ShareError> {
         let (disk, path) = (Arc::clone(&self.inner.disk), path.to_owned());
@@ -156,10 +162,8 @@ impl Node {
         let mut watch = stop.watch(progress);
         let import = move || {
             let (store, now) = (disk.store(), unix_time().as_secs());
-            let imported = match is_temporary {
-                true => store.share_temporarily(&path, &options, now, &mut watch)?,
-                false => store.share(&path, &options, now, &mut watch)?,
-            };
+            let imported =
+                store.share_as(&path, &options, is_temporary, &excludes, now, &mut watch)?;
             disk.offer().add(&imported.root, disk.store());
             Ok::<_, ImportError>(imported)
         };
@@ -230,10 +234,12 @@ impl Node {
     pub async fn get_available(
         &self,
         get: Get,
+        scope: Scope,
         is_in_order: bool,
         progress: impl FnMut(Progress),
     ) -> Result<Available, GetError> {
         let manner = Manner {
+            scope,
             may_fall_short: true,
             is_in_order,
         };
@@ -247,7 +253,8 @@ impl Node {
         mut progress: impl FnMut(Progress),
     ) -> Result<Available, GetError> {
         let (root, node) = (get.root, self.for_fetching(get.root, &get.sources));
-        let running = self.inner.disk.begin(node.begin_download(&get).await?);
+        let download = node.begin_download(&get, manner.scope.may_add).await?;
+        let running = self.inner.disk.begin(download.with_scope(manner.scope));
         let (mut tally, mut summary) = (Tally::new(), FetchSummary::default());
         let mut rounds = 0..ROUNDS;
         let (finished, shortfall) = loop {
@@ -284,12 +291,13 @@ impl Node {
             fetched: Fetched { finished, summary },
             shortfall,
             ways: tally.senders,
+            overwritten: running.active().download.overwritten(),
         })
     }
 
     /// Begins a download. Only the content's inner nodes tell whether an existing directory or
     /// `.part` holds some of it, so they are fetched first.
-    async fn begin_download(&self, get: &Get) -> Result<Download, GetError> {
+    async fn begin_download(&self, get: &Get, may_add: bool) -> Result<Download, GetError> {
         let (root, overwrite) = (get.root, get.overwrite);
         let begin = || {
             let (store, out) = (self.store().clone(), get.out.clone());
@@ -297,7 +305,7 @@ impl Node {
                 move || Download::begin(&store, root, &out, overwrite, unix_time().as_secs());
             tokio::task::spawn_blocking(begin)
         };
-        if !overwrite && root.codec() != RAW && get.out.is_dir() {
+        if !overwrite && !may_add && root.codec() != RAW && get.out.is_dir() {
             let check = PartCheck::overlap(root, &get.out);
             self.fetch_nodes_for(check, &get.sources).await?;
         }
@@ -373,6 +381,16 @@ impl Node {
             share: self.share.as_deref().copied(),
             is_in_order: false,
         }
+    }
+
+    /// Gives out the blocks of `root` that the store has.
+    #[doc(hidden)]
+    pub async fn offer(&self, root: Cid) -> Result<(), Stopped> {
+        let disk = Arc::clone(&self.inner.disk);
+        let offer = move || disk.offer().add(&root, disk.store());
+        tokio::task::spawn_blocking(offer)
+            .await
+            .map_err(|_| Stopped)
     }
 
     /// Whether others get `root` from here: a store may remember more than a node gives out.

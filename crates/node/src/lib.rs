@@ -111,4 +111,6 @@ pub use reach::Reach;
 pub use run::{News, Running};
 pub use ticket::Ticket;
 pub use way::Way;
+#[doc(hidden)]
+pub use within::Arrival;
 pub use within::{Inside, Listing};

@@ -5,8 +5,9 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::{StreamExt, TryStreamExt, stream};
+use libp2p::PeerId;
 use peerglass_store::download::PartCheck;
 use peerglass_store::export::{self, ExportError, Found};
 use peerglass_store::unixfs::Entry;
@@ -17,7 +18,7 @@ use crate::driver::requests::{Answer, Ask};
 use crate::error::{GetError, Stopped};
 use crate::node::{Node, PeerInfo};
 
-/// How many folders are looked into at once.
+/// How many folders are looked into, or single blocks fetched, at once.
 const AT_ONCE: usize = 16;
 /// The codec of a block that is a file, or a part of one, and nothing else.
 pub(crate) const RAW: u64 = 0x55;
@@ -40,6 +41,17 @@ pub struct Listing {
     pub files: Vec<Inside>,
     /// Folders that could not be read, and those beyond the limit.
     pub missing: usize,
+}
+
+/// A block that was fetched by itself.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Arrival {
+    /// Its sender, unless it was here.
+    pub from: Option<PeerId>,
+    /// The bytes that were received.
+    pub bytes: u64,
 }
 
 impl Node {
@@ -182,16 +194,31 @@ impl Node {
         }
     }
 
+    /// Fetches blocks into the store, without those below them.
+    #[doc(hidden)]
+    pub async fn fetch_blocks(
+        &self,
+        cids: &[Cid],
+        sources: &[PeerInfo],
+    ) -> Result<Vec<Arrival>, GetError> {
+        let fetches = stream::iter(cids.to_vec()).map(|cid| self.fetch_block(cid, sources));
+        fetches.buffer_unordered(AT_ONCE).try_collect().await
+    }
+
     /// Fetches one block into the store.
-    async fn fetch_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<(), GetError> {
+    async fn fetch_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Arrival, GetError> {
         let mut operation = self.ask(Ask::FetchBlock(self.wanted(cid, sources))).await?;
+        let mut arrival = Arrival::default();
         loop {
             match operation.next().await? {
-                Answer::Arrived { .. } => {}
+                Answer::Arrived { from, .. } => arrival.from = from,
                 // A node that serves from another source than its store does not find the block
                 // there. The caller reads the store.
-                Answer::Fetched(Err(FetchError::NotKept { .. })) => return Ok(()),
-                Answer::Fetched(result) => return Ok(result.map(drop)?),
+                Answer::Fetched(Err(FetchError::NotKept { .. })) => return Ok(arrival),
+                Answer::Fetched(result) => {
+                    arrival.bytes = result?.bytes;
+                    return Ok(arrival);
+                }
                 Answer::DiskFailed { why } => return Err(GetError::Disk(why)),
                 other => return Err(other.refusal()),
             }

@@ -133,11 +133,25 @@ impl Files {
         spawn(done, async move { files.decline(&code).await })
     }
 
-    fn get(&self, source: String, target: PathBuf, overwrite: bool, done: Done) -> PyResult<Call> {
-        let (files, options) = (self.handle()?, GetOptions::new().overwrite(overwrite));
+    fn get(
+        &self,
+        source: String,
+        target: PathBuf,
+        options: GetArguments,
+        done: Done,
+    ) -> PyResult<Call> {
+        let (files, options) = (self.handle()?, options.parse());
         spawn(done, async move {
             let fetched = files.get_with(&source, target, options).await?;
             Ok(fetched.into_iter().map(AllFields::from).collect::<Vec<_>>())
+        })
+    }
+
+    fn contents(&self, source: String, only: Vec<String>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move {
+            let only: Vec<&str> = only.iter().map(String::as_str).collect();
+            files.contents(&source, &only).await
         })
     }
 
@@ -402,6 +416,23 @@ impl OpenArguments {
     }
 }
 
+/// The keyword arguments of `Files.get`.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+struct GetArguments {
+    overwrite: bool,
+    update: bool,
+    only: Vec<String>,
+}
+
+impl GetArguments {
+    fn parse(self) -> GetOptions {
+        let options = GetOptions::new().overwrite(self.overwrite);
+        let options = options.update(self.update);
+        self.only.into_iter().fold(options, GetOptions::only)
+    }
+}
+
 /// The keyword arguments of `Files.share`.
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
@@ -418,6 +449,7 @@ struct ShareArguments {
     parity: Option<String>,
     hash: Option<String>,
     hidden: bool,
+    exclude: Vec<String>,
     permissions: bool,
     times: bool,
 }
@@ -445,6 +477,7 @@ impl ShareArguments {
             .hidden(self.hidden)
             .permissions(self.permissions)
             .times(self.times);
+        let options = self.exclude.iter().fold(options, ShareOptions::exclude);
         let options = self.name.into_iter().fold(options, ShareOptions::name);
         Ok(match self.parity {
             Some(parity) => options.parity(parity),

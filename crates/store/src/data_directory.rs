@@ -72,6 +72,7 @@ fn is_ours(entry: &Path) -> bool {
         name if name.starts_with(LOST) => return true,
         "blocks" => |it| u8::from_str_radix(name(it), 16).is_ok(),
         "share" | "unfinished" => |it| name(it).parse::<u64>().is_ok(),
+        own::RECORDS => |it| u128::from_str_radix(name(it), 16).is_ok(),
         "chat" => |it| name(it).starts_with('@'),
         "followed" => |it| name(it).ends_with(".json"),
         "protocols" => |it| name(it).ends_with(".redb"),

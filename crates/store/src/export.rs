@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use thiserror::Error;
+use unicode_normalization::UnicodeNormalization;
 
 use crate::hamt::{Place, Shard};
 use crate::unixfs::{Chunk, Entry, Node, NodeError};
@@ -273,7 +274,7 @@ fn list_shards(
 }
 
 /// Follows `path` (names separated by slashes) from `root` through directories. Reads only the
-/// blocks on the way.
+/// blocks on the way. A name that is not there as given is found in another Unicode normal form.
 pub fn resolve(source: &dyn BlockSource, root: &Cid, path: &str) -> Result<Cid, ExportError> {
     path.split('/')
         .filter(|name| !name.is_empty())
@@ -304,6 +305,23 @@ pub fn look(source: &dyn BlockSource, cid: &Cid) -> Result<Found, ExportError> {
 }
 
 fn find(source: &dyn BlockSource, directory: Cid, name: &str) -> Result<Cid, ExportError> {
+    let found = find_exactly(source, directory, name);
+    let Err(ExportError::NoEntry { names, .. }) = &found else {
+        return found;
+    };
+    // A sharded directory tells no names, and has to be asked for each form.
+    let forms: [String; 2] = [name.nfc().collect(), name.nfd().collect()];
+    let listed = names.iter().filter(|other| other.nfc().eq(name.nfc()));
+    for form in listed.chain(&forms).filter(|form| *form != name) {
+        match find_exactly(source, directory, form) {
+            Err(ExportError::NoEntry { .. }) => {}
+            found => return found,
+        }
+    }
+    found
+}
+
+fn find_exactly(source: &dyn BlockSource, directory: Cid, name: &str) -> Result<Cid, ExportError> {
     let mut names = Vec::new();
     let mut node = read_node(source, &directory)?;
     for depth in 0.. {

@@ -33,6 +33,8 @@ pub mod parity;
 pub mod private;
 pub mod saved;
 pub mod unixfs;
+#[doc(hidden)]
+pub mod update;
 
 mod access;
 mod data_directory;

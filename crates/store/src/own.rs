@@ -19,10 +19,12 @@ pub(crate) const INDEX: &str = "index.redb";
 pub(crate) const PUBLISHED: &str = "published";
 /// The private key of a node.
 pub(crate) const IDENTITY: &str = "identity.key";
+/// The directory with the records of downloads.
+pub(crate) const RECORDS: &str = "download-records";
 /// What stands beside the index: at least one of these.
 const BESIDE: [&str; 3] = [IDENTITY, "blocks", "unfinished"];
 /// Directories that programs of ours make in a data directory.
-const WITHIN: [&str; 12] = [
+const WITHIN: [&str; 13] = [
     INDEX,
     IDENTITY,
     "blocks",
@@ -35,6 +37,7 @@ const WITHIN: [&str; 12] = [
     "checked.json",
     PUBLISHED,
     "followed",
+    RECORDS,
 ];
 /// Names that hardly another database has all of: the tables of an index, and the table and row in
 /// which a messenger keeps its private key.

@@ -90,6 +90,13 @@ pub trait BlockSink {
         None
     }
 
+    /// Whether the user has excluded the entry at `path`, which is below the root of the import.
+    #[doc(hidden)]
+    fn excludes(&self, path: &Path, is_directory: bool) -> bool {
+        let _ = (path, is_directory);
+        false
+    }
+
     /// Notes that the directory at `path` is part of the import.
     fn directory(&mut self, path: &Path) {
         let _ = path;

@@ -17,5 +17,6 @@ mod positioned;
 mod released;
 mod support;
 mod trees;
+mod update;
 mod vectors;
 mod windows;

@@ -20,6 +20,7 @@ from peerglass.files._handle import Files
 from peerglass.files._opening import Opening, open
 from peerglass.files._results import (
     Availability,
+    Change,
     Check,
     Checkup,
     Cleaned,
@@ -37,6 +38,7 @@ from peerglass.files._results import (
     Repair,
     Retrieved,
     Share,
+    SharedFile,
     Status,
     Stored,
     Suspect,
@@ -48,6 +50,7 @@ from peerglass.files._settings import Setting, Settings, forget_relay
 __all__ = [
     "Availability",
     "BlockingFiles",
+    "Change",
     "Check",
     "Checkup",
     "Cleaned",
@@ -72,6 +75,7 @@ __all__ = [
     "Setting",
     "Settings",
     "Share",
+    "SharedFile",
     "Status",
     "Stored",
     "Suspect",

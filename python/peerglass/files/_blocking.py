@@ -47,6 +47,7 @@ class BlockingFiles:
     share_text = _blocking(Files.share_text)
     wait_for_receivers = _blocking(Files.wait_for_receivers)
     get = _blocking(Files.get)
+    contents = _blocking(Files.contents)
     redeem = _blocking(Files.redeem)
     decline = _blocking(Files.decline)
     get_text = _blocking(Files.get_text)

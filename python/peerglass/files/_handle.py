@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from os import PathLike
 from pathlib import Path
 from typing import Literal, TypeAlias, TypeVar
@@ -22,6 +22,7 @@ from peerglass.files._results import (
     Repair,
     Retrieved,
     Share,
+    SharedFile,
     Status,
     Stored,
     Transfer,
@@ -31,6 +32,10 @@ from peerglass.files._results import (
 
 T = TypeVar("T")
 StrPath: TypeAlias = str | PathLike[str]
+
+
+def _patterns(given: str | Iterable[str]) -> list[str]:
+    return [given] if isinstance(given, str) else list(given)
 
 
 class Files:
@@ -71,6 +76,7 @@ class Files:
         parity: str | None = None,
         hash: Literal["blake3", "sha256"] | None = None,
         hidden: bool = True,
+        exclude: str | Iterable[str] = (),
         permissions: bool = True,
         times: bool = False,
         progress: OnProgress = None,
@@ -93,6 +99,7 @@ class Files:
             parity: A Reed-Solomon code for `repair`, as data and parity blocks: `"32+4"`.
             hash: The hash function; by default BLAKE3, or SHA2-256 on the network `ipfs`.
             hidden: Whether to include hidden files.
+            exclude: Patterns of entries to leave out, as lines of `.gitignore`: `"*.tmp"`.
             permissions: Whether to record file permissions.
             times: Whether to record modification times.
             progress: Called with the bytes read so far.
@@ -110,6 +117,7 @@ class Files:
             "parity": parity,
             "hash": hash,
             "hidden": hidden,
+            "exclude": _patterns(exclude),
             "permissions": permissions,
             "times": times,
         }
@@ -135,18 +143,44 @@ class Files:
         return await self._call(tuple[Transfer, ...], method, code, progress=progress)
 
     async def get(
-        self, source: str, target: StrPath, *, overwrite: bool = False, progress: OnProgress = None
+        self,
+        source: str,
+        target: StrPath,
+        *,
+        overwrite: bool = False,
+        update: bool = False,
+        only: str | Iterable[str] = (),
+        progress: OnProgress = None,
     ) -> tuple[Fetched, ...]:
         """Downloads a ticket, a CID or a code to `target`, verifying every block.
 
         A ticket or CID may end in `/PATH` to select one file, and has one result. A code has one
         result for each of its items. The same call resumes an interrupted download. If only some
         files cannot be had, the others are delivered, and the exception names each missing one.
+
+        Args:
+            source: What to download.
+            target: A new path, or a directory into which a file goes.
+            overwrite: Whether to replace existing files.
+            update: Whether to bring an earlier download at `target` to this version. The
+                receiver's changes stay; where both sides changed a file, the receiver's is renamed.
+            only: Paths in the shared directory, or patterns such as `"*.pdf"`. Only what they
+                choose is downloaded, to the same paths below `target`.
+            progress: Called with the bytes compared or received so far.
         """
-        arguments = (source, target, overwrite)
+        options = {"overwrite": overwrite, "update": update, "only": _patterns(only)}
         return await self._call(
-            tuple[Fetched, ...], _native.Files.get, *arguments, progress=progress
+            tuple[Fetched, ...], _native.Files.get, source, target, options, progress=progress
         )
+
+    async def contents(
+        self, source: str, *, only: str | Iterable[str] = ()
+    ) -> tuple[SharedFile, ...]:
+        """Lists the files of a ticket, a CID or a code without downloading them. `only` is as in
+        `get`, which still accepts the code.
+        """
+        method = _native.Files.contents
+        return await self._call(tuple[SharedFile, ...], method, source, _patterns(only))
 
     async def redeem(self, code: str) -> tuple[Offer, ...]:
         """Returns what a code offers, without downloading it. `get` still accepts the code."""

@@ -73,6 +73,19 @@ class Share:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Change:
+    """An entry that an update or an overwrite has changed, or has left to the receiver."""
+
+    path: str
+    kind: Literal["added", "replaced", "removed", "moved", "conflict", "kept", "deleted"]
+    """`conflict`: both sides changed it, and the receiver's version was renamed. `kept`: the
+    receiver changed it, and it stays. `deleted`: the receiver deleted it, and it stays deleted.
+    """
+    other: str | None = None
+    """The old path of a moved file, or in a conflict the new path of the receiver's version."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Fetched:
     """A completed download."""
 
@@ -95,6 +108,19 @@ class Fetched:
     was_present: bool
     """Whether the target already held the content."""
     left_out: tuple[LeftOut, ...] = ()
+    changes: tuple[Change, ...] = ()
+    """What `update` did, or the files that `overwrite` replaced."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SharedFile:
+    """A file or symbolic link in a share. Its path, size and target are untrusted."""
+
+    path: str
+    bytes: int
+    cid: str
+    link: str | None = None
+    """The target of a symbolic link."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -58,6 +58,10 @@ pub(crate) struct ShareArgs {
     /// the default, adds 4 parity blocks for every 32 data blocks
     #[arg(long, value_name = "32+4", num_args = 0..=1, default_missing_value = "32+4")]
     pub(crate) parity: Option<Parity>,
+    /// Exclude what matches this pattern, written as a line of .gitignore: '*.tmp', /solutions/.
+    /// May be repeated
+    #[arg(long, value_name = "PATTERN", conflicts_with = "text")]
+    pub(crate) exclude: Vec<String>,
     /// Exclude files whose names begin with a dot
     #[arg(long)]
     pub(crate) no_hidden: bool,
@@ -98,7 +102,8 @@ pub(crate) struct GetArgs {
     /// $PEERGLASS_CODE, or else ask. Other users of this machine can see an argument
     #[arg(value_name = "CODE|TICKET|CID")]
     pub(crate) what: Option<String>,
-    /// Fetch only this file or directory of the share, such as `days/beach.jpg`
+    /// Fetch only this file or directory of the share, such as `days/beach.jpg`. Several paths, and
+    /// patterns such as '*.pdf', keep their places in the output directory
     #[arg(value_name = "PATH")]
     pub(crate) inside: Vec<String>,
     /// Output path, or - for standard output. If it is an existing directory, a file is saved into
@@ -109,6 +114,13 @@ pub(crate) struct GetArgs {
     /// Replace the output if it exists; in a directory, replace only the fetched files
     #[arg(long)]
     pub(crate) overwrite: bool,
+    /// Bring an earlier download to this version, and keep your changes. Where both sides changed a
+    /// file, yours is renamed
+    #[arg(long, conflicts_with = "overwrite")]
+    pub(crate) update: bool,
+    /// Show the files of the share, and fetch none
+    #[arg(long, conflicts_with_all = ["out", "overwrite", "update", "seed", "seed_time", "seed_ratio"])]
+    pub(crate) list: bool,
     /// Idle timeout: fail when no data has arrived for this long. Until then, newly discovered
     /// peers are tried
     #[arg(long = "timeout", visible_alias = "patience")]

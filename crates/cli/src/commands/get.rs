@@ -10,12 +10,12 @@ use peerglass_core::pasted;
 use peerglass_core::plain::{lines, one_line};
 use peerglass_core::text::Decoder;
 use peerglass_files::internal::{Accept, Delivery, Query, Seeding, read_text};
-use peerglass_files::{Fetched, GetOptions, Offer};
+use peerglass_files::{Fetched, GetOptions, Offer, SharedFile};
 use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;
 
 use crate::args::{GetArgs, duration};
-use crate::commands::piped;
+use crate::commands::{changes, piped};
 use crate::failure::{Code, Failure, While};
 use crate::output::{MAX_NAMED, Output, count};
 use crate::routers::in_words;
@@ -35,8 +35,12 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         Some(what) => what.clone(),
         None => ask_for_code().await?,
     };
-    let query = Query::of(without_command(&what)?, &args.inside)?;
+    let (query, only) = Query::with_paths(without_command(&what)?, &args.inside)?;
     let files = client_with(&args.node, args.anywhere, args.patience, output)?;
+    if args.list {
+        let all = files.contents_of(query, only).await?;
+        return all.iter().try_for_each(|it| output.item(it, row(it)));
+    }
     let accept = match args.yes {
         true => Accept::Confirmed(|_, _| Box::pin(async { Ok(true) })),
         false => Accept::Confirmed(|code, offers| Box::pin(confirm(code, offers))),
@@ -44,10 +48,16 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     let print = &mut |it: Delivery| match it.content {
         Some(file) if it.is_text => print_text(&it.fetched, file, output),
         Some(file) => piped::copy_to_output(file),
-        None => output.result(&it.fetched, text(&it.fetched)),
+        None => {
+            let changes = changes::lines(&it.fetched, args.update);
+            output.result(&it.fetched, text(&it.fetched) + &changes)
+        }
     };
     let out = args.out.as_deref();
     let options = GetOptions::new().overwrite(args.overwrite).seeding(seeding);
+    let options = only
+        .iter()
+        .fold(options.update(args.update), GetOptions::only);
     let options = options.max_named((!output.json).then_some(MAX_NAMED));
     files.get_each(query, out, options, accept, print).await
 }
@@ -197,6 +207,15 @@ fn print_text(fetched: &Fetched, file: File, output: Output) -> Result<(), Failu
     let text = text.replace("\r\n", "\n");
     let text = lines(text.strip_suffix('\n').unwrap_or(&text));
     writeln!(io::stdout(), "{text}").while_doing(|| "write to standard output".to_owned())
+}
+
+/// Returns a line of `--list`.
+fn row(file: &SharedFile) -> String {
+    let (size, path) = (HumanBytes(file.bytes).to_string(), one_line(&file.path));
+    match &file.link {
+        Some(target) => format!("{:>11}  {path} -> {}", "link", one_line(target)),
+        None => format!("{size:>11}  {path}"),
+    }
 }
 
 fn text(fetched: &Fetched) -> String {

@@ -1,5 +1,6 @@
 //! The commands, one file each: resolve the arguments, call the library, print.
 
+mod changes;
 pub(crate) mod chat;
 pub(crate) mod check;
 

@@ -152,6 +152,7 @@ fn options(args: &ShareArgs) -> ShareOptions {
         .web(args.web)
         .code_words(args.words)
         .code_uses(args.people);
+    options = args.exclude.iter().fold(options, ShareOptions::exclude);
     if let Some(parity) = &args.parity {
         options = options.parity(parity.code().to_string());
     }

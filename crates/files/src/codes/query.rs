@@ -3,7 +3,7 @@
 use peerglass_node::codes::Code as ShortCode;
 
 use super::parse_code;
-use crate::error::{Code, Error};
+use crate::error::Error;
 use crate::source::rejoin;
 
 /// The parsed argument of `get`.
@@ -16,28 +16,28 @@ pub enum Query {
 }
 
 impl Query {
-    /// Parses arguments. The words of a code may be separate arguments.
-    pub fn of(what: &str, rest: &[String]) -> Result<Self, Error> {
+    /// Parses a code, or a ticket or CID with an optional `/PATH`.
+    pub fn of(what: &str) -> Result<Self, Error> {
+        Ok(Self::with_paths(what, &[])?.0)
+    }
+
+    /// Parses arguments. The words of a code may be separate arguments. One path becomes a part of
+    /// the query, and several are returned.
+    pub fn with_paths(what: &str, rest: &[String]) -> Result<(Self, Vec<String>), Error> {
         let bare = peerglass_core::pasted::trim(what);
         let is_number = !bare.is_empty() && bare.bytes().all(|byte| byte.is_ascii_digit());
         let (what, rest) = match is_number {
             true => ([&[what.to_owned()], rest].concat().join(" "), &[][..]),
             false => rejoin(what, rest),
         };
-        let path = match rest {
-            [] => "",
-            [path] => path,
-            [_, second, ..] => {
-                let doing = format!("get {second} too");
-                return Err(Error::new(Code::Usage, doing, "one path at a time"));
-            }
-        };
         // `TICKET/PATH` stays literal, so Windows can still fetch a name with a backslash.
-        let path = path.replace(std::path::MAIN_SEPARATOR, "/");
+        let portable = |path: &String| path.replace(std::path::MAIN_SEPARATOR, "/");
+        let mut paths: Vec<String> = rest.iter().map(portable).collect();
+        let path = paths.pop_if(|_| rest.len() == 1).unwrap_or_default();
         if is_number || ShortCode::is_meant(&what) {
-            return Ok(Self::Code(parse_code(&what)?, path));
+            return Ok((Self::Code(parse_code(&what)?, path), paths));
         }
-        Ok(Self::Other(within(&what, &path)))
+        Ok((Self::Other(within(&what, &path)), paths))
     }
 }
 
@@ -58,7 +58,7 @@ mod tests {
     fn codes_are_read_as_they_are_said_and_paths_go_with_what_they_are_in() {
         let asked = |all: &[&str]| {
             let all: Vec<String> = all.iter().map(|one| (*one).to_owned()).collect();
-            Query::of(&all[0], &all[1..])
+            Query::with_paths(&all[0], &all[1..]).map(|(query, _)| query)
         };
         let code: ShortCode = "417-ocean-violin".parse().unwrap();
         let whole = Query::Code(code.clone(), String::new());
@@ -81,7 +81,11 @@ mod tests {
             asked(&["pg1abc", "a/b"]).unwrap(),
             Query::Other("pg1abc/a/b/".to_owned())
         );
-        assert!(asked(&["pg1abc", "a", "b"]).is_err());
+        let paths = ["a".to_owned(), "b".to_owned()];
+        assert_eq!(
+            Query::with_paths("pg1abc", &paths).unwrap(),
+            (Query::Other("pg1abc".to_owned()), paths.to_vec())
+        );
         assert!(
             asked(&["417", "ocean"])
                 .unwrap_err()

@@ -11,7 +11,7 @@ use peerglass_node::{CodeError, Codes};
 
 use super::note::{Known, Note, id};
 use super::query::{Query, within};
-use super::targets::{targets, unclaimed, warn_of_renaming};
+use super::targets::{is_earlier_download, named, targets, unclaimed, warn_of_renaming};
 use super::visit::Visit;
 use super::{Offer, from_parcel};
 use crate::diagnosis::unreachable_entry_points;
@@ -154,6 +154,26 @@ impl Redeemed {
         let _ = self.note.write(&self.known);
     }
 
+    /// Returns the fetch of `path` in an offer, which must exist.
+    pub(crate) fn job_within(&self, item: usize, path: &str) -> Result<Job, Error> {
+        let offer = &self.offers()[item];
+        let mut job = self.job(item, &within(&offer.ticket, path))?;
+        job.name = Some(named(offer));
+        Ok(job)
+    }
+
+    /// Returns whether `path` or the patterns of `fetcher` choose a part. That takes a single offer.
+    pub(crate) fn check_choice(&self, fetcher: &Fetcher<'_>, path: &str) -> Result<bool, Error> {
+        let first = fetcher.only.first().map_or(path, String::as_str);
+        let is_part = !path.is_empty() || !fetcher.only.is_empty();
+        if is_part && self.offers().len() > 1 {
+            let why = "the code is for several things: fetch all, or ask the sender for the ticket \
+                       of one";
+            return Err(Error::new(Code::Usage, format!("get {first} alone"), why));
+        }
+        Ok(is_part)
+    }
+
     fn job(&self, item: usize, what: &str) -> Result<Job, Error> {
         let mut job = Job::new(what)?.by_code();
         let token = self.known.token.clone();
@@ -188,7 +208,7 @@ impl Redeemed {
     /// Returns whether `out` is where the only offer goes, rather than a directory to put it into.
     /// That is saved, because a download of a directory turns a new path into an existing directory,
     /// and repeating it, even with a new code, must not put a second copy inside.
-    fn is_own_target(&mut self, out: Option<&Path>) -> Result<bool, Error> {
+    fn is_own_target(&mut self, fetcher: &Fetcher<'_>, out: Option<&Path>) -> Result<bool, Error> {
         let (Some(out), [offer]) = (out, &self.known.things[..]) else {
             return Ok(false);
         };
@@ -198,7 +218,9 @@ impl Redeemed {
             let has_its_name = matches!(&earlier.things[..], [only] if only.name == offer.name);
             earlier.target == path && has_its_name && !earlier.answered
         };
-        if is_folder(out) && self.known.target != path && !self.note.all().any(is_unfinished) {
+        let is_earlier = fetcher.update && is_earlier_download(fetcher.dir.path(), out, offer);
+        let is_known = is_earlier || self.known.target == path;
+        if is_folder(out) && !is_known && !self.note.all().any(is_unfinished) {
             return Ok(false);
         }
         self.known.target = path;
@@ -216,12 +238,12 @@ impl Redeemed {
     ) -> Result<(), Error> {
         let reply = match self.offers() {
             [offer] if offer.is_text() && out.is_none() => {
-                let job = self.job(0, &within(&offer.ticket, path))?;
+                let job = self.job_within(0, path)?;
                 fetcher.run(job.into_text(), None, emit).await?
             }
             _ => self.fetch_files(fetcher, path, out, emit).await?,
         };
-        if self.known.token.is_none() || !path.is_empty() {
+        if self.known.token.is_none() || self.check_choice(fetcher, path)? {
             return Ok(());
         }
         if reply == Reply::Missing {
@@ -244,17 +266,12 @@ impl Redeemed {
         emit: Emit<'_, Delivery>,
     ) -> Result<Reply, Error> {
         let reporter = &fetcher.dir.reporter;
-        let is_own_target = path.is_empty() && self.is_own_target(out)?;
+        let is_own_target =
+            self.check_choice(fetcher, path)? || self.is_own_target(fetcher, out)?;
         let offers = &self.known.things;
-        if !path.is_empty() && offers.len() > 1 {
-            let doing = format!("get {path} alone");
-            let why = "the code is for several things: fetch all, or ask the sender for the ticket of one";
-            return Err(Error::new(Code::Usage, doing, why));
-        }
-        let targets = match path {
-            "" if is_own_target => vec![out.map(Path::to_owned)],
-            "" => targets(out, offers)?.into_iter().map(Some).collect(),
-            _ => vec![out.map(Path::to_owned)],
+        let targets = match is_own_target {
+            true => vec![out.map(Path::to_owned)],
+            false => targets(out, offers)?.into_iter().map(Some).collect(),
         };
         let (mut earlier, mut failures, mut reply) = (Vec::new(), Vec::new(), Reply::Noted);
         let may_go_on = offers.len() > 1 && !self.known.ended;
@@ -262,10 +279,10 @@ impl Redeemed {
             let place = place
                 .as_ref()
                 .map(|place| unclaimed(place, &earlier, &targets));
-            if let Some(place) = place.as_ref().filter(|_| path.is_empty() && !is_own_target) {
+            if let Some(place) = place.as_ref().filter(|_| !is_own_target) {
                 warn_of_renaming(out, offer, place, reporter);
             }
-            let fetched = match self.job(item, &within(&offer.ticket, path)) {
+            let fetched = match self.job_within(item, path) {
                 Ok(mut job) => {
                     // The sender adds up the receipts of all runs, although what an earlier run
                     // wrote may be gone. So only a run that has everything sends the last one.

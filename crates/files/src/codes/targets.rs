@@ -6,6 +6,7 @@ use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_store::download::outputs_collide;
 use peerglass_store::storable_name;
 use peerglass_store::unixfs::safe_name;
+use peerglass_store::update::Records;
 
 use super::Offer;
 use crate::error::{Code, Error};
@@ -13,17 +14,19 @@ use crate::get::{is_folder, make_folder};
 use crate::report::Reporter;
 use crate::text::{count, name};
 
-/// Returns the target of each offer. Names from the sender are sanitized.
+/// Returns the sanitized name of an offer.
+pub(super) fn named(offer: &Offer) -> PathBuf {
+    let name = storable_name(&offer.file_name().replace(is_obeyed, "_"));
+    match name.as_str() {
+        // `-` would be standard output.
+        "-" => PathBuf::from("./-"),
+        name if safe_name(name.as_bytes()) => PathBuf::from(name),
+        _ => PathBuf::from("fetched"),
+    }
+}
+
+/// Returns the target of each offer.
 pub(super) fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> {
-    let named = |offer: &Offer| {
-        let name = storable_name(&offer.file_name().replace(is_obeyed, "_"));
-        match name.as_str() {
-            // `-` would be standard output.
-            "-" => PathBuf::from("./-"),
-            name if safe_name(name.as_bytes()) => PathBuf::from(name),
-            _ => PathBuf::from("fetched"),
-        }
-    };
     // Files from different directories can have the same name.
     let names = || {
         let mut names: Vec<PathBuf> = Vec::new();
@@ -55,6 +58,17 @@ pub(super) fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBu
             let why = "the code is for several: name an existing folder with -o";
             Err(Error::new(Code::Usage, what, why))
         }
+    }
+}
+
+/// Returns whether `out` is an earlier version of `offer`, rather than the folder that one is in.
+/// `dir` is the data directory.
+pub(super) fn is_earlier_download(dir: &Path, out: &Path, offer: &Offer) -> bool {
+    let (records, name) = (Records::new(dir), named(offer));
+    let inside = out.join(&name);
+    match records.has(out) {
+        true => !(records.has(&inside) && inside.exists()),
+        false => out.ends_with(name) && !inside.exists(),
     }
 }
 

@@ -69,7 +69,9 @@ impl Service {
                 let remove = move || Collection::Shares.remove(Some(&store), &what.path());
                 values(self.unshare(remove).await?)
             }
-            Request::Share(request) => values([self.share(&request, reporter).await?]),
+            Request::Share(request) | Request::ShareExcluding(request) => {
+                values([self.share(&request, reporter).await?])
+            }
             Request::Code(terms) | Request::OnceCode(terms) => values([self
                 .codes
                 .issue(node, terms, &self.reporter)

@@ -75,7 +75,7 @@ async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin, service: Servic
         return;
     }
     let replies = match serde_json::from_str(&line) {
-        Ok(Request::Share(_)) if !service.is_daemon => {
+        Ok(Request::Share(_) | Request::ShareExcluding(_)) if !service.is_daemon => {
             let why = "the peerglass that uses the data directory ends with what it shares";
             Err(Error::new(Code::Failed, "hand the share over", why))
         }

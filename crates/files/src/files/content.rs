@@ -64,6 +64,10 @@ impl Files {
         target: impl AsRef<Path>,
         options: GetOptions,
     ) -> Result<Retrieved, Error> {
+        if options.update || !options.only.is_empty() {
+            let why = "only `get` updates and takes patterns: name one path in the copy instead";
+            return Err(Error::new(crate::error::Code::Usage, "retrieve", why));
+        }
         let (what, target) = (what.as_ref().to_owned(), target.as_ref().to_owned());
         self.blocking(move |files| retrieve(&files.dir, &what, &target, options.overwrite))
             .await

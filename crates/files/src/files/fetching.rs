@@ -7,7 +7,8 @@ use crate::codes::query::Query;
 use crate::codes::redeem::{Accept, Redeemed};
 use crate::codes::visit::Visit;
 use crate::codes::{Offer, parse_code};
-use crate::error::{Error, While};
+use crate::contents::{SharedFile, contents};
+use crate::error::{Code, Error, While};
 use crate::get::{Delivery, Fetched, Fetcher};
 use crate::options::GetOptions;
 use crate::piped::read_text;
@@ -27,7 +28,7 @@ impl Files {
     /// Fetches and verifies `source`. Returns one result, or one for each offer of a code.
     ///
     /// `target` is a new path, or a directory into which a file goes. Content that is already there
-    /// is not fetched again. A code is accepted unseen; [`Files::redeem`] shows its offers first.
+    /// is not fetched again, wherever it is in the target. A code is accepted unseen; [`Files::redeem`] shows its offers first.
     /// The handle's own node serves the download to peers that know its CID, unless it is
     /// [download-only](crate::Options::download_only).
     ///
@@ -69,7 +70,7 @@ impl Files {
     /// A closed handle says so even if `source` is invalid.
     fn query(&self, source: &str) -> Result<Query, Error> {
         self.dir_with_node()?;
-        Query::of(source, &[])
+        Query::of(source)
     }
 
     /// As [`Files::get_with`]. `out` defaults to the content's name, and `-` is standard output.
@@ -85,12 +86,46 @@ impl Files {
         // Boxed, because the nesting of futures counts towards the caller's `recursion_limit`.
         Box::pin(async move {
             let (files, _guard) = self.operation()?;
+            if options.update && options.overwrite {
+                let why = "an update keeps your changes, and overwriting does not: choose one";
+                return Err(Error::new(Code::Usage, "update and overwrite", why));
+            }
             let fetcher = Fetcher {
+                update: options.update,
+                only: &options.only,
                 seeding: options.seeding,
                 max_named: options.max_named,
                 ..files.fetcher(options.overwrite)
             };
             fetcher.get(query, out, accept, emit).await
+        })
+    }
+
+    /// Lists the files of `source` without fetching them: those that the paths and patterns in
+    /// `only` [choose](GetOptions::only), or all. [`Files::get`] still accepts a code afterwards.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `source` is invalid, no peer provides it, or a pattern matches nothing.
+    pub async fn contents(&self, source: &str, only: &[&str]) -> Result<Vec<SharedFile>, Error> {
+        let only = only.iter().map(|text| (*text).to_owned()).collect();
+        self.contents_of(self.query(source)?, only).await
+    }
+
+    /// As [`Files::contents`].
+    #[doc(hidden)]
+    pub fn contents_of(
+        &self,
+        query: Query,
+        only: Vec<String>,
+    ) -> Pending<'_, Result<Vec<SharedFile>, Error>> {
+        Box::pin(async move {
+            let (files, _guard) = self.operation()?;
+            let fetcher = Fetcher {
+                only: &only,
+                ..files.fetcher(false)
+            };
+            contents(&fetcher, query).await
         })
     }
 
@@ -132,6 +167,8 @@ impl Files {
             dir: &self.dir,
             launcher: &self.launcher,
             overwrite,
+            update: false,
+            only: &[],
             seeding: None,
             max_named: None,
             node: None,

@@ -1,34 +1,28 @@
-//! A target that already is the content.
+//! A target that may already be the content.
 
 use std::path::Path;
 use std::{fs, io};
 
-use peerglass_store::import::{import_path, measure};
-use peerglass_store::{
-    BlockSink, Cid, HashKind, ImportOptions, Leaf, NodeBlock, StorageError, flush_path,
-};
+use peerglass_store::import::measure;
+use peerglass_store::update::Hashed;
+use peerglass_store::{Cid, HashKind, flush_path};
 
 use crate::report::{Reporter, Stage};
 
-/// Returns the size of `out` if it already is the content. This works offline. Content that other
-/// software chunked differently is only recognized later, by its blocks.
-pub(super) async fn size_if_present(cid: Cid, out: &Path, reporter: &Reporter) -> Option<u64> {
-    let options = ImportOptions {
-        hash: HashKind::from_code(cid.hash().code())?,
-        hidden: true,
-        ..ImportOptions::default()
-    };
-    let (out, total) = (out.to_owned(), measure(out, &options).ok()?);
+/// Hashes `out` as the content `cid` was, if it exists. This works offline. Content that other
+/// software chunked differently is only recognized later, by its blocks at the same paths.
+pub(super) async fn hash(cid: Cid, out: &Path, reporter: &Reporter) -> Option<Hashed> {
+    let hash = HashKind::from_code(cid.hash().code())?;
+    let (out, total) = (out.to_owned(), measure(out, &Hashed::options(hash)).ok()?);
     let (meter, reporter) = (reporter.meter(Stage::Comparing, total), reporter.clone());
-    let import = move || {
+    let read = move || {
         let progress = &mut |bytes| {
             meter(bytes, total);
             reporter.flow()
         };
-        import_path(&out, &options, &mut Discard, progress)
+        Hashed::read(&out, hash, progress)
     };
-    let imported = tokio::task::spawn_blocking(import).await.ok()?.ok()?;
-    (imported.root == cid).then_some(imported.bytes)
+    tokio::task::spawn_blocking(read).await.ok()?.ok()
 }
 
 /// Flushes `out` and all that is in it to the disk. Another program may have just written it.
@@ -51,21 +45,4 @@ pub(super) async fn flush(out: &Path) -> io::Result<()> {
         Ok(())
     };
     tokio::task::spawn_blocking(flush).await?
-}
-
-/// A sink that discards all blocks.
-struct Discard;
-
-impl BlockSink for Discard {
-    fn wants_bytes(&self) -> bool {
-        false
-    }
-
-    fn leaf(&mut self, _: Leaf<'_>) -> Result<(), StorageError> {
-        Ok(())
-    }
-
-    fn node(&mut self, _: NodeBlock<'_>) -> Result<(), StorageError> {
-        Ok(())
-    }
 }

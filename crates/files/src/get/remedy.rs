@@ -14,6 +14,9 @@ use crate::share::outcome::LeftOut;
 pub(super) const CLEAR_READ_ONLY: &str = "clear the read-only attribute with `attrib -r FILE` and \
     run the command again, or give another output path with -o";
 
+pub(super) const OR_UPDATE: &str =
+    "If it is an earlier version, --update brings it up to date and keeps your changes";
+
 /// The entries of a directory that were not delivered.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Omissions {
@@ -96,8 +99,9 @@ pub(super) fn is_read_only(path: &Path) -> bool {
 fn remedy(entry: &download::LeftOut, overwrite: bool) -> &'static str {
     match entry.why {
         Reason::Exists if !overwrite => {
-            "move the existing entries away, or give another output path with -o; --overwrite \
-             replaces them, but not a folder with a file or a file with a folder"
+            "move the existing entries away, or give another output path with -o; --update \
+             keeps your changes, and --overwrite replaces them, but not a folder with a file or a \
+             file with a folder"
         }
         Reason::Exists => "move the existing entries away, or give another output path with -o",
         Reason::Refused(_) if is_read_only(&entry.path) => CLEAR_READ_ONLY,

@@ -117,7 +117,7 @@ impl Seeding {
         let mut roots = node.store().roots().unwrap_or_default();
         roots.retain(|root| root.kind == RootKind::Downloaded && node.gives(&root.cid));
         if roots.is_empty() {
-            return reporter.warn("nothing is seeded, because no file was saved");
+            return reporter.warn("nothing is seeded, because no whole file or folder was saved");
         }
         let size: u64 = roots.iter().map(|root| root.size).sum();
         lease.seeded_bytes.get_or_init(|| size);

@@ -48,6 +48,8 @@ pub(crate) enum Request {
     Discard(RawPath),
     /// Adds a share.
     Share(ShareRequest),
+    /// Adds a share that excludes entries. A daemon that would share them rejects this.
+    ShareExcluding(ShareRequest),
     /// Creates a code.
     Code(Terms),
     /// Creates a code with which shares will end. A daemon that cannot end them rejects this.
@@ -92,6 +94,9 @@ pub(crate) struct ShareRequest {
     pub(crate) path: RawPath,
     pub(crate) hash: Option<Hash>,
     pub(crate) hidden: bool,
+    /// The patterns of entries to leave out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) exclude: Vec<String>,
     pub(crate) permissions: bool,
     pub(crate) times: bool,
     /// The expected size, for progress.

@@ -7,12 +7,13 @@ pub(crate) mod plan;
 use std::path::Path;
 
 use peerglass_node::{Network, Node, Ticket};
-use peerglass_store::import::measure;
+use peerglass_store::import::measure_except;
 use peerglass_store::{HashKind, ImportOptions, parse_cid, unixfs};
 
 use crate::codes::Offer;
 use crate::error::{Error, While};
 use crate::options::{Hash, Options, ShareOptions};
+use crate::patterns::excluder;
 use crate::report::{Reporter, Stage};
 use crate::requests::{RawPath, ShareRequest};
 use crate::service::Service;
@@ -27,13 +28,16 @@ impl ShareRequest {
             path: RawPath::here(path),
             hash: options.hash,
             hidden: options.hidden,
+            exclude: options.exclude.clone(),
             permissions: options.permissions,
             times: options.times,
             bytes: 0,
             once: None,
             swarm: node.swarm,
         };
-        let bytes = measure(path, &request.import_options(node.network)).blaming_input(sharing)?;
+        let (import, excludes) = (request.import_options(node.network), &options.exclude);
+        let bytes = measure_except(path, &import, &excluder(path, excludes)?);
+        let bytes = bytes.blaming_input(sharing)?;
         Ok(Self { bytes, ..request })
     }
 
@@ -73,8 +77,9 @@ pub(crate) async fn import_share(
         service.network
     };
     let options = request.import_options(network);
+    let excludes = excluder(path, &request.exclude)?;
     let shared = node
-        .share_as(path, options, request.once.is_some(), progress)
+        .share_as(path, options, request.once.is_some(), excludes, progress)
         .await
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);

@@ -148,10 +148,16 @@ impl Plan {
         }
         let mut shares = Vec::new();
         for (_, request) in &self.paths {
-            let reply = dir.ask(&Request::Share(ShareRequest {
+            let request = ShareRequest {
                 once: code.clone().filter(|_| options.once),
                 ..request.clone()
-            }));
+            };
+            let request = match request.exclude.is_empty() {
+                true => Request::Share(request),
+                false => Request::ShareExcluding(request),
+            };
+            let reply = dir.ask(&request);
+            let reply = reply.map_err(|why| blame_old_daemon(why, "exclude files"));
             if reply.is_err() && daemon == Daemon::Started && shares.is_empty() {
                 dir.ask(&Request::Stop)?;
             }
@@ -281,13 +287,16 @@ impl Plan {
 
 /// Sends a request that a daemon of an earlier release cannot read.
 fn ask_recent(dir: &DataDir, request: &Request, doing: &str) -> Result<Option<String>, Error> {
-    match dir.query(request) {
-        Err(why) if why.parts().1 == UNREADABLE => {
-            let why = "the daemon is of an earlier release: end it with `peerglass stop`, then try \
-                       again";
-            Err(Error::new(Code::Usage, doing, why))
-        }
-        replies => Ok(replies?.pop()),
+    let replies = dir.query(request);
+    Ok(replies.map_err(|why| blame_old_daemon(why, doing))?.pop())
+}
+
+/// Explains `error` if the daemon could not read the request.
+fn blame_old_daemon(error: Error, doing: &str) -> Error {
+    let why = "the daemon is of an earlier release: end it with `peerglass stop`, then try again";
+    match error.parts().1 == UNREADABLE {
+        true => Error::new(Code::Usage, doing, why),
+        false => error,
     }
 }
 

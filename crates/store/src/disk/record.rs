@@ -295,11 +295,11 @@ pub(super) fn decode_suspects(bytes: &[u8]) -> Option<Vec<Suspect>> {
     Some(suspects)
 }
 
-pub(super) fn path_bytes(path: &std::path::Path) -> Vec<u8> {
+pub(crate) fn path_bytes(path: &std::path::Path) -> Vec<u8> {
     name_bytes(path.as_os_str()).unwrap_or_else(|| path.to_string_lossy().into_owned().into_bytes())
 }
 
-pub(super) fn path_from(bytes: &[u8]) -> PathBuf {
+pub(crate) fn path_from(bytes: &[u8]) -> PathBuf {
     name_from_bytes(bytes).unwrap_or_default().into()
 }
 

@@ -12,7 +12,7 @@ use super::index::Op;
 use super::record::{Audience, FileRecord, Root, RootKind};
 use crate::download::part_path;
 use crate::hash::Block;
-use crate::import::{Progress, import_path, import_reader, write_directory};
+use crate::import::{Excludes, Progress, import_path, import_reader, write_directory};
 use crate::platform::identity;
 use crate::unixfs::Entry;
 use crate::{
@@ -43,34 +43,28 @@ impl DiskStore {
         when: u64,
         progress: Progress<'_>,
     ) -> Result<Imported, ImportError> {
-        self.share_as(Op::Root, path, options, when, progress)
+        self.share_as(path, options, false, &|_, _| false, when, progress)
     }
 
-    /// As [`DiskStore::share`], but only until the store is next opened, so that not even a crash
-    /// makes the share permanent. An ordinary share of the same content and path, earlier or later,
+    /// As [`DiskStore::share`], without the entries that are excluded.
+    ///
+    /// A share that `is_temporary` lasts only until the store is next opened, so that not even a
+    /// crash makes it permanent. An ordinary share of the same content and path, earlier or later,
     /// stays.
     #[doc(hidden)]
-    pub fn share_temporarily(
+    pub fn share_as(
         &self,
         path: &Path,
         options: &ImportOptions,
-        when: u64,
-        progress: Progress<'_>,
-    ) -> Result<Imported, ImportError> {
-        self.share_as(Op::TemporaryRoot, path, options, when, progress)
-    }
-
-    fn share_as(
-        &self,
-        keep: fn(Root) -> Op,
-        path: &Path,
-        options: &ImportOptions,
+        is_temporary: bool,
+        excludes: Excludes<'_>,
         when: u64,
         progress: Progress<'_>,
     ) -> Result<Imported, ImportError> {
         let path = std::path::absolute(path).map_err(|_| ImportError::NotFound(path.to_owned()))?;
         let not_collecting = self.not_collecting();
         let mut writer = Writer::new(self, false)?;
+        writer.excludes = excludes;
         // Directories above the share are not its own.
         writer.directories.extend(path.parent().map(Path::to_owned));
         let made = import_path(&path, options, &mut writer, progress)?;
@@ -81,6 +75,10 @@ impl DiskStore {
             ..self.root(made.root, path, RootKind::Shared, when)
         };
         let suspects = Op::Suspects(root.clone(), self.find_suspects(&root)?);
+        let keep = match is_temporary {
+            true => Op::TemporaryRoot,
+            false => Op::Root,
+        };
         self.commit(vec![keep(root.clone()), suspects])?;
         // Making room for parity may collect.
         drop(not_collecting);
@@ -213,6 +211,7 @@ struct Writer<'a> {
     directories: BTreeSet<PathBuf>,
     /// Files that are not for others, by whatever path they are reached.
     refused: BTreeMap<(u64, u64), Why>,
+    excludes: Excludes<'a>,
 }
 
 impl<'a> Writer<'a> {
@@ -235,6 +234,7 @@ impl<'a> Writer<'a> {
             known,
             directories: BTreeSet::new(),
             refused: refused(store)?,
+            excludes: &|_, _| false,
         })
     }
 
@@ -316,6 +316,10 @@ impl BlockSink for Writer<'_> {
 
     fn refuses(&self, path: &Path, stat: &fs::Metadata) -> Option<Why> {
         self.refused.get(&identity(path, stat)?).copied()
+    }
+
+    fn excludes(&self, path: &Path, is_directory: bool) -> bool {
+        (self.excludes)(path, is_directory)
     }
 
     fn leaf(&mut self, leaf: Leaf<'_>) -> Result<(), StorageError> {

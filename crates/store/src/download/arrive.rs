@@ -189,7 +189,9 @@ impl Output {
             }
             let target = name_from_bytes(&link.target).unwrap_or_default();
             let created = match self.overwrites_with_link(&path) {
-                true => replace_with_link(&target, &path),
+                true => {
+                    replace_with_link(&target, &path).map(|()| self.replaced.push(path.clone()))
+                }
                 false => symlink(&target, &path),
             };
             let Err(error) = created else {
@@ -232,11 +234,23 @@ impl Output {
     }
 
     /// Removes such a link: a directory cannot be renamed over it.
-    fn make_way_for_directory(&self, path: &Path) -> Result<(), StorageError> {
-        match self.replaces_link(path) {
-            true => fs::remove_file(path).doing("remove", path),
-            false => Ok(()),
+    fn make_way_for_directory(&mut self, path: &Path) -> Result<(), StorageError> {
+        if self.replaces_link(path) {
+            fs::remove_file(path).doing("remove", path)?;
+            self.replaced.push(path.to_owned());
         }
+        Ok(())
+    }
+
+    /// Renames, over an existing file or link only if the user has asked for that.
+    fn put_in_place(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        if !self.overwrite {
+            return rename_new(from, to);
+        }
+        let replaces = to.symlink_metadata().is_ok_and(|found| !found.is_dir());
+        rename(from, to)?;
+        self.replaced.extend(replaces.then(|| to.to_owned()));
+        Ok(())
     }
 
     fn compare_symlinks(&self, symlinks: &[Symlink]) -> Result<(), DownloadError> {
@@ -247,16 +261,12 @@ impl Output {
         }
     }
 
-    fn rename(&self) -> Result<(), DownloadError> {
+    fn rename(&mut self) -> Result<(), DownloadError> {
+        let (part, out) = (self.part.clone(), self.out.clone());
         if !self.directories.is_empty() {
-            self.make_way_for_directory(&self.out)?;
+            self.make_way_for_directory(&out)?;
         }
-        let renamed = if self.overwrite {
-            rename(&self.part, &self.out)
-        } else {
-            rename_new(&self.part, &self.out)
-        };
-        match renamed {
+        match self.put_in_place(&part, &out) {
             Err(error) if is_in_the_way(error.kind()) => {
                 Err(DownloadError::OutputExists(self.out.clone()))
             }
@@ -300,8 +310,7 @@ impl Output {
             let (from, to) = (under(&self.part, &below), under(&self.out, &below));
             let moved = match self.is_left_out(&below) {
                 true => Err(ErrorKind::AlreadyExists.into()),
-                false if self.overwrite => rename(&from, &to),
-                false => rename_new(&from, &to),
+                false => self.put_in_place(&from, &to),
             };
             if let Err(error) = moved {
                 self.files[number].place = Place::Nowhere;

@@ -81,12 +81,23 @@ impl Download {
             ops.push(Op::Part(state.output.part.clone(), mark));
         }
         if is_whole {
-            ops.push(Op::Root(Root {
+            let root = Root {
                 size: state.output.bytes(),
                 ..self
                     .store
                     .root(self.root, self.out.clone(), RootKind::Downloaded, self.when)
-            }));
+            };
+            let is_begun = |it: &Root| {
+                it.kind == RootKind::Downloading && it.cid == root.cid && it.path == root.path
+            };
+            match self.scope.only {
+                None => ops.push(Op::Root(root)),
+                // A selection is no copy of the root, and has nothing left to resume.
+                Some(_) if self.store.roots()?.iter().any(is_begun) => {
+                    ops.push(Op::RemoveRoot(root));
+                }
+                Some(_) => {}
+            }
         }
         self.store.commit(ops)?;
         self.store.commit(self.replaced()?)?;

@@ -50,7 +50,7 @@ pub enum Reason {
 impl Reason {
     /// What an error says of the one entry that was to be made. `None` if it is about more than
     /// that: a full disk, or one that is gone.
-    pub(super) fn of(error: &io::Error) -> Option<Self> {
+    pub(crate) fn of(error: &io::Error) -> Option<Self> {
         match error.kind() {
             ErrorKind::InvalidInput | ErrorKind::InvalidFilename => Some(Self::Name),
             ErrorKind::FileTooLarge => Some(Self::Size),

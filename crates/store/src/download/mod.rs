@@ -43,8 +43,9 @@ mod watch;
 mod whole;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
@@ -62,10 +63,16 @@ pub use error::DownloadError;
 pub use left_out::{LeftOut, Reason};
 #[doc(hidden)]
 pub use names::outputs_collide;
-pub(crate) use names::{part_path, with_ending};
+pub(crate) use names::{Listed, canonical, is_one_entry, part_path, with_ending};
 use open_file::OpenFile;
 use output::Output;
+#[doc(hidden)]
+pub use output::under;
+#[doc(hidden)]
+pub use plan::Selection;
 use plan::{Home, Plan, Role};
+pub(crate) use seal::Seal;
+pub(crate) use stale::remove;
 
 /// In so many of a block's places an earlier run's bytes are looked for.
 const LEFTOVERS: usize = 4;
@@ -98,6 +105,26 @@ pub struct Finished {
     pub left_out: Vec<LeftOut>,
 }
 
+/// What a download writes, and where else it finds blocks.
+#[doc(hidden)]
+#[derive(Clone, Default)]
+pub struct Scope {
+    /// The entries to write. Default: all.
+    pub only: Option<Arc<Selection>>,
+    /// Verified blocks that need not be fetched.
+    pub spare: Option<Arc<dyn BlockSource>>,
+    /// Whether a directory at the output may get more entries, whatever it holds.
+    pub may_add: bool,
+    /// Whether overwriting applies only to the `.part` of another download.
+    pub keeps_output: bool,
+}
+
+impl fmt::Debug for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scope").finish_non_exhaustive()
+    }
+}
+
 /// A download into a file or directory. See the module's text.
 #[derive(Debug)]
 pub struct Download {
@@ -105,6 +132,7 @@ pub struct Download {
     root: Cid,
     when: u64,
     out: PathBuf,
+    scope: Scope,
     state: Mutex<State>,
     /// A block came into place, or never will.
     placed: Condvar,
@@ -208,10 +236,31 @@ impl Download {
             root,
             when,
             out,
+            scope: Scope::default(),
             state: Mutex::new(state),
             placed: Condvar::new(),
             _claim: claim,
         })
+    }
+
+    /// Sets the scope of a download that has just begun.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_scope(mut self, scope: Scope) -> Self {
+        let mut state = self.lock();
+        state.plan.only.clone_from(&scope.only);
+        state.output.may_add |= scope.may_add;
+        state.output.overwrite &= !scope.keeps_output;
+        drop(state);
+        self.scope = scope;
+        self
+    }
+
+    /// Returns the paths at which a finished download has overwritten a file or link.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overwritten(&self) -> Vec<PathBuf> {
+        self.lock().output.replaced.clone()
     }
 
     /// What is being downloaded.
@@ -272,15 +321,21 @@ impl Download {
         let data = match self.leftover(block)? {
             Some(data) => data,
             None if self.is_left_out(block) => return Ok(Some(Local::default())),
-            None => match self.store.read(cid) {
-                Ok(data) => data,
-                Err(_) => return Ok(None),
+            None => match self.stored(cid) {
+                Some(data) => data,
+                None => return Ok(None),
             },
         };
         let size = data.len() as u64;
         let local = self.take(block, Block::trusted(*cid, data))?;
         self.lock().progress.found += size;
         Ok(Some(local))
+    }
+
+    /// Reads a block from the store, or from the spare ones.
+    fn stored(&self, cid: &Cid) -> Option<Bytes> {
+        let spare = || self.scope.spare.as_ref()?.read(cid).ok();
+        self.store.read(cid).ok().or_else(spare)
     }
 
     /// The bytes of a block that has arrived and that the store may not know yet, for others who
@@ -374,7 +429,7 @@ impl Download {
             (cid, state.recent.get(&cid).cloned())
         };
         let data = recent.map_or_else(|| self.store.read(&cid), Ok)?;
-        Ok(Some(Local::of(&cid, &data)))
+        Ok(Some(self.describe(&cid, &data)))
     }
 
     /// The block's bytes, if they are where they belong since before this run.

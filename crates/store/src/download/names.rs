@@ -69,7 +69,8 @@ pub fn outputs_collide(earlier: &Path, later: &Path) -> bool {
         || is_one_entry(&part_path(&earlier), &part_path(&later))
 }
 
-fn is_one_entry(one: &Path, other: &Path) -> bool {
+/// Returns whether two names in one directory are the same entry on this disk.
+pub(crate) fn is_one_entry(one: &Path, other: &Path) -> bool {
     let (Some(directory), Some(a), Some(b)) = (one.parent(), one.file_name(), other.file_name())
     else {
         return false;
@@ -86,7 +87,7 @@ fn is_one_entry(one: &Path, other: &Path) -> bool {
 
 /// The names in directories, as the disk lists them. Each directory is listed once.
 #[derive(Debug, Default)]
-pub(super) struct Listed {
+pub(crate) struct Listed {
     names: BTreeMap<PathBuf, BTreeSet<OsString>>,
     /// The first form in which the download has used each name that is not ASCII.
     forms: BTreeMap<PathBuf, OsString>,
@@ -94,7 +95,7 @@ pub(super) struct Listed {
 
 impl Listed {
     /// Whether what is found at `path` has another name, which the disk does not tell from this.
-    pub(super) fn is_another(&mut self, path: &Path) -> bool {
+    pub(crate) fn is_another(&mut self, path: &Path) -> bool {
         let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else {
             return false;
         };
@@ -150,7 +151,7 @@ fn folded(name: &OsStr) -> String {
 }
 
 /// Returns what the names have in common that any disk treats as this one.
-pub(super) fn canonical(name: &OsStr) -> String {
+pub(crate) fn canonical(name: &OsStr) -> String {
     let decomposed: String = name.to_string_lossy().nfd().collect();
     folded(OsStr::new(&decomposed))
 }

@@ -133,6 +133,8 @@ pub(super) struct Output {
     pub(super) left_out: BTreeMap<PathBuf, Reason>,
     /// Entries that were given up because no source has their blocks.
     pub(super) unavailable: BTreeSet<PathBuf>,
+    /// Where files or links were overwritten.
+    pub(super) replaced: Vec<PathBuf>,
     /// The last used first.
     pub(super) open: Vec<(u32, Arc<OpenFile>)>,
     /// What the index has to forget: files that are not what they were taken for.
@@ -192,6 +194,7 @@ impl Output {
             given: Directories::default(),
             left_out: BTreeMap::new(),
             unavailable: BTreeSet::new(),
+            replaced: Vec::new(),
             open: Vec::new(),
             forget,
             listed: Listed::default(),
@@ -665,7 +668,9 @@ impl Output {
 }
 
 /// A path below `base`.
-pub(super) fn under(base: &Path, below: &Path) -> PathBuf {
+#[doc(hidden)]
+#[must_use]
+pub fn under(base: &Path, below: &Path) -> PathBuf {
     // Joining an empty path would add a slash, which no file has.
     if below.as_os_str().is_empty() {
         base.to_owned()

@@ -29,7 +29,6 @@ struct Write {
 impl Download {
     /// Acts on a block in all its roles, and then on those blocks which it gave another role.
     pub(super) fn take(&self, number: u32, block: Block) -> Result<Local, DownloadError> {
-        let local = Local::of(block.cid(), block.data());
         let alarm = Alarm(self);
         self.place(number, &block)?;
         while let Some(again) = { self.lock().plan.next_again() } {
@@ -39,7 +38,17 @@ impl Download {
         self.commit_if_due()?;
         std::mem::forget(alarm);
         drop(self.when_placed(|plan| plan.is_arriving(number)));
-        Ok(local)
+        Ok(self.describe(block.cid(), block.data()))
+    }
+
+    /// Describes a block that is in place, without its links to entries that are not selected.
+    pub(super) fn describe(&self, cid: &Cid, data: &[u8]) -> Local {
+        let mut local = Local::of(cid, data);
+        if self.scope.only.is_some() {
+            let state = self.lock();
+            local.links.retain(|link| state.plan.find(link).is_some());
+        }
+        local
     }
 
     /// Waits as long as other threads are at what `waiting` tells of.
@@ -154,7 +163,8 @@ impl Download {
             }
         }
         if number == 0 {
-            state.progress.total = node.total();
+            let only = self.scope.only.as_ref();
+            state.progress.total = only.map_or_else(|| node.total(), |only| only.bytes);
         }
         self.note(state, number, home, block)?;
         Ok(writes)

@@ -18,7 +18,8 @@
 
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::DownloadError;
 use crate::Cid;
@@ -34,6 +35,27 @@ pub(super) const MAX_ROLES: u64 = 1 << 22;
 /// More bytes of paths than this are refused: directories that contain each other a thousandfold
 /// would make them without end.
 const MAX_PATH_BYTES: usize = 256 << 20;
+
+/// The entries that a download of a part of a directory writes.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Selection {
+    /// With the directories above them. Only for look-ups.
+    paths: HashSet<PathBuf>,
+    pub(super) bytes: u64,
+}
+
+impl Selection {
+    /// Selects entries by their paths below the root and their sizes.
+    pub(crate) fn new<'a>(entries: impl Iterator<Item = (&'a Path, u64)>) -> Self {
+        let mut selection = Self::default();
+        for (path, bytes) in entries {
+            selection.paths.extend(path.ancestors().map(Path::to_owned));
+            selection.bytes = selection.bytes.saturating_add(bytes);
+        }
+        selection
+    }
+}
 
 /// What a block is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,6 +172,8 @@ pub(super) struct Plan {
     first_missing: usize,
     /// Present blocks that were found to have another role.
     again: Vec<u32>,
+    /// The only entries that become known.
+    pub(super) only: Option<Arc<Selection>>,
 }
 
 impl Plan {
@@ -166,6 +190,7 @@ impl Plan {
             missing: 0,
             first_missing: 0,
             again: Vec::new(),
+            only: None,
         };
         plan.add_root(root);
         plan
@@ -440,7 +465,7 @@ impl Plan {
 
     fn entries(
         &mut self,
-        directory: &std::path::Path,
+        directory: &Path,
         depth: u16,
         entries: &[Entry],
         sharded: bool,
@@ -451,12 +476,15 @@ impl Plan {
         for entry in entries {
             let name = component(&entry.name);
             let path = directory.join(&name);
-            if !is_storable(&name) {
-                self.unstorable.push(path.clone());
-            }
             self.path_bytes += path.as_os_str().len();
             if self.path_bytes > MAX_PATH_BYTES {
                 return Err(Refused::TooMany);
+            }
+            if (self.only.as_ref()).is_some_and(|only| !only.paths.contains(&path)) {
+                continue;
+            }
+            if !is_storable(&name) {
+                self.unstorable.push(path.clone());
             }
             if sharded && !self.sharded.insert(path.clone().into()) {
                 return Err(Refused::Malformed("a name stands twice in a directory"));

@@ -12,7 +12,7 @@ use crate::access::Access;
 
 /// Size, times, owner and mode of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Seal {
+pub(crate) struct Seal {
     pub(super) stamp: Stamp,
     pub(super) access: Option<Access>,
     /// When anything about it last changed: programs can set the time of modification back, but
@@ -21,7 +21,7 @@ pub(super) struct Seal {
 }
 
 impl Seal {
-    pub(super) fn of(found: &Found) -> Self {
+    pub(crate) fn of(found: &Found) -> Self {
         #[cfg(unix)]
         let changed = {
             use std::os::unix::fs::MetadataExt;
@@ -36,8 +36,16 @@ impl Seal {
         }
     }
 
+    /// Returns a short form of the size and times, to be stored.
+    pub(crate) fn digest(&self) -> [u8; 16] {
+        let (Stamp { size, modified }, (seconds, nanoseconds)) = (self.stamp, self.changed);
+        let numbers = [size.into(), modified, seconds.into(), nanoseconds.into()];
+        let hash = blake3::hash(numbers.map(i128::to_le_bytes).as_flattened());
+        std::array::from_fn(|at| hash.as_bytes()[at])
+    }
+
     /// Whether the file at `path` still looks like this.
-    pub(super) fn holds(&self, path: &Path) -> bool {
+    pub(crate) fn holds(&self, path: &Path) -> bool {
         path.symlink_metadata()
             .is_ok_and(|found| found.is_file() && Self::of(&found) == *self)
     }

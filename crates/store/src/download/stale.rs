@@ -63,7 +63,7 @@ impl Output {
 }
 
 /// Removes a file, a link or a whole directory.
-pub(super) fn remove(path: &Path) -> io::Result<()> {
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match path.symlink_metadata()?.is_dir() {
         true => fs::remove_dir_all(path),
         false => fs::remove_file(path),

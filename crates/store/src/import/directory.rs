@@ -6,7 +6,7 @@ use std::io;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use super::left_out::{OrLeaveOut, Stop};
-use super::{Import, ImportError, ImportOptions, LeftOut, Why};
+use super::{Excludes, Import, ImportError, ImportOptions, LeftOut, Why};
 use crate::dag_pb::{PbLink, PbNode};
 use crate::hamt::{self, SHARD_ABOVE, write_node};
 use crate::hash::cid_of;
@@ -60,6 +60,9 @@ impl Import<'_> {
         let kept = kept(&children);
         let mut entries = Vec::new();
         for Child { name, path, kind } in children {
+            if (self.sink).excludes(&path, kind.is_ok_and(|kind| kind.is_dir())) {
+                continue;
+            }
             let made = match kind {
                 _ if kept.contains(&name) => Err(Stop::Here(Why::Kept)),
                 _ if !self.options.hidden && is_hidden(&name) => Err(Stop::Here(Why::Hidden)),
@@ -188,14 +191,18 @@ fn is_hidden(name: &[u8]) -> bool {
 
 /// Bytes of the files that would be read. What cannot be looked at counts nothing: the import will
 /// name it.
-pub(super) fn measure(path: &Path, options: &ImportOptions) -> Result<u64, ImportError> {
+pub(super) fn measure(
+    path: &Path,
+    options: &ImportOptions,
+    excludes: Excludes<'_>,
+) -> Result<u64, ImportError> {
     if own::belongs_to_a_node(path) {
         return Err(ImportError::Own(path.to_owned()));
     }
     let stat = fs::metadata(path).map_err(|error| Why::of(&error).into_error(path))?;
     if stat.is_dir() {
         children(path).map_err(|error| Why::of(&error).into_error(path))?;
-        measure_directory(path, options, 0)
+        measure_directory(path, options, excludes, 0)
     } else if stat.is_file() {
         Ok(stat.len())
     } else {
@@ -206,6 +213,7 @@ pub(super) fn measure(path: &Path, options: &ImportOptions) -> Result<u64, Impor
 fn measure_directory(
     path: &Path,
     options: &ImportOptions,
+    excludes: Excludes<'_>,
     depth: usize,
 ) -> Result<u64, ImportError> {
     if own::is_data_directory(path) || depth >= MAX_DEPTH {
@@ -213,11 +221,12 @@ fn measure_directory(
     }
     let mut bytes = 0;
     for Child { name, path, kind } in children(path).unwrap_or_default() {
-        if !options.hidden && is_hidden(&name) {
+        let is_directory = kind.is_ok_and(|kind| kind.is_dir());
+        if !options.hidden && is_hidden(&name) || excludes(&path, is_directory) {
             continue;
         }
         bytes += match kind {
-            Ok(kind) if kind.is_dir() => measure_directory(&path, options, depth + 1)?,
+            _ if is_directory => measure_directory(&path, options, excludes, depth + 1)?,
             Ok(kind) if kind.is_file() => path.symlink_metadata().map_or(0, |stat| stat.len()),
             _ => 0,
         };

@@ -198,7 +198,21 @@ pub fn import_reader(
 
 /// Bytes of all files that an import of `path` would read: for a progress bar.
 pub fn measure(path: &Path, options: &ImportOptions) -> Result<u64, ImportError> {
-    directory::measure(path, options)
+    measure_except(path, options, &|_, _| false)
+}
+
+/// Tells by its path, and by whether it is a directory, that an entry is not to be shared.
+#[doc(hidden)]
+pub type Excludes<'a> = &'a (dyn Fn(&Path, bool) -> bool + Sync);
+
+/// As [`measure`], without the entries that are excluded.
+#[doc(hidden)]
+pub fn measure_except(
+    path: &Path,
+    options: &ImportOptions,
+    excludes: Excludes<'_>,
+) -> Result<u64, ImportError> {
+    directory::measure(path, options, excludes)
 }
 
 /// The state of one pass.
@@ -287,5 +301,9 @@ impl BlockSink for Counting<'_> {
 
     fn refuses(&self, path: &Path, stat: &fs::Metadata) -> Option<Why> {
         self.inner.refuses(path, stat)
+    }
+
+    fn excludes(&self, path: &Path, is_directory: bool) -> bool {
+        self.inner.excludes(path, is_directory)
     }
 }

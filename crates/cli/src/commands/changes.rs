@@ -1,0 +1,55 @@
+//! The lines in which `get` says what it did to the files that were there.
+
+use std::path::Path;
+
+use peerglass_core::plain::one_line;
+use peerglass_files::{Change, ChangeKind, Fetched};
+
+/// The maximum number of lines for each kind of change that concerns nothing of the user's.
+const MAX_LINES: usize = 10;
+
+/// The kinds with their labels. Those that need attention come last, where they stay in view.
+const KINDS: [(ChangeKind, &str); 7] = [
+    (ChangeKind::Added, "added"),
+    (ChangeKind::Replaced, "replaced"),
+    (ChangeKind::Moved, "moved"),
+    (ChangeKind::Removed, "removed"),
+    (ChangeKind::Deleted, "not restored"),
+    (ChangeKind::Kept, "kept"),
+    (ChangeKind::Conflict, "conflict"),
+];
+
+/// Returns the lines, each after a line break. What an overwrite has replaced may have been the
+/// user's work, so all of that is named.
+pub(super) fn lines(fetched: &Fetched, is_update: bool) -> String {
+    let mut text = String::new();
+    for (kind, label) in KINDS {
+        let all = Vec::from_iter(fetched.changes.iter().filter(|it| it.kind == kind));
+        let shown = match is_update && kind != ChangeKind::Conflict {
+            true => all.len().min(MAX_LINES),
+            false => all.len(),
+        };
+        for change in &all[..shown] {
+            text += &format!("\n  {label}: {}", one_line(line(change, &fetched.path)));
+        }
+        if let more @ 1.. = all.len() - shown {
+            text += &format!("\n  {label}: {more} more (--json names all)");
+        }
+    }
+    text
+}
+
+fn line(change: &Change, target: &str) -> String {
+    let short = |path: &str| match Path::new(path).strip_prefix(target) {
+        Ok(below) if below.parent().is_some() => below.display().to_string(),
+        _ => path.to_owned(),
+    };
+    let (path, other) = (short(&change.path), change.other.as_deref().map(short));
+    match (change.kind, other) {
+        (ChangeKind::Conflict, Some(yours)) => format!("{path}; yours is now {yours}"),
+        (ChangeKind::Moved, Some(from)) => format!("{from} to {path}"),
+        (ChangeKind::Kept, _) => format!("{path}, which you changed"),
+        (ChangeKind::Deleted, _) => format!("{path}, which you deleted"),
+        _ => path,
+    }
+}

@@ -1,0 +1,71 @@
+//! What a fetch did to the entries that were in its target.
+
+use std::path::Path;
+
+use peerglass_store::update;
+use serde::Serialize;
+
+/// An entry that an update or an overwrite has changed, or has left to the receiver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Change {
+    /// The path of the entry.
+    pub path: String,
+    /// What happened to it.
+    pub kind: ChangeKind,
+    /// The old path of a moved file, or in a conflict the new path of the receiver's version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other: Option<String>,
+}
+
+/// What happened to an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum ChangeKind {
+    /// The sender's file was put where there was none.
+    Added,
+    /// The sender's file took the place of another.
+    Replaced,
+    /// The sender removed it, so it was removed.
+    Removed,
+    /// The sender moved it, so it was moved.
+    Moved,
+    /// Both sides changed it. The receiver's version was renamed.
+    Conflict,
+    /// The receiver changed it, and it stays as it is.
+    Kept,
+    /// The receiver deleted it, and it stays deleted.
+    Deleted,
+}
+
+impl Change {
+    pub(super) fn replaced(path: &Path) -> Self {
+        Self {
+            path: path.display().to_string(),
+            kind: ChangeKind::Replaced,
+            other: None,
+        }
+    }
+
+    /// Converts the change at `below` in the update of `out`.
+    pub(super) fn of_update(out: &Path, below: &Path, change: &update::Change) -> Self {
+        let path = update::under(out, below);
+        let (kind, other) = match change {
+            update::Change::Added => (ChangeKind::Added, None),
+            update::Change::Replaced => (ChangeKind::Replaced, None),
+            update::Change::Removed => (ChangeKind::Removed, None),
+            update::Change::Moved(from) => (ChangeKind::Moved, Some(out.join(from))),
+            update::Change::Conflict(name) => {
+                (ChangeKind::Conflict, Some(path.with_file_name(name)))
+            }
+            update::Change::Kept => (ChangeKind::Kept, None),
+            update::Change::Deleted => (ChangeKind::Deleted, None),
+        };
+        Self {
+            path: path.display().to_string(),
+            kind,
+            other: other.map(|other| other.display().to_string()),
+        }
+    }
+}

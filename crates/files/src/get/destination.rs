@@ -1,0 +1,371 @@
+//! The steps before and after a download that depend on what its target already holds.
+//!
+//! | | before | after |
+//! |---|---|---|
+//! | any fetch | offers the blocks of the target to the download | records what was delivered |
+//! | with patterns | selects the entries | |
+//! | an update | plans it, and points the download at the staging directory | applies it |
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use peerglass_node::{Arrival, Available, Get, GetError, Node, Shortfall};
+use peerglass_store::download::{LeftOut, Reason, Scope};
+use peerglass_store::update::{Hashed, Record, Records, Spare, Update, UpdateError, under};
+use peerglass_store::{BlockSource, Cid};
+
+use super::change::Change;
+use super::present::hash;
+use super::tree::{fetch_tree, filter};
+use crate::error::{Code, Error, While};
+use crate::patterns::Patterns;
+use crate::report::{Reporter, Stage};
+use crate::tasks::blocking;
+use crate::text::name;
+
+/// How a fetch treats its target.
+#[derive(Clone)]
+pub(super) struct Policy {
+    pub(super) records: Records,
+    pub(super) reporter: Reporter,
+    pub(super) patterns: Option<Arc<Patterns>>,
+    pub(super) update: bool,
+    /// Whether the node goes on serving the result.
+    pub(super) serves: bool,
+}
+
+/// What is known of a target without asking a peer.
+pub(super) struct Destination {
+    out: PathBuf,
+    record: Record,
+    hashed: Option<Hashed>,
+}
+
+/// Why the preparation failed.
+pub(super) enum Failure {
+    /// As a download can. The caller explains it.
+    Get(GetError),
+    Other(Error),
+}
+
+/// A fetch that is ready to download.
+pub(super) struct Prepared {
+    /// The download, unless an update has nothing to write.
+    pub(super) download: Option<(Get, Scope)>,
+    /// The blocks that the preparation has fetched.
+    pub(super) arrivals: Vec<Arrival>,
+    rest: Rest,
+}
+
+/// What is to be done after the download.
+enum Rest {
+    Nothing,
+    Record(Box<Destination>, Cid),
+    Apply(Box<Update>, PathBuf),
+}
+
+/// What a fetch has done to its target.
+#[derive(Default)]
+pub(super) struct Written {
+    pub(super) path: PathBuf,
+    pub(super) bytes: u64,
+    pub(super) left_out: Vec<LeftOut>,
+    pub(super) shortfall: Option<Shortfall>,
+    pub(super) changes: Vec<Change>,
+}
+
+impl Policy {
+    /// Reads the record of `out`. Only an update trusts that, so any other fetch hashes `out`,
+    /// unless a folder above it was `hashed` already.
+    pub(super) async fn inspect(
+        &self,
+        root: Cid,
+        out: &Path,
+        hashed: Option<Hashed>,
+    ) -> Result<Destination, Error> {
+        let hashed = match hashed {
+            None if !self.update => hash(root, out, &self.reporter).await,
+            hashed => hashed,
+        };
+        let out = std::path::absolute(out).unwrap_or_else(|_| out.to_owned());
+        let records = self.records.clone();
+        blocking(move || {
+            Ok(Destination {
+                record: records.load(&out),
+                out,
+                hashed,
+            })
+        })
+        .await
+    }
+
+    /// Prepares `get`. `known` describes its output, or the folder that the output is in.
+    pub(super) async fn prepare(
+        &self,
+        node: &Node,
+        mut get: Get,
+        known: Option<Destination>,
+    ) -> Result<Prepared, Failure> {
+        let is_output = |out: &Path| std::path::absolute(&get.out).is_ok_and(|it| it == out);
+        let target = match known {
+            Some(known) if is_output(&known.out) => known,
+            other => {
+                let hashed = other.and_then(|other| other.hashed);
+                self.inspect(get.root, &get.out, hashed).await?
+            }
+        };
+        let merges = self.update && target.out.symlink_metadata().is_ok();
+        let mut scope = Scope {
+            spare: Some(Arc::new(target.spare())),
+            may_add: self.patterns.is_some() || target.is_copy_of(get.root),
+            keeps_output: self.update,
+            only: None,
+        };
+        let mut arrivals = Vec::new();
+        if merges || self.patterns.is_some() {
+            let walk = target.record.walk(get.root, filter(self.patterns.as_ref()));
+            let walk = if merges { walk } else { walk.names_only() };
+            let (tree, fetched) = fetch_tree(node, walk, &get.sources).await?;
+            self.patterns.iter().try_for_each(|it| it.check(&tree))?;
+            arrivals = fetched;
+            if merges {
+                let update = self.plan(node, &target.out, tree, target.record).await?;
+                get.overwrite = true;
+                return Ok(Prepared {
+                    download: update.download().map(|(out, it)| (Get { out, ..get }, it)),
+                    rest: Rest::Apply(Box::new(update), target.out),
+                    arrivals,
+                });
+            }
+            scope.only = Some(Arc::new(tree.selection()));
+        }
+        // An update takes over the unfinished download of an earlier version.
+        get.overwrite |= self.update;
+        Ok(Prepared {
+            rest: Rest::Record(Box::new(target), get.root),
+            download: Some((get, scope)),
+            arrivals,
+        })
+    }
+
+    async fn plan(
+        &self,
+        node: &Node,
+        out: &Path,
+        tree: peerglass_store::update::Tree,
+        record: Record,
+    ) -> Result<Update, Error> {
+        let is_empty = out.read_dir().is_ok_and(|mut it| it.next().is_none());
+        if record.is_empty() && !is_empty {
+            self.reporter.info(format_args!(
+                "there is no record of an earlier download to {}: nothing in it is removed, and \
+                 each file that differs is kept beside the new one",
+                name(out)
+            ));
+        }
+        let (store, out, reporter) = (node.store().clone(), out.to_owned(), self.reporter.clone());
+        blocking(move || {
+            let mut meter = None;
+            let progress = &mut |done, total| {
+                meter.get_or_insert_with(|| reporter.meter(Stage::Comparing, total))(done, total);
+                reporter.flow()
+            };
+            Update::plan(&store, &out, tree, record, progress).map_err(|why| failed(&out, why))
+        })
+        .await
+    }
+
+    /// Completes a fetch whose download, if it had one, is `available`.
+    pub(super) async fn finish(
+        &self,
+        node: &Node,
+        prepared: Prepared,
+        available: Option<&Available>,
+    ) -> Result<Written, Error> {
+        let mut written = available.map(Written::of).unwrap_or_default();
+        let overwritten = available.map(|it| it.overwritten.clone());
+        let (policy, store) = (self.clone(), node.store().clone());
+        match prepared.rest {
+            Rest::Nothing => Ok(written),
+            Rest::Record(target, root) => {
+                blocking(move || {
+                    let overwritten = overwritten.unwrap_or_default();
+                    written.changes = policy.record(*target, root, &store, &written, overwritten);
+                    Ok(written)
+                })
+                .await
+            }
+            Rest::Apply(mut update, out) => {
+                let root = update.root();
+                let apply = move || {
+                    let applied = policy.apply(&mut update, &out, written);
+                    applied.map_err(|why| failed(&out, why))
+                };
+                let written = blocking(apply).await?;
+                let offered = node.offer(root).await;
+                offered.while_doing(|| "serve the new version".to_owned())?;
+                Ok(written)
+            }
+        }
+    }
+
+    /// Records a target that already is the content, unless that is known.
+    pub(super) async fn note_present(&self, target: Destination, root: Cid) -> Result<(), Error> {
+        let policy = self.clone();
+        blocking(move || {
+            let spare = target.spare();
+            policy.record(target, root, &spare, &Written::default(), Vec::new());
+            Ok(())
+        })
+        .await
+    }
+
+    /// Records what was `written`, and returns the `overwritten` files that had other content.
+    fn record(
+        &self,
+        target: Destination,
+        root: Cid,
+        source: &dyn BlockSource,
+        written: &Written,
+        mut overwritten: Vec<PathBuf>,
+    ) -> Vec<Change> {
+        let (out, doing) = (&target.out, || "record the download".to_owned());
+        let mut walk = target.record.walk(root, filter(self.patterns.as_ref()));
+        // What is missing was not delivered.
+        let walked = walk.run(source).while_doing(doing);
+        let tree = walk.finish();
+        overwritten.retain(|path| {
+            let entry = path.strip_prefix(out).ok().and_then(|it| tree.get(it));
+            !(target.hashed.as_ref().zip(entry)).is_some_and(|(old, new)| old.had(path, new))
+        });
+        let note = |_| {
+            target
+                .record
+                .note(&tree, &written.skipped())
+                .while_doing(doing)
+        };
+        if let Err(why) = walked.and_then(note) {
+            self.reporter.warn(format_args!(
+                "--update will take every file for one of yours, because it {why}"
+            ));
+        }
+        overwritten.sort();
+        overwritten.iter().map(|it| Change::replaced(it)).collect()
+    }
+
+    /// Moves what was `staged` into `out`.
+    fn apply(
+        &self,
+        update: &mut Update,
+        out: &Path,
+        mut staged: Written,
+    ) -> Result<Written, UpdateError> {
+        let skipped = staged.skipped();
+        let outcome = update.apply(&skipped, &mut || self.reporter.flow())?;
+        if staged.shortfall.is_none() {
+            update.discard_download()?;
+        }
+        let missing = staged.shortfall.iter_mut().flat_map(|it| &mut it.missing);
+        for path in missing.chain(staged.left_out.iter_mut().map(|it| &mut it.path)) {
+            *path = under(out, path.strip_prefix(&staged.path).unwrap_or(path));
+        }
+        staged.left_out.extend(outcome.left_out);
+        let is_whole = staged.left_out.is_empty() && staged.shortfall.is_none();
+        if self.serves && is_whole && self.patterns.is_none() {
+            update.index(
+                SystemTime::UNIX_EPOCH
+                    .elapsed()
+                    .unwrap_or_default()
+                    .as_secs(),
+            )?;
+        } else {
+            // Other receivers of this version may still be fetching what is new.
+            update.index_files(&|path| outcome.changes.contains_key(path))?;
+        }
+        let changes = outcome.changes.iter();
+        Ok(Written {
+            path: out.to_owned(),
+            bytes: outcome.bytes,
+            changes: changes
+                .map(|(at, it)| Change::of_update(out, at, it))
+                .collect(),
+            ..staged
+        })
+    }
+}
+
+impl Destination {
+    /// Returns the size of the target if it is exactly the content `root`.
+    pub(super) fn size_if(&self, root: Cid) -> Option<u64> {
+        let hashed = self.hashed.as_ref().filter(|hashed| hashed.root == root);
+        hashed.map(|hashed| hashed.bytes)
+    }
+
+    /// Returns whether the target is `root`, or was when it was last written.
+    pub(super) fn is_copy_of(&self, root: Cid) -> bool {
+        self.size_if(root).is_some() || self.record.is_of(&root)
+    }
+
+    fn spare(&self) -> Spare {
+        Spare::new(&self.record, self.hashed.as_ref())
+    }
+}
+
+impl Prepared {
+    /// Prepares a download whose output is only a buffer.
+    pub(super) fn unrecorded(get: Get) -> Self {
+        Self {
+            download: Some((get, Scope::default())),
+            arrivals: Vec::new(),
+            rest: Rest::Nothing,
+        }
+    }
+
+    /// Returns whether it changes an earlier download.
+    pub(super) fn is_update(&self) -> bool {
+        matches!(self.rest, Rest::Apply(..))
+    }
+}
+
+impl Written {
+    fn of(available: &Available) -> Self {
+        let finished = &available.fetched.finished;
+        Self {
+            path: finished.path.clone(),
+            bytes: finished.progress.total,
+            left_out: finished.left_out.clone(),
+            shortfall: available.shortfall.clone(),
+            changes: Vec::new(),
+        }
+    }
+
+    /// Returns the entries that are not there, by their paths below the output.
+    fn skipped(&self) -> Vec<PathBuf> {
+        let unwritten = self.left_out.iter().filter(|it| it.why != Reason::Program);
+        let missing = self.shortfall.iter().flat_map(|it| &it.missing);
+        let all = missing.chain(unwritten.map(|it| &it.path));
+        all.filter_map(|path| Some(path.strip_prefix(&self.path).ok()?.to_owned()))
+            .collect()
+    }
+}
+
+impl From<GetError> for Failure {
+    fn from(error: GetError) -> Self {
+        Self::Get(error)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Other(error)
+    }
+}
+
+fn failed(out: &Path, why: UpdateError) -> Error {
+    let code = match why {
+        UpdateError::Cancelled => Code::Interrupted,
+        _ => Code::Failed,
+    };
+    Error::new(code, format!("update {}", name(out)), why)
+}

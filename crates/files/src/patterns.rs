@@ -1,0 +1,131 @@
+//! Paths and patterns that choose the entries of a share, with the syntax of `.gitignore`.
+//!
+//! Names and patterns are compared in Unicode normal form C, because macOS and other systems spell
+//! `é` differently.
+
+use std::borrow::Cow;
+use std::path::{Component, Path, PathBuf};
+
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use peerglass_store::update::{Filter, Tree};
+use unicode_normalization::UnicodeNormalization;
+
+use crate::error::{Code, Error, While};
+
+/// Returns whether `text` can be more than a path.
+pub(crate) fn has_wildcard(text: &str) -> bool {
+    text.contains(['*', '?', '['])
+}
+
+/// Returns a test for whether an entry below `root` is left out of a share.
+pub(crate) fn excluder(
+    root: &Path,
+    patterns: &[String],
+) -> Result<impl Fn(&Path, bool) -> bool + Send + Sync + use<>, Error> {
+    let rules = rules(patterns)?;
+    // Measuring walks the path as it was given, and importing the absolute one.
+    let roots = [std::path::absolute(root).unwrap_or_default(), root.into()];
+    Ok(move |path: &Path, is_directory| {
+        let below = || roots.iter().find_map(|root| path.strip_prefix(root).ok());
+        !rules.is_empty()
+            && below().is_some_and(|it| rules.matched(composed(it), is_directory).is_ignore())
+    })
+}
+
+/// The paths and patterns that a receiver asks for.
+pub(crate) struct Patterns(Vec<Pattern>);
+
+struct Pattern {
+    text: String,
+    /// The entry that it names if it is taken literally.
+    path: PathBuf,
+    wildcards: Option<Gitignore>,
+}
+
+impl Patterns {
+    /// Returns `None` if there are no `texts`, which chooses everything.
+    pub(crate) fn new(texts: &[String]) -> Result<Option<Self>, Error> {
+        let all: Vec<Pattern> = texts.iter().map(Pattern::new).collect::<Result<_, _>>()?;
+        Ok((!all.is_empty()).then_some(Self(all)))
+    }
+
+    /// Fails if one of them chooses nothing in `tree`.
+    pub(crate) fn check(&self, tree: &Tree) -> Result<(), Error> {
+        let is_used = |pattern: &&Pattern| {
+            let mut entries = tree.entries();
+            entries.any(|(path, entry)| pattern.matches(&composed(path), entry.is_directory()))
+        };
+        match self.0.iter().find(|pattern| !is_used(pattern)) {
+            Some(unused) => {
+                let why = "nothing in the share matches it: `get --list` shows the files";
+                Err(Error::new(
+                    Code::NotFound,
+                    format!("find {:?}", unused.text),
+                    why,
+                ))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+impl Filter for Patterns {
+    fn matches(&self, path: &Path, is_directory: bool) -> bool {
+        let path = composed(path);
+        self.0.iter().any(|it| it.matches(&path, is_directory))
+    }
+
+    fn may_match(&self, path: &Path) -> bool {
+        let path = composed(path);
+        let is_on_the_way = |it: &Pattern| it.path.starts_with(&path) || path.starts_with(&it.path);
+        (self.0.iter()).any(|it| it.wildcards.is_some() || is_on_the_way(it))
+    }
+}
+
+impl Pattern {
+    fn new(text: &String) -> Result<Self, Error> {
+        let mut path: PathBuf = text.nfc().collect::<String>().into();
+        let is_name =
+            |part: &Component<'_>| !matches!(part, Component::CurDir | Component::RootDir);
+        path = path.components().filter(is_name).collect();
+        let rule = match text.strip_prefix("./") {
+            Some(below) => format!("/{below}"),
+            // Each pattern adds entries, so none can be a negation.
+            None if text.starts_with('!') => format!("\\{text}"),
+            None => text.clone(),
+        };
+        Ok(Self {
+            wildcards: has_wildcard(text).then(|| rules(&[rule])).transpose()?,
+            text: text.clone(),
+            path,
+        })
+    }
+
+    fn matches(&self, path: &Path, is_directory: bool) -> bool {
+        let matches = |rules: &Gitignore| {
+            let matched = rules.matched_path_or_any_parents(path, is_directory);
+            path.parent().is_some() && matched.is_ignore()
+        };
+        path.starts_with(&self.path) || self.wildcards.as_ref().is_some_and(matches)
+    }
+}
+
+fn rules(patterns: &[String]) -> Result<Gitignore, Error> {
+    let mut rules = GitignoreBuilder::new(".");
+    for pattern in patterns {
+        // Only a file has comments.
+        let escape = if pattern.starts_with('#') { "\\" } else { "" };
+        let line: String = escape.chars().chain(pattern.nfc()).collect();
+        let added = rules.add_line(None, &line);
+        added.blaming_input(|| format!("read the pattern {pattern:?}"))?;
+    }
+    let rules = rules.build();
+    rules.blaming_input(|| "read the patterns".to_owned())
+}
+
+fn composed(path: &Path) -> Cow<'_, Path> {
+    match path.to_str() {
+        Some(text) if !text.is_ascii() => PathBuf::from(text.nfc().collect::<String>()).into(),
+        _ => path.into(),
+    }
+}

@@ -1,0 +1,316 @@
+//! Carries an update out in its destination, by removals and renames only.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use super::plan::{Update, UpdateError, is_reachable};
+use super::record::is_within;
+use super::scan::{Seen, is_at};
+use super::tree::{Entry, Kind};
+use crate::download::{LeftOut, Reason, part_path, under, with_ending};
+use crate::error::Doing;
+use crate::platform::{rename, rename_new, sync_directory, sync_disk};
+use crate::{Download, StorageError, private};
+
+/// What a receiver's entry gets added to its name when it has to make way.
+const YOURS: &str = "your version";
+/// A longer end of a name is no extension.
+const MAX_EXTENSION: usize = 16;
+/// More directories than this are flushed together with the rest of their disk.
+const FEW: usize = 16;
+
+/// What an update did with an entry, or why it did nothing. Paths are below the destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// It is new.
+    Added,
+    /// The sender changed it.
+    Replaced,
+    /// The sender removed it.
+    Removed,
+    /// The sender moved it from this path.
+    Moved(PathBuf),
+    /// Both changed it. The receiver's now has this name, in the same directory.
+    Conflict(PathBuf),
+    /// The receiver changed it, and it stays.
+    Kept,
+    /// The receiver deleted it, and it stays deleted.
+    Deleted,
+}
+
+/// The result of an update.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The size of the new version in bytes, without the entries that are left out.
+    pub bytes: u64,
+    /// The changes, by path below the destination.
+    pub changes: BTreeMap<PathBuf, Change>,
+    /// The entries that could not be brought to the new version.
+    pub left_out: Vec<LeftOut>,
+}
+
+impl Update {
+    /// Changes the destination, except at and below the paths that the download has `skipped`.
+    /// `watch` is called before each step, and can stop the update as a kill would.
+    pub fn apply(
+        &mut self,
+        skipped: &[PathBuf],
+        watch: &mut dyn FnMut() -> ControlFlow<()>,
+    ) -> Result<Outcome, UpdateError> {
+        let is_skipped = is_within(skipped);
+        let mut wanted = std::mem::take(&mut self.wanted);
+        wanted.retain(|path, _| !is_skipped(path));
+        let gone = std::mem::take(&mut self.gone);
+        let new = |path: &PathBuf| (path.clone(), self.tree.entries.get(path).cloned());
+        let intents = gone.iter().map(|path| (path.clone(), None));
+        self.record.intents = intents.chain(wanted.keys().map(new)).collect();
+        if !self.record.intents.is_empty() {
+            self.record.save()?;
+        }
+        let moved: BTreeSet<&PathBuf> = wanted.values().flatten().collect();
+        let is_directory = |path: &&PathBuf| self.record.entries[*path].is_directory();
+        let (directories, files): (Vec<_>, Vec<_>) = gone.iter().partition(is_directory);
+        for path in files.into_iter().filter(|path| !moved.contains(path)) {
+            watch().continue_value().ok_or(UpdateError::Cancelled)?;
+            let removed = self.remove(path);
+            self.tolerate(path, "remove", removed)?;
+        }
+        // Now for those that are in the way, and later for those that files are moved out of.
+        self.remove_if_empty(&directories);
+        for path in &directories {
+            self.record.entries.remove(*path);
+        }
+        for (path, source) in &wanted {
+            watch().continue_value().ok_or(UpdateError::Cancelled)?;
+            if !path.ancestors().any(|up| self.left_out.contains_key(up)) {
+                let placed = self.place(path, source.as_deref());
+                self.tolerate(path, "replace", placed)?;
+            }
+        }
+        let is_unused = |path: &&PathBuf| !self.tree.entries.contains_key(*path);
+        self.remove_if_empty(&Vec::from_iter(directories.into_iter().filter(is_unused)));
+        self.flush()?;
+        watch().continue_value().ok_or(UpdateError::Cancelled)?;
+        self.record.intents.clear();
+        self.record.save_as(&self.tree)?;
+        let left_out = self.left_out.iter().map(|(below, why)| LeftOut {
+            path: under(&self.out, below),
+            why: why.clone(),
+        });
+        let is_left_out = |path: &Path| path.ancestors().any(|up| self.left_out.contains_key(up));
+        let there = self
+            .tree
+            .entries()
+            .filter(|(at, _)| !is_skipped(at) && !is_left_out(at));
+        Ok(Outcome {
+            bytes: there.map(|(_, it)| it.bytes()).fold(0, u64::saturating_add),
+            left_out: left_out.collect(),
+            changes: std::mem::take(&mut self.changes),
+        })
+    }
+
+    /// Removes what is left of the download. Not calling it lets the next update resume that.
+    pub fn discard_download(&self) -> Result<(), StorageError> {
+        let (store, root, out) = (&self.store, self.tree.root, &self.out);
+        self.staging.clear(store, &root)?;
+        if self.tree.filter.is_none() {
+            // An unfinished first download is superseded. If it cannot be given up, it stays listed.
+            if part_path(out).exists() && store.has_other_download(&root, out)? {
+                let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);
+            }
+            let _ = store.give_up(|begun| begun.path == *out);
+        }
+        Ok(())
+    }
+
+    /// Removes a file or link that the sender has removed, unless the receiver has changed it.
+    fn remove(&mut self, below: &Path) -> io::Result<()> {
+        let path = under(&self.out, below);
+        if is_reachable(&self.out, below) && exists(&path)? {
+            if self.is_senders(below)? {
+                fs::remove_file(&path)?;
+                self.record.seen.remove(below);
+                self.changes.insert(below.to_owned(), Change::Removed);
+            } else if !self.is_in_the_way(below) {
+                self.changes.insert(below.to_owned(), Change::Kept);
+            }
+        }
+        self.record.entries.remove(below);
+        Ok(())
+    }
+
+    fn remove_if_empty(&self, directories: &[&PathBuf]) {
+        for below in directories.iter().rev() {
+            let path = under(&self.out, below);
+            if is_reachable(&self.out, below) && !path.is_symlink() {
+                // One with files of the receiver's stays.
+                let _ = fs::remove_dir(path);
+            }
+        }
+    }
+
+    /// Puts an entry in place, from the download or from the old path `source`.
+    fn place(&mut self, below: &Path, source: Option<&Path>) -> io::Result<()> {
+        let entry = self.tree.entries[below].clone();
+        let mut above: Vec<&Path> = below.ancestors().skip(1).collect();
+        while let Some(directory) = above.pop() {
+            self.make_directory(directory)?;
+        }
+        match source {
+            _ if entry.is_directory() => self.make_directory(below)?,
+            Some(source) => self.move_file(source, below, &entry)?,
+            None => {
+                self.rename_to(&under(&self.staging.output(), below), below, Change::Added)?;
+                self.see(below, &entry);
+            }
+        }
+        self.record.entries.insert(below.to_owned(), entry);
+        Ok(())
+    }
+
+    /// Renames a file. An edit that was made since the scan goes with it.
+    fn move_file(&mut self, source: &Path, below: &Path, entry: &Entry) -> io::Result<()> {
+        let from = under(&self.out, source);
+        if !is_reachable(&self.out, source) || !exists(&from)? {
+            return Err(ErrorKind::NotFound.into());
+        }
+        let seen = self.record.seen.remove(source);
+        let is_unchanged = seen.is_some_and(|seen| seen.is_current(&from));
+        self.rename_to(&from, below, Change::Moved(source.to_owned()))?;
+        self.record.entries.remove(source);
+        if is_unchanged {
+            self.see(below, entry);
+        }
+        Ok(())
+    }
+
+    /// Renames `from` to `below`. `change` is reported if the place is free.
+    fn rename_to(&mut self, from: &Path, below: &Path, change: Change) -> io::Result<()> {
+        let to = under(&self.out, below);
+        let change = if !exists(&to)? {
+            rename_new(from, &to)?;
+            change
+        } else if self.is_senders(below)? {
+            rename(from, &to)?;
+            Change::Replaced
+        } else {
+            from.symlink_metadata()?;
+            self.set_aside(below)?;
+            return rename_new(from, &to);
+        };
+        self.changes.insert(below.to_owned(), change);
+        Ok(())
+    }
+
+    fn make_directory(&mut self, below: &Path) -> io::Result<()> {
+        let path = under(&self.out, below);
+        if path.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+            return Ok(());
+        }
+        if exists(&path)? {
+            match self.is_senders(below)? {
+                true => fs::remove_file(&path)?,
+                false => self.set_aside(below)?,
+            }
+        }
+        fs::create_dir(&path)?;
+        if self.changes.get(below) == Some(&Change::Deleted) {
+            self.changes.remove(below);
+        }
+        match self.tree.entries[below].kind {
+            Kind::Directory { is_private: true } => private::narrow(&path),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether the bytes at `below` are the sender's, old or new, so that they may go.
+    fn is_senders(&self, below: &Path) -> io::Result<bool> {
+        let path = under(&self.out, below);
+        let versions = [self.record.entries.get(below), self.tree.entries.get(below)];
+        for entry in versions.into_iter().flatten() {
+            match is_at(&path, entry) {
+                Ok(false) => {}
+                Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+                is_at => return is_at,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Gives the receiver's entry a name that is free on disk and in the new version.
+    fn set_aside(&mut self, below: &Path) -> io::Result<()> {
+        let path = under(&self.out, below);
+        let extension = path.extension().and_then(|it| it.to_str());
+        let (stem, extension) = match extension.filter(|it| it.len() <= MAX_EXTENSION) {
+            Some(extension) if !path.is_dir() => (path.with_extension(""), format!(".{extension}")),
+            _ => (path.clone(), String::new()),
+        };
+        for number in 1.. {
+            let aside = match number {
+                1 => with_ending(&stem, &format!(" ({YOURS}){extension}")),
+                _ => with_ending(&stem, &format!(" ({YOURS} {number}){extension}")),
+            };
+            let name = PathBuf::from(aside.file_name().unwrap_or_default());
+            if !self.tree.entries.contains_key(&below.with_file_name(&name)) && !exists(&aside)? {
+                rename_new(&path, &aside)?;
+                self.record.seen.remove(below);
+                self.changes
+                    .insert(below.to_owned(), Change::Conflict(name));
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn see(&mut self, below: &Path, entry: &Entry) {
+        let seen = Seen::delivered(&under(&self.out, below), entry);
+        let seen = seen.map(|seen| (below.to_owned(), seen));
+        self.record.seen.extend(seen);
+    }
+
+    /// Goes on without one entry, unless the error concerns all, as a full disk does.
+    fn tolerate(
+        &mut self,
+        below: &Path,
+        doing: &'static str,
+        result: io::Result<()>,
+    ) -> Result<(), StorageError> {
+        let Err(error) = result else {
+            return Ok(());
+        };
+        let why = match error.kind() {
+            ErrorKind::NotFound => Reason::Refused("it was moved during the update".to_owned()),
+            _ => match Reason::of(&error) {
+                Some(why) => why,
+                None => return Err(StorageError::new(doing, &under(&self.out, below), error)),
+            },
+        };
+        self.left_out.insert(below.to_owned(), why);
+        Ok(())
+    }
+
+    /// Makes the renames durable. A record that is ahead of the disk would take old files for
+    /// edits of the receiver's.
+    fn flush(&self) -> Result<(), StorageError> {
+        let paths = self.record.intents.keys().map(|it| under(&self.out, it));
+        let mut parents: BTreeSet<_> = paths.map(|it| private::parent(&it).to_owned()).collect();
+        parents.retain(|parent| parent.is_dir());
+        let flush_all = || sync_disk(&File::open(&self.out)?);
+        if cfg!(unix) && parents.len() > FEW && flush_all().doing("flush", &self.out)? {
+            return Ok(());
+        }
+        let flush = |parent: &PathBuf| sync_directory(parent).doing("flush", parent);
+        parents.iter().try_for_each(flush)
+    }
+}
+
+/// Returns whether anything is at `path`, without following a link there.
+fn exists(path: &Path) -> io::Result<bool> {
+    match path.symlink_metadata() {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        found => found.map(|_| true),
+    }
+}

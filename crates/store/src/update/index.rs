@@ -1,0 +1,82 @@
+//! Tells the store where the blocks of an updated destination are, so that it can be served.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::plan::Update;
+use super::spare::are_same;
+use super::tree::Kind;
+use crate::disk::index::Op;
+use crate::disk::record::FileRecord;
+use crate::disk::{Root, RootKind};
+use crate::download::under;
+use crate::{Block, Stamp, StorageError};
+
+impl Update {
+    /// Indexes the files of the new version that are `chosen` and unchanged, without reading them.
+    pub fn index_files(&self, chosen: &dyn Fn(&Path) -> bool) -> Result<(), StorageError> {
+        let index = &self.store.inner.index;
+        let known = index.files()?.into_iter();
+        let known: BTreeMap<_, _> = known.map(|(id, it)| (it.path, (id, it.stamp))).collect();
+        let mut ops = Vec::new();
+        for (below, entry) in self.tree.entries().filter(|(below, _)| chosen(below)) {
+            let path = under(&self.out, below);
+            let Ok(found) = path.symlink_metadata() else {
+                continue;
+            };
+            let (record, pieces) = match (&entry.kind, self.record.seen.get(below)) {
+                (Kind::Directory { .. }, _) if found.is_dir() => {
+                    (FileRecord::of_directory(path), &[][..])
+                }
+                (Kind::File { pieces, .. }, Some(seen))
+                    if are_same(&seen.pieces, pieces) && seen.is_current(&path) =>
+                {
+                    (FileRecord::of_file(path, Stamp::of(&found)), &*seen.pieces)
+                }
+                _ => continue,
+            };
+            let same = known.get(&record.path).filter(|it| it.1 == record.stamp);
+            let (file, mut offset) = (same.map_or_else(|| index.new_file(), |it| it.0), 0);
+            ops.push(Op::File(file, record));
+            for piece in pieces {
+                ops.push(Op::Place {
+                    cid: piece.cid,
+                    file,
+                    offset,
+                    size: piece.size as u32,
+                });
+                offset += piece.size;
+            }
+        }
+        self.store.commit(ops)
+    }
+
+    /// Indexes all of the new version, as a download that replaces the earlier ones at its path.
+    /// `when` is in seconds from the Unix epoch.
+    pub fn index(&self, when: u64) -> Result<(), StorageError> {
+        let (store, cid) = (&self.store, self.tree.root);
+        let _not_collecting = store.not_collecting();
+        self.index_files(&|_| true)?;
+        let mut nodes = Vec::new();
+        for (cid, data) in &self.tree.nodes {
+            if !store.contains(cid)? {
+                nodes.push(Block::trusted(*cid, data.clone()));
+            }
+        }
+        let mut ops = store.write_flat(&nodes)?;
+        let mut earlier = store.roots()?;
+        earlier.retain(|root| root.path == self.out);
+        // The user may have shared the same content here, which must not end.
+        let is_shared = |root: &Root| root.cid == cid && root.kind == RootKind::Shared;
+        let is_shared = earlier.iter().any(is_shared);
+        earlier.retain(|root| root.kind == RootKind::Downloaded);
+        ops.extend(earlier.into_iter().map(Op::RemoveRoot));
+        if !is_shared {
+            ops.push(Op::Root(Root {
+                size: self.tree.bytes(),
+                ..store.root(cid, self.out.clone(), RootKind::Downloaded, when)
+            }));
+        }
+        store.commit(ops)
+    }
+}

@@ -1,0 +1,42 @@
+//! Updates: a three-way merge of a new version into an earlier download.
+//!
+//! Each download leaves a [`Record`] of what it delivered. That is the base against which the new
+//! [`Tree`] and the destination are compared, path by path:
+//!
+//! | sender | receiver | result |
+//! |---|---|---|
+//! | changed, added or removed | unchanged | follows the sender |
+//! | unchanged | changed, added or deleted | stays as the receiver has it |
+//! | changed or added | changed or added | the receiver's is renamed, and the sender's is put in place |
+//! | changed | deleted | the sender's is put in place |
+//! | removed | changed | the receiver's stays |
+//!
+//! ```text
+//!   scan ──► plan ──► download into staging ──► record the intent ──► rename ──► record the result
+//! ```
+//!
+//! * The destination changes only by renames and removals, after the download. A kill or a full
+//!   disk leaves every file whole, and the next update tells from the intent how far this one came.
+//! * Sizes and times only save reading. A file is replaced or removed only after its bytes were
+//!   hashed and found to be the sender's.
+//! * No symbolic link is followed, whichever side made it.
+//! * Without a record the base is empty, so every file of the destination counts as the receiver's.
+//!
+//! **Unstable**: only `peerglass-files` uses this module.
+
+mod apply;
+mod index;
+mod plan;
+mod record;
+mod scan;
+mod spare;
+mod staging;
+mod tree;
+
+pub use apply::{Change, Outcome};
+pub use plan::{Update, UpdateError};
+pub use record::{Record, Records};
+pub use spare::{Hashed, Spare};
+pub use tree::{Entry, Filter, Kind, Piece, Tree, Walk};
+
+pub use crate::download::under;

@@ -1,0 +1,323 @@
+//! Decides what an update downloads, moves and removes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use thiserror::Error;
+
+use super::apply::Change;
+use super::record::Record;
+use super::scan::{Found, Progress, Scan};
+use super::spare::{Hashed, Spare};
+use super::staging::Staging;
+use super::tree::{Entry, Tree};
+use crate::download::{
+    Listed, Reason, Scope, Selection, canonical, is_one_entry, part_path, under,
+};
+use crate::error::Doing;
+use crate::platform::names::is_storable;
+use crate::{Cid, DiskStore, DownloadError, StorageError};
+
+/// Why an update cannot begin or go on.
+#[derive(Debug, Error)]
+pub enum UpdateError {
+    /// The destination is a symbolic link, which a sender may have made.
+    #[error("{path} is a symbolic link: give the path that it leads to", path = .0.display())]
+    Link(PathBuf),
+    /// The destination is a file and the content a directory, or the reverse.
+    #[error(
+        "{path} is not an earlier version of this content, because only one of them is a folder: \
+         give another output path",
+        path = .0.display()
+    )]
+    OtherKind(PathBuf),
+    /// The callback asked to stop.
+    #[error("the update was cancelled")]
+    Cancelled,
+    /// The staging directory cannot be used.
+    #[error(transparent)]
+    Download(#[from] DownloadError),
+    /// The system refused.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
+
+/// An update that is planned. Fetch its [download](Update::download), then [apply](Update::apply) it.
+pub struct Update {
+    pub(super) store: DiskStore,
+    pub(super) out: PathBuf,
+    pub(super) tree: Tree,
+    pub(super) record: Record,
+    pub(super) staging: Staging,
+    /// The entries to put in place. A file that is moved has its old path.
+    pub(super) wanted: BTreeMap<PathBuf, Option<PathBuf>>,
+    /// The entries of the base that the new version lacks, or has as the other type.
+    pub(super) gone: BTreeSet<PathBuf>,
+    pub(super) changes: BTreeMap<PathBuf, Change>,
+    pub(super) left_out: BTreeMap<PathBuf, Reason>,
+    scope: Option<Scope>,
+}
+
+impl Update {
+    /// Compares `tree` with what is at `out`, and with its `record`.
+    pub fn plan(
+        store: &DiskStore,
+        out: &Path,
+        tree: Tree,
+        record: Record,
+        progress: Progress<'_>,
+    ) -> Result<Self, UpdateError> {
+        // Without a trailing slash, through which a link would be followed.
+        let absolute = std::path::absolute(out).doing("find", out)?;
+        let out: PathBuf = absolute.components().collect();
+        let found = out.symlink_metadata().doing("read", &out)?;
+        let top = tree.entries.get(Path::new(""));
+        if found.is_symlink() {
+            return Err(UpdateError::Link(out));
+        } else if top.is_none_or(|top| top.is_directory() != found.is_dir()) {
+            return Err(UpdateError::OtherKind(out));
+        } else if !found.is_dir() && !found.is_file() {
+            return Err(DownloadError::NotAFile(out).into());
+        }
+        let mut update = Self {
+            store: store.clone(),
+            staging: Staging::open(&out)?,
+            out,
+            tree,
+            record,
+            wanted: BTreeMap::new(),
+            gone: BTreeSet::new(),
+            changes: BTreeMap::new(),
+            left_out: BTreeMap::new(),
+            scope: None,
+        };
+        update.respell();
+        let (seen, hash) = (&update.record.seen, update.tree.hash());
+        let scan = Scan::new(&update.out, &update.staging.directory, seen, hash, progress);
+        let mut scan = scan.ok_or(UpdateError::Cancelled)?;
+        update.recover(&mut scan);
+        update.compare(&mut scan);
+        update.find_moves(&mut scan);
+        update.scope = update.prepare_download(&scan, progress)?;
+        let files = scan.files();
+        update.record.seen = files.map(|(at, it)| (at.clone(), it.clone())).collect();
+        Ok(update)
+    }
+
+    /// Returns the new version.
+    #[must_use]
+    pub fn root(&self) -> Cid {
+        self.tree.root
+    }
+
+    /// Returns the output and the scope of a download of the root, unless nothing has to be written.
+    /// The download must be allowed to overwrite.
+    #[must_use]
+    pub fn download(&self) -> Option<(PathBuf, Scope)> {
+        Some((self.staging.output(), self.scope.clone()?))
+    }
+
+    /// Follows renames that change only the case, on a disk that takes both names for one. The old
+    /// name could not be removed there without removing the new one.
+    fn respell(&mut self) {
+        let (old, new) = (&mut self.record.entries, &self.tree.entries);
+        let gone = old.keys().filter(|path| !new.contains_key(*path));
+        let gone: BTreeMap<String, PathBuf> = gone.map(|it| (folded(it), it.clone())).collect();
+        let mut respelled = BTreeSet::new();
+        for path in new.keys().filter(|_| !gone.is_empty()) {
+            let Some(was) = gone.get(&folded(path)).filter(|_| !old.contains_key(path)) else {
+                continue;
+            };
+            let to = self.out.join(path);
+            let from = to.with_file_name(was.file_name().unwrap_or_default());
+            let is_in_place = was.parent() == path.parent()
+                || was.parent().is_some_and(|up| respelled.contains(up));
+            if !is_in_place || !is_reachable(&self.out, path) {
+                continue;
+            }
+            if from != to {
+                if !is_one_entry(&from, &to) {
+                    continue;
+                }
+                // If this fails, the entry keeps its old spelling.
+                let _ = fs::rename(&from, &to);
+            }
+            respelled.insert(was.as_path());
+            let entry = old.remove(was);
+            old.extend(entry.map(|entry| (path.clone(), entry)));
+        }
+    }
+
+    /// Brings the base up to what an interrupted update has done.
+    fn recover(&mut self, scan: &mut Scan) {
+        let base = &mut self.record.entries;
+        for (path, intent) in std::mem::take(&mut self.record.intents) {
+            if !scan.found.contains_key(&path) {
+                base.remove(&path);
+            } else if !base.get(&path).is_some_and(|old| scan.holds(&path, old))
+                && let Some(new) = intent.filter(|new| scan.holds(&path, new))
+            {
+                base.insert(path, new);
+            }
+        }
+        // A folder with nothing of the download in it was made anew, rather than emptied.
+        let is_there = |path: &PathBuf| path.parent().is_some() && scan.found.contains_key(path);
+        if self.out.is_dir() && !base.keys().any(is_there) {
+            base.clear();
+        }
+    }
+
+    fn compare(&mut self, scan: &mut Scan) {
+        let (base, new) = (&self.record.entries, &self.tree.entries);
+        let is_gone = |(path, old): &(&PathBuf, &Entry)| match new.get(*path) {
+            Some(entry) => entry.is_directory() != old.is_directory(),
+            None => self.tree.covers(path, old),
+        };
+        let gone = base.iter().filter(is_gone);
+        self.gone = gone.map(|(path, _)| path.clone()).collect();
+        let mut names = Names::default();
+        for (path, entry) in new {
+            if path.ancestors().any(|up| self.left_out.contains_key(up)) {
+                continue;
+            }
+            let old = self.record.entries.get(path);
+            let is_same = old.is_some_and(|old| {
+                old.kind == entry.kind || old.is_directory() && entry.is_directory()
+            });
+            // A file whose mode or time has changed is written again.
+            let is_touched = !entry.is_directory() && old.is_some_and(|old| old.cid != entry.cid);
+            let is_wanted = match (scan.holds(path, entry), is_same) {
+                (true, _) => is_same && is_touched || self.gone.contains(path),
+                (false, false) => true,
+                (false, true) => {
+                    let is_named = |up: &Path| self.changes.contains_key(up);
+                    if !path.ancestors().any(is_named) {
+                        let is_there = scan.found.contains_key(path);
+                        let change = if is_there {
+                            Change::Kept
+                        } else {
+                            Change::Deleted
+                        };
+                        self.changes.insert(path.clone(), change);
+                    }
+                    false
+                }
+            };
+            if !is_wanted {
+                self.record.entries.insert(path.clone(), entry.clone());
+            } else if let Some(why) = self.objection(path, scan, &mut names) {
+                self.left_out.insert(path.clone(), why);
+            } else {
+                self.wanted.insert(path.clone(), None);
+            }
+        }
+    }
+
+    /// Returns why nothing can be put at `below`.
+    fn objection(&self, below: &Path, scan: &Scan, names: &mut Names) -> Option<Reason> {
+        let path = under(&self.out, below);
+        let is_staging = folded(&path) == folded(&self.staging.directory);
+        if is_staging || below.file_name().is_some_and(|name| !is_storable(name)) {
+            return Some(Reason::Name);
+        }
+        let is_alias = !scan.found.contains_key(below)
+            && matches!(scan.found.get(below.parent()?), Some(Found::Directory))
+            && path.symlink_metadata().is_ok()
+            && names.listed.is_another(&path);
+        (is_alias && names.has_twin(below, &self.tree)).then_some(Reason::SameName)
+    }
+
+    /// Finds the wanted files that are unchanged at a path that is gone. They are renamed unread.
+    fn find_moves(&mut self, scan: &mut Scan) {
+        let mut sources: BTreeMap<Cid, Vec<&PathBuf>> = BTreeMap::new();
+        for path in self.gone.iter().rev() {
+            if let Some(old) = self.record.entries.get(path).filter(|it| it.bytes() > 0)
+                && !self.is_in_the_way(path)
+                && scan.holds(path, old)
+            {
+                sources.entry(old.cid).or_default().push(path);
+            }
+        }
+        for (path, source) in &mut self.wanted {
+            let same = sources.get_mut(&self.tree.entries[path].cid);
+            *source = same.and_then(Vec::pop).cloned();
+        }
+    }
+
+    /// Returns whether the new version needs the place of an entry that is gone.
+    pub(super) fn is_in_the_way(&self, gone: &Path) -> bool {
+        let new = &self.tree.entries;
+        let is_file = |up: &Path| new.get(up).is_some_and(|entry| !entry.is_directory());
+        new.contains_key(gone) || gone.ancestors().any(is_file)
+    }
+
+    fn prepare_download(
+        &self,
+        scan: &Scan,
+        progress: Progress<'_>,
+    ) -> Result<Option<Scope>, UpdateError> {
+        let staged = self.wanted.iter().filter(|(_, source)| source.is_none());
+        let staged = staged.map(|(path, _)| (path.as_path(), &self.tree.entries[path]));
+        let mut staged = staged.filter(|(_, entry)| !entry.is_directory()).peekable();
+        if staged.peek().is_none() {
+            return Ok(None);
+        }
+        let mut spare = Spare::default();
+        spare.add_nodes(Arc::new(self.tree.nodes.clone()));
+        for (below, seen) in scan.files() {
+            spare.add_file(under(&self.out, below), &seen.pieces);
+        }
+        let earlier = self.staging.prepare(&self.store, self.tree.root)?;
+        for leftover in [earlier, part_path(&self.out)] {
+            let watch = &mut |bytes| progress(bytes, bytes);
+            if !leftover.is_symlink()
+                && let Ok(hashed) = Hashed::read(&leftover, self.tree.hash(), watch)
+            {
+                spare.add(&hashed);
+            }
+        }
+        let selection = Selection::new(staged.map(|(path, entry)| (path, entry.bytes())));
+        Ok(Some(Scope {
+            only: Some(Arc::new(selection)),
+            spare: Some(Arc::new(spare)),
+            ..Scope::default()
+        }))
+    }
+}
+
+/// What is needed to recognize names that the disk treats as one.
+#[derive(Default)]
+struct Names {
+    listed: Listed,
+    /// The number of entries of the new version with each folded path, once that is needed.
+    spellings: Option<BTreeMap<String, usize>>,
+}
+
+impl Names {
+    fn has_twin(&mut self, path: &Path, tree: &Tree) -> bool {
+        let spellings = self.spellings.get_or_insert_with(|| {
+            let mut spellings = BTreeMap::new();
+            for path in tree.entries.keys() {
+                *spellings.entry(folded(path)).or_default() += 1;
+            }
+            spellings
+        });
+        spellings.get(&folded(path)) > Some(&1)
+    }
+}
+
+fn folded(path: &Path) -> String {
+    canonical(path.as_os_str())
+}
+
+/// Returns whether only real directories lead from `out` to `below`.
+pub(super) fn is_reachable(out: &Path, below: &Path) -> bool {
+    let is_directory = |up| {
+        under(out, up)
+            .symlink_metadata()
+            .is_ok_and(|it| it.is_dir())
+    };
+    below.ancestors().skip(1).all(is_directory)
+}

@@ -1,0 +1,186 @@
+//! What a destination holds. Only the files whose seals differ from the record are read.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::spare::{Hashed, are_same};
+use super::tree::{Entry, Kind, Piece};
+use crate::download::{Seal, under};
+use crate::platform::{name_bytes, open_for_reading, read_exact_at};
+use crate::{HashKind, MAX_BLOCK, own, verify};
+
+/// Is told the bytes hashed so far and in total, and may stop the scan.
+pub(super) type Progress<'a> = &'a mut dyn FnMut(u64, u64) -> ControlFlow<()>;
+
+/// The content of a file, for as long as the file has this seal.
+#[derive(Clone, Debug)]
+pub(super) struct Seen {
+    pub(super) seal: [u8; 16],
+    pub(super) pieces: Arc<[Piece]>,
+}
+
+impl Seen {
+    /// Describes the file at `path`, which was just written or verified as `entry`.
+    pub(super) fn delivered(path: &Path, entry: &Entry) -> Option<Self> {
+        let Kind::File { pieces, .. } = &entry.kind else {
+            return None;
+        };
+        let found = path.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
+        Some(Self {
+            seal: Seal::of(&found).digest(),
+            pieces: sized(pieces, found.len()),
+        })
+    }
+
+    /// Returns whether the file at `path` still has the seal.
+    pub(super) fn is_current(&self, path: &Path) -> bool {
+        let found = path.symlink_metadata();
+        found.is_ok_and(|found| Seal::of(&found).digest() == self.seal)
+    }
+}
+
+/// An entry on disk.
+#[derive(Debug)]
+pub(super) enum Found {
+    Directory,
+    Link(Vec<u8>),
+    File(Seen),
+    /// A pipe, a device, or something that cannot be read.
+    Other,
+}
+
+/// The entries of a destination, by their paths below it.
+pub(super) struct Scan {
+    out: PathBuf,
+    pub(super) found: BTreeMap<PathBuf, Found>,
+}
+
+impl Scan {
+    /// Lists `out` without `ignored`, and hashes the files that are not as they were `seen`.
+    /// Returns `None` if `progress` stops it.
+    pub(super) fn new(
+        out: &Path,
+        ignored: &Path,
+        seen: &BTreeMap<PathBuf, Seen>,
+        hash: HashKind,
+        progress: Progress<'_>,
+    ) -> Option<Self> {
+        let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
+        let mut open = vec![PathBuf::new()];
+        while let Some(below) = open.pop() {
+            let path = under(out, &below);
+            let entry = match path.symlink_metadata() {
+                _ if path == ignored => continue,
+                Ok(stat) if stat.is_dir() && own::is_data_directory(&path) => Found::Directory,
+                Ok(stat) if stat.is_dir() => {
+                    let entries = fs::read_dir(&path).into_iter().flatten().flatten();
+                    open.extend(entries.map(|entry| below.join(entry.file_name())));
+                    Found::Directory
+                }
+                Ok(stat) if stat.is_symlink() => target_of(&path).map_or(Found::Other, Found::Link),
+                Ok(stat) if stat.is_file() => {
+                    let seal = Seal::of(&stat).digest();
+                    let Some(seen) = seen.get(&below).filter(|seen| seen.seal == seal) else {
+                        unknown.push((below, seal, stat.len()));
+                        continue;
+                    };
+                    Found::File(seen.clone())
+                }
+                _ => Found::Other,
+            };
+            found.insert(below, entry);
+        }
+        let (mut done, total) = (0, unknown.iter().map(|(_, _, size)| size).sum());
+        for (below, seal, size) in unknown {
+            let watch = &mut |bytes| progress(done + bytes, total);
+            let hashed = Hashed::read(&under(out, &below), hash, watch).ok();
+            let pieces = hashed.and_then(|mut hashed| hashed.files.pop_first());
+            let file = pieces.map(|(_, pieces)| Seen {
+                seal,
+                pieces: pieces.into(),
+            });
+            found.insert(below, file.map_or(Found::Other, Found::File));
+            done += size;
+            progress(done, total).continue_value()?;
+        }
+        let out = out.to_owned();
+        Some(Self { out, found })
+    }
+
+    /// Returns whether `entry` was found at `below`. That is no licence to destroy it: see [`is_at`].
+    pub(super) fn holds(&mut self, below: &Path, entry: &Entry) -> bool {
+        match (self.found.get_mut(below), &entry.kind) {
+            (Some(Found::Directory), Kind::Directory { .. }) => true,
+            (Some(Found::Link(found)), Kind::Link(target)) => found == target,
+            (Some(Found::File(seen)), Kind::File { pieces, .. }) => {
+                if are_same(&seen.pieces, pieces) {
+                    return true;
+                }
+                // Other software cuts files elsewhere, and a sender may change the hash function.
+                let holds = !are_comparable(&seen.pieces, pieces)
+                    && is_at(&under(&self.out, below), entry).unwrap_or(false);
+                if holds {
+                    seen.pieces = sized(pieces, bytes(&seen.pieces));
+                }
+                holds
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the files with their content.
+    pub(super) fn files(&self) -> impl Iterator<Item = (&PathBuf, &Seen)> {
+        self.found.iter().filter_map(|(path, found)| match found {
+            Found::File(seen) => Some((path, seen)),
+            _ => None,
+        })
+    }
+}
+
+/// Returns whether the file or link at `path` is `entry` now. A file is read.
+pub(super) fn is_at(path: &Path, entry: &Entry) -> io::Result<bool> {
+    let found = path.symlink_metadata()?;
+    let pieces = match &entry.kind {
+        Kind::Link(target) => return Ok(target_of(path).as_ref() == Some(target)),
+        Kind::File { pieces, .. } if found.is_file() => sized(pieces, found.len()),
+        _ => return Ok(false),
+    };
+    if bytes(&pieces) != found.len() || pieces.iter().any(|it| it.size > MAX_BLOCK as u64) {
+        return Ok(false);
+    }
+    let (file, mut data, mut offset) = (open_for_reading(path)?, Vec::new(), 0);
+    for piece in &*pieces {
+        read_exact_at(&file, &mut data, piece.size as usize, offset)?;
+        if verify(&piece.cid, &data).is_err() {
+            return Ok(false);
+        }
+        offset += piece.size;
+    }
+    Ok(Seal::of(&found).holds(path))
+}
+
+/// Returns the pieces of a file of `size` bytes. A directory only claims the size of a lone one.
+fn sized(pieces: &Arc<[Piece]>, size: u64) -> Arc<[Piece]> {
+    match **pieces {
+        [piece] if piece.size != size => Arc::from([Piece { size, ..piece }]),
+        _ => Arc::clone(pieces),
+    }
+}
+
+/// Returns whether different CIDs prove that the files differ.
+fn are_comparable(one: &[Piece], other: &[Piece]) -> bool {
+    let shape = |piece: &Piece| (piece.size, piece.cid.hash().code());
+    bytes(one) != bytes(other) || one.iter().map(shape).eq(other.iter().map(shape))
+}
+
+fn bytes(pieces: &[Piece]) -> u64 {
+    pieces.iter().map(|it| it.size).fold(0, u64::saturating_add)
+}
+
+fn target_of(link: &Path) -> Option<Vec<u8>> {
+    name_bytes(fs::read_link(link).ok()?.as_os_str())
+}

@@ -1,0 +1,116 @@
+//! The directory into which an update downloads, on the disk of its destination.
+//!
+//! ```text
+//!   .NAME.peerglass-update/
+//!     new.part     the entries that are being downloaded; an interrupted update resumes here
+//!     new          the same, complete, until they are moved into the destination
+//!     old          the `new` of an update that was killed, for its blocks
+//! ```
+
+use std::ffi::OsString;
+use std::fs::{self, TryLockError};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use crate::disk::index::Op;
+use crate::download::{part_path, remove, with_ending};
+use crate::error::Doing;
+use crate::platform::{Lock, identity};
+use crate::{Cid, DiskStore, Download, DownloadError, StorageError};
+
+const ENDING: &str = ".peerglass-update";
+
+/// The staging directory of one destination. It also keeps other updates off that.
+pub(super) struct Staging {
+    pub(super) directory: PathBuf,
+    lock: Option<Lock>,
+}
+
+impl Staging {
+    /// Creates and locks it beside `out`, or inside if a rename from there could not work.
+    pub(super) fn open(out: &Path) -> Result<Self, DownloadError> {
+        let mut hidden = OsString::from(".");
+        hidden.push(out.file_name().unwrap_or_default());
+        let beside = with_ending(&out.with_file_name(hidden), ENDING);
+        let disk = |path: &Path| Some(identity(path, &path.metadata().ok()?)?.0);
+        let is_mount_point = out.is_dir() && out.parent().is_none_or(|up| disk(up) != disk(out));
+        match (!is_mount_point).then(|| Self::at(beside, out)) {
+            Some(Err(DownloadError::Storage(StorageError::Denied { .. }))) if out.is_dir() => {
+                Self::at(out.join(ENDING), out)
+            }
+            Some(opened) => opened,
+            None => Self::at(out.join(ENDING), out),
+        }
+    }
+
+    fn at(directory: PathBuf, out: &Path) -> Result<Self, DownloadError> {
+        match fs::create_dir(&directory) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            created => created.doing("create", &directory)?,
+        }
+        if !directory.symlink_metadata().is_ok_and(|it| it.is_dir()) {
+            return Err(DownloadError::PartExists(directory));
+        }
+        let lock = match Lock::at(&directory) {
+            Err(TryLockError::WouldBlock) => return Err(DownloadError::Busy(out.to_owned())),
+            lock => lock.ok(),
+        };
+        // The destination may be private, and its files must not be readable on their way.
+        crate::private::narrow(&directory).doing("create", &directory)?;
+        Ok(Self { directory, lock })
+    }
+
+    /// Returns the output of the download.
+    pub(super) fn output(&self) -> PathBuf {
+        self.directory.join("new")
+    }
+
+    /// Clears the way for a download of `root`, and returns where an earlier one may have blocks.
+    pub(super) fn prepare(&self, store: &DiskStore, root: Cid) -> Result<PathBuf, DownloadError> {
+        let (new, old) = (self.output(), self.directory.join("old"));
+        if new.symlink_metadata().is_ok() {
+            discard(&old)?;
+            fs::rename(&new, &old).doing("rename", &new)?;
+        }
+        if part_path(&new).symlink_metadata().is_ok() {
+            match Download::begin(store, root, &new, true, 0) {
+                // No store remembers it, but nothing else writes to this directory.
+                Err(DownloadError::PartExists(part)) => discard(&part)?,
+                begun => drop(begun?),
+            }
+        }
+        Ok(old)
+    }
+
+    /// Removes what was downloaded, and makes the stores forget it.
+    pub(super) fn clear(&self, store: &DiskStore, root: &Cid) -> Result<(), StorageError> {
+        let new = self.output();
+        store.forget_downloads(store.other_downloads(root, &new)?)?;
+        let roots = store.roots()?.into_iter().filter(|root| root.path == new);
+        let files = store.inner.index.files()?.into_iter();
+        let files = files.filter(|(_, file)| file.path.starts_with(&self.directory));
+        let files = files.map(|(id, _)| Op::RemoveFile(id));
+        let mut ops: Vec<Op> = roots.map(Op::RemoveRoot).chain(files).collect();
+        ops.push(Op::Part(part_path(&new), None));
+        store.commit(ops)?;
+        [part_path(&new), new, self.directory.join("old")]
+            .iter()
+            .try_for_each(|path| discard(path))
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        // Windows removes no directory that is open.
+        self.lock.take_if(|_| cfg!(windows));
+        // It stays if it holds something to resume.
+        let _ = fs::remove_dir(&self.directory);
+    }
+}
+
+fn discard(path: &Path) -> Result<(), StorageError> {
+    match remove(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed.doing("remove", path),
+    }
+}

@@ -1,0 +1,356 @@
+//! The entries of some content by path, read from its inner nodes without the bytes of its files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::cid::RAW;
+use crate::download::Selection;
+use crate::export::{ExportError, MAX_LEVELS};
+use crate::import::MAX_DEPTH;
+use crate::platform::names::component;
+use crate::unixfs::{self, Chunk, Node};
+use crate::{BlockSource, Cid, HashKind, Metadata, ReadError, cid_of};
+
+/// The memory that a walk may take, in bytes. A few small nodes that link to each other a
+/// thousandfold unfold without end.
+const BUDGET: usize = 1 << 30;
+
+/// The blocks that hold no file data, by CID.
+pub(super) type Nodes = BTreeMap<Cid, Bytes>;
+
+/// Chooses entries by their paths below the root.
+pub trait Filter: Send + Sync {
+    /// Returns whether the entry is chosen. All below a chosen directory must be too.
+    fn matches(&self, path: &Path, is_directory: bool) -> bool;
+
+    /// Returns whether an entry at or below `path` can be chosen.
+    fn may_match(&self, path: &Path) -> bool;
+}
+
+/// A range of a file, named by the raw CID of its bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Piece {
+    pub(super) cid: Cid,
+    pub(super) size: u64,
+}
+
+/// The type of an entry, with what identifies its content.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A directory.
+    Directory {
+        /// Whether only its owner may read it.
+        is_private: bool,
+    },
+    /// A symbolic link with its target.
+    Link(Vec<u8>),
+    /// A file.
+    File {
+        /// The size in bytes. For a raw block it is the claim of the directory.
+        size: u64,
+        /// Its ranges in order, unless the walk was for [names only](Walk::names_only).
+        pieces: Arc<[Piece]>,
+    },
+}
+
+/// A file, directory or link of the content.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The root of its DAG.
+    pub cid: Cid,
+    /// Its type.
+    pub kind: Kind,
+}
+
+impl Entry {
+    /// Returns whether it is a directory.
+    #[must_use]
+    pub fn is_directory(&self) -> bool {
+        matches!(self.kind, Kind::Directory { .. })
+    }
+
+    /// Returns the size of a file in bytes, and otherwise 0.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        match self.kind {
+            Kind::File { size, .. } => size,
+            _ => 0,
+        }
+    }
+}
+
+/// The entries of some content, or those that a [`Filter`] chose and the directories above them.
+#[derive(Clone, Default)]
+pub struct Tree {
+    pub(super) root: Cid,
+    /// The root has the empty path.
+    pub(super) entries: BTreeMap<PathBuf, Entry>,
+    pub(super) nodes: Nodes,
+    pub(super) filter: Option<Arc<dyn Filter>>,
+}
+
+impl Tree {
+    /// Returns the entries, each directory before those in it.
+    pub fn entries(&self) -> impl Iterator<Item = (&Path, &Entry)> {
+        self.entries.iter().map(|(path, entry)| (&**path, entry))
+    }
+
+    /// Returns the entry at `path`.
+    #[must_use]
+    pub fn get(&self, path: &Path) -> Option<&Entry> {
+        self.entries.get(path)
+    }
+
+    /// Returns the size of all files in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let sizes = self.entries.values().map(Entry::bytes);
+        sizes.fold(0, u64::saturating_add)
+    }
+
+    /// Returns what a download of exactly these entries needs.
+    #[must_use]
+    pub fn selection(&self) -> Selection {
+        Selection::new(self.entries().map(|(path, it)| (path, it.bytes())))
+    }
+
+    /// Returns whether the tree would have `entry` if the content still had it at `path`.
+    pub(super) fn covers(&self, path: &Path, entry: &Entry) -> bool {
+        let filter = self.filter.as_ref();
+        filter.is_none_or(|filter| filter.matches(path, entry.is_directory()))
+    }
+
+    /// Returns the hash function of the files' blocks.
+    pub(super) fn hash(&self) -> HashKind {
+        let mut files = self.entries.values().filter(|it| it.bytes() > 0);
+        let hash = files.find_map(|file| HashKind::from_code(file.cid.hash().code()));
+        hash.unwrap_or_default()
+    }
+}
+
+/// A resumable walk that builds a [`Tree`].
+pub struct Walk {
+    tree: Tree,
+    /// Nodes that need not come from the source.
+    known: Arc<Nodes>,
+    open: Vec<Step>,
+    missing: BTreeSet<Cid>,
+    has_pieces: bool,
+    budget: usize,
+}
+
+/// A block that is still to be read: an entry, or a shard of the directory at `path`.
+struct Step {
+    path: PathBuf,
+    link: Chunk,
+    /// The depth of the shard, or 0 for an entry.
+    level: u32,
+}
+
+impl Walk {
+    /// Prepares to read the entries of `root` that `filter` chooses, or all.
+    #[must_use]
+    pub fn new(root: Cid, filter: Option<Arc<dyn Filter>>) -> Self {
+        Self {
+            open: vec![Step {
+                path: PathBuf::new(),
+                link: Chunk { cid: root, size: 0 },
+                level: 0,
+            }],
+            tree: Tree {
+                root,
+                filter,
+                ..Tree::default()
+            },
+            known: Arc::default(),
+            missing: BTreeSet::new(),
+            has_pieces: true,
+            budget: BUDGET,
+        }
+    }
+
+    /// Reads only the first block of each file.
+    #[must_use]
+    pub fn names_only(mut self) -> Self {
+        self.has_pieces = false;
+        self
+    }
+
+    pub(super) fn knowing(self, known: Arc<Nodes>) -> Self {
+        Self { known, ..self }
+    }
+
+    /// Goes as far as `source` allows, and returns the blocks to fetch before the next call.
+    pub fn run(&mut self, source: &dyn BlockSource) -> Result<Vec<Cid>, ExportError> {
+        let mut waiting = Vec::new();
+        while let Some(step) = self.open.pop() {
+            if !self.step(&step, source)? {
+                waiting.push(step);
+            }
+        }
+        self.open = waiting;
+        Ok(std::mem::take(&mut self.missing).into_iter().collect())
+    }
+
+    /// Returns the tree, without the entries whose blocks are still missing.
+    #[must_use]
+    pub fn finish(mut self) -> Tree {
+        let mut entries = std::mem::take(&mut self.tree.entries);
+        if self.tree.filter.is_some() {
+            let chosen = entries.iter().filter(|(at, it)| self.tree.covers(at, it));
+            let needed = chosen.flat_map(|(path, _)| path.ancestors().map(Path::to_owned));
+            let needed: BTreeSet<PathBuf> = needed.collect();
+            entries.retain(|path, _| needed.contains(path));
+        }
+        Tree {
+            entries,
+            ..self.tree
+        }
+    }
+
+    /// Returns whether all blocks of the step were there.
+    fn step(&mut self, step: &Step, source: &dyn BlockSource) -> Result<bool, ExportError> {
+        let Chunk { cid, size } = step.link;
+        let is_chosen = |filter: &Arc<dyn Filter>| filter.matches(&step.path, false);
+        let is_chosen = self.tree.filter.as_ref().is_none_or(is_chosen);
+        if cid.codec() == RAW && step.level == 0 {
+            let pieces = Arc::from([Piece { cid, size }]);
+            return self.add(step, Kind::File { size, pieces });
+        }
+        let Some((node, data)) = self.read(cid, source)? else {
+            return Ok(false);
+        };
+        let directory = || Kind::Directory {
+            is_private: Metadata::of_block(&cid, &data).is_private(),
+        };
+        match node {
+            Node::Shard(shard) => {
+                if step.level >= shard.max_depth() {
+                    return Err(malformed(cid, "a sharded directory is too deep"));
+                }
+                for link in &shard.shards {
+                    self.push(step.path.clone(), link.cid, 0, step.level + 1)?;
+                }
+                self.enter(step, shard.entries)?;
+                Ok(step.level > 0 || self.add(step, directory())?)
+            }
+            _ if step.level > 0 => {
+                let why = "a part of a sharded directory is something else";
+                Err(malformed(cid, why))
+            }
+            Node::Directory(entries) => {
+                self.enter(step, entries)?;
+                self.add(step, directory())
+            }
+            Node::Symlink(target) => self.add(step, Kind::Link(target)),
+            Node::File { size, .. } => {
+                let mut pieces = Vec::new();
+                let needs_pieces = self.has_pieces && is_chosen;
+                if needs_pieces && !self.pieces(Chunk { cid, size }, 0, &mut pieces, source)? {
+                    return Ok(false);
+                }
+                let pieces = pieces.into();
+                self.add(step, Kind::File { size, pieces })
+            }
+        }
+    }
+
+    fn enter(&mut self, step: &Step, entries: Vec<unixfs::Entry>) -> Result<(), ExportError> {
+        if step.path.components().count() >= MAX_DEPTH {
+            let why = "directories are nested too deeply";
+            return Err(malformed(step.link.cid, why));
+        }
+        for entry in entries {
+            let path = step.path.join(component(&entry.name));
+            match &self.tree.filter {
+                Some(filter) if !filter.may_match(&path) => self.spend(entry.cid, 1)?,
+                _ => self.push(path, entry.cid, entry.size, 0)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, path: PathBuf, cid: Cid, size: u64, level: u32) -> Result<(), ExportError> {
+        self.spend(cid, path.as_os_str().len() + 2 * size_of::<Step>())?;
+        let link = Chunk { cid, size };
+        self.open.push(Step { path, link, level });
+        Ok(())
+    }
+
+    fn add(&mut self, step: &Step, kind: Kind) -> Result<bool, ExportError> {
+        let cid = step.link.cid;
+        if let Kind::Link(target) = &kind {
+            self.spend(cid, target.len())?;
+        }
+        let entries = &mut self.tree.entries;
+        match entries.insert(step.path.clone(), Entry { cid, kind }) {
+            Some(_) => Err(malformed(cid, "a name stands twice in a directory")),
+            None => Ok(true),
+        }
+    }
+
+    /// Appends the pieces below `part`, and returns whether all its nodes were there.
+    fn pieces(
+        &mut self,
+        part: Chunk,
+        level: usize,
+        pieces: &mut Vec<Piece>,
+        source: &dyn BlockSource,
+    ) -> Result<bool, ExportError> {
+        let Chunk { cid, size } = part;
+        self.spend(cid, size_of::<Piece>())?;
+        if cid.codec() == RAW {
+            pieces.push(Piece { cid, size });
+            return Ok(true);
+        }
+        let (data, children) = match self.read(cid, source)? {
+            Some((Node::File { data, children, .. }, _)) if level <= MAX_LEVELS => (data, children),
+            Some(_) => return Err(malformed(cid, "a part of a file is not a file")),
+            None => return Ok(false),
+        };
+        if !data.is_empty() {
+            let (cid, size) = (cid_of(RAW, HashKind::default(), &data), data.len() as u64);
+            pieces.push(Piece { cid, size });
+        }
+        let mut is_complete = true;
+        for child in children.into_iter().filter(|child| child.size > 0) {
+            is_complete &= self.pieces(child, level + 1, pieces, source)?;
+        }
+        Ok(is_complete)
+    }
+
+    fn read(
+        &mut self,
+        cid: Cid,
+        source: &dyn BlockSource,
+    ) -> Result<Option<(Node, Bytes)>, ExportError> {
+        let known = self.tree.nodes.get(&cid).or(self.known.get(&cid));
+        let data = match known.cloned().map_or_else(|| source.read(&cid), Ok) {
+            Ok(data) => data,
+            Err(ReadError::NotFound(_) | ReadError::Damaged { .. }) => {
+                self.missing.insert(cid);
+                return Ok(None);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let node = Node::decode(&cid, &data).map_err(|source| ExportError::Node { cid, source })?;
+        if !matches!(&node, Node::File { data, .. } if !data.is_empty()) {
+            self.spend(cid, data.len())?;
+            self.tree.nodes.insert(cid, data.clone());
+        }
+        Ok(Some((node, data)))
+    }
+
+    fn spend(&mut self, cid: Cid, bytes: usize) -> Result<(), ExportError> {
+        let left = self.budget.checked_sub(bytes);
+        self.budget = left.ok_or_else(|| malformed(cid, "it has too many parts to be listed"))?;
+        Ok(())
+    }
+}
+
+fn malformed(cid: Cid, why: &'static str) -> ExportError {
+    ExportError::Malformed { cid, why }
+}
