@@ -9,11 +9,11 @@ use crate::support::{ALONE, Home, field};
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
 
 /// A file system of so many KiB, mounted until this is dropped.
-struct Small<'a>(&'a Path);
+pub(crate) struct Small<'a>(&'a Path);
 
 impl<'a> Small<'a> {
     /// `None` where nothing may be mounted.
-    fn mount(at: &'a Path, kib: u32) -> Option<Self> {
+    pub(crate) fn mount(at: &'a Path, kib: u32) -> Option<Self> {
         std::fs::create_dir(at).unwrap();
         let mounted = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={kib}k"), "none"])
@@ -32,7 +32,7 @@ impl Drop for Small<'_> {
     }
 }
 
-const WHY: &str = "a small file system cannot be mounted: that takes root";
+pub(crate) const WHY: &str = "a small file system cannot be mounted: that takes root";
 
 #[test]
 fn a_simulation_says_where_there_is_no_room_and_leaves_what_is_whole() {

@@ -43,4 +43,5 @@ mod sharing;
 mod suite;
 mod support;
 mod swarm;
+mod updating;
 mod window;
