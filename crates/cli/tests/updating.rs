@@ -104,6 +104,38 @@ fn one_file_is_updated_and_an_overwrite_names_only_what_differed() {
     assert!(pupil.read("course/talks/1") == teacher.read("course/talks/1"));
 }
 
+#[test]
+fn a_path_updates_that_part_of_a_whole_copy_or_a_copy_of_that_part() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    for name in ["plan", "first/sheet"] {
+        teacher.write(&format!("course/{name}"), "old");
+    }
+    let (sharer, shared) = teacher.share(&["course"]);
+    pupil.fetch(&shared, "whole");
+    pupil.out(&get(&shared, &["first", "-o", "part"]));
+    sharer.interrupt().fine();
+    let all = ["first/sheet", "plan", "second/sheet"];
+    all.iter()
+        .for_each(|name| teacher.write(&format!("course/{name}"), "new"));
+    let (_sharer, shared) = teacher.share(&["course"]);
+    for (path, out) in [
+        ("second", "whole"),
+        ("first/sheet", "whole"),
+        ("first", "part"),
+    ] {
+        pupil.out(&get(&shared, &["--update", path, "-o", out]));
+    }
+    assert_eq!(names(&pupil.path("whole")), all);
+    assert_eq!(
+        all.map(|it| pupil.text(&format!("whole/{it}"))),
+        ["new", "old", "new"]
+    );
+    assert_eq!(
+        tree(&pupil.path("part")),
+        [("sheet".into(), b"new".to_vec())]
+    );
+}
+
 /// Returns the share of the second version of a folder of which `pupil` has the first, at `out`.
 fn second_week(teacher: &Home, pupil: &Home, out: &str) -> (Running, Value) {
     let write = |week: &str| {

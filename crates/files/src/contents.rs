@@ -27,7 +27,7 @@ pub struct SharedFile {
     pub link: Option<String>,
 }
 
-/// Returns the files that `query` names. Those of a code with several offers begin with their names.
+/// Returns the files that `query` names. With several offers, paths begin with their names.
 pub(crate) async fn contents(
     fetcher: &Fetcher<'_>,
     query: Query,

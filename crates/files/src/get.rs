@@ -237,7 +237,7 @@ impl Fetcher<'_> {
         if job.is_text {
             return self.spool(&job, emit).await;
         }
-        let job = Box::pin(self.choose(job)).await?;
+        let job = Box::pin(self.choose(job, out)).await?;
         let why = match out {
             Some(out) if out != Path::new("-") => return self.save(&job, out, emit).await,
             Some(_) if job.patterns.is_some() => {
@@ -424,7 +424,7 @@ impl Fetcher<'_> {
             true => Prepared::unrecorded(get),
             false => match Box::pin(policy.prepare(&node, get, known)).await {
                 Ok(prepared) => prepared,
-                Err(Failure::Get(error)) => return Err(job.explain(&node, error).await),
+                Err(Failure::Get(error)) => return Err(job.explain(&node, *error).await),
                 Err(Failure::Other(error)) => return Err(error),
             },
         };

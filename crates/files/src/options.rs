@@ -536,9 +536,9 @@ impl GetOptions {
     }
 
     /// Sets whether to bring an earlier download at the target to this version. Files that only the
-    /// sender changed or removed follow, and the receiver's changes stay. Where both changed a file,
-    /// the receiver's is renamed. [`Fetched::changes`](crate::Fetched::changes) tells what was done.
-    /// It excludes [`GetOptions::overwrite`]. Default: no.
+    /// sender changed or removed follow, and the receiver's changes stay. Where both changed a
+    /// file, the receiver's is renamed. [`Fetched::changes`](crate::Fetched::changes) tells what
+    /// was done. It excludes [`GetOptions::overwrite`]. Default: no.
     #[must_use]
     pub fn update(mut self, enabled: bool) -> Self {
         self.update = enabled;

@@ -45,7 +45,8 @@ struct Pattern {
 impl Patterns {
     /// Returns `None` if there are no `texts`, which chooses everything.
     pub(crate) fn new(texts: &[String]) -> Result<Option<Self>, Error> {
-        let all: Vec<Pattern> = texts.iter().map(Pattern::new).collect::<Result<_, _>>()?;
+        let all = texts.iter().map(|text| Pattern::new(text));
+        let all: Vec<Pattern> = all.collect::<Result<_, _>>()?;
         Ok((!all.is_empty()).then_some(Self(all)))
     }
 
@@ -83,20 +84,22 @@ impl Filter for Patterns {
 }
 
 impl Pattern {
-    fn new(text: &String) -> Result<Self, Error> {
-        let mut path: PathBuf = text.nfc().collect::<String>().into();
+    fn new(text: &str) -> Result<Self, Error> {
         let is_name =
             |part: &Component<'_>| !matches!(part, Component::CurDir | Component::RootDir);
-        path = path.components().filter(is_name).collect();
+        let path = composed(Path::new(text))
+            .components()
+            .filter(is_name)
+            .collect();
         let rule = match text.strip_prefix("./") {
             Some(below) => format!("/{below}"),
             // Each pattern adds entries, so none can be a negation.
             None if text.starts_with('!') => format!("\\{text}"),
-            None => text.clone(),
+            None => text.to_owned(),
         };
         Ok(Self {
             wildcards: has_wildcard(text).then(|| rules(&[rule])).transpose()?,
-            text: text.clone(),
+            text: text.to_owned(),
             path,
         })
     }

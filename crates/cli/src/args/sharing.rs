@@ -119,7 +119,8 @@ pub(crate) struct GetArgs {
     #[arg(long, conflicts_with = "overwrite")]
     pub(crate) update: bool,
     /// Show the files of the share, and fetch none
-    #[arg(long, conflicts_with_all = ["out", "overwrite", "update", "seed", "seed_time", "seed_ratio"])]
+    #[arg(long, conflicts_with_all = ["out", "overwrite", "update"])]
+    #[arg(conflicts_with_all = ["seed", "seed_time", "seed_ratio"])]
     pub(crate) list: bool,
     /// Idle timeout: fail when no data has arrived for this long. Until then, newly discovered
     /// peers are tried

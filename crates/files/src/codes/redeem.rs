@@ -162,7 +162,7 @@ impl Redeemed {
         Ok(job)
     }
 
-    /// Returns whether `path` or the patterns of `fetcher` choose a part. That takes a single offer.
+    /// Returns whether `path` or the patterns of `fetcher` choose a part of the only offer.
     pub(crate) fn check_choice(&self, fetcher: &Fetcher<'_>, path: &str) -> Result<bool, Error> {
         let first = fetcher.only.first().map_or(path, String::as_str);
         let is_part = !path.is_empty() || !fetcher.only.is_empty();

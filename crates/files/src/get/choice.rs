@@ -1,16 +1,18 @@
 //! Chooses entries by paths and patterns, and lists them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use peerglass_node::reports::Stage as Outcome;
 use peerglass_node::{GetError, Node};
-use peerglass_store::update::{Tree, Walk};
+use peerglass_store::Cid;
+use peerglass_store::update::{Filter, Tree, Walk};
 
 use super::tree::{fetch_tree, filter};
 use super::{Fetcher, Job};
 use crate::error::Error;
 use crate::patterns::{Patterns, has_wildcard};
+use crate::source::Source;
 use crate::tasks::Pending;
 
 impl Job {
@@ -42,23 +44,31 @@ impl Job {
 }
 
 impl Fetcher<'_> {
-    /// Gives `job` its patterns. A path with a wildcard is one, unless an entry has that very name.
-    pub(super) async fn choose(&self, job: Job) -> Result<Job, Error> {
+    /// Gives `job` its patterns. Its path becomes one if that has a wildcard and names no entry,
+    /// or if it names a part of the copy at `out` that is to be updated.
+    pub(super) async fn choose(&self, job: Job, out: Option<&Path>) -> Result<Job, Error> {
         let what = &job.what;
-        if !self.only.is_empty() || !has_wildcard(&what.path) {
+        let copy = out.filter(|out| self.update && out.is_dir() && !what.path.is_empty());
+        if !self.only.is_empty() || copy.is_none() && !has_wildcard(&what.path) {
             return job.only(self.only);
         }
-        let is_entry = self.look_into(&job, |node| {
+        let is_pattern = self.look_into(&job, |node| {
             Box::pin(async move {
-                match node.resolve(what.root, &what.path, &what.sources()).await {
-                    Err(GetError::Path { .. }) => Ok(false),
-                    found => found.map(|_| true),
-                }
+                let part = match node.resolve(what.root, &what.path, &what.sources()).await {
+                    Err(GetError::Path { .. }) => return Ok(true),
+                    part => part?,
+                };
+                let Some(copy) = copy else {
+                    return Ok(false);
+                };
+                // Taking the whole for a copy of the part would remove most of its files.
+                let whole = common_names(&node, what, what.root, copy).await?;
+                Ok(whole > common_names(&node, what, part, copy).await?)
             })
         });
-        match is_entry.await? {
-            true => Ok(job),
-            false => job.path_as_pattern(),
+        match is_pattern.await? {
+            true => job.path_as_pattern(),
+            false => Ok(job),
         }
     }
 
@@ -97,5 +107,36 @@ impl Fetcher<'_> {
             }
         };
         lease.run(looking).await
+    }
+}
+
+/// Returns how many of the names that a fetch of `cid` would put into `folder` are there.
+async fn common_names(
+    node: &Node,
+    what: &Source,
+    cid: Cid,
+    folder: &Path,
+) -> Result<usize, GetError> {
+    let walk = Walk::new(cid, Some(Arc::new(TopLevel))).names_only();
+    let (tree, _) = fetch_tree(node, walk, &what.sources()).await?;
+    let names = tree
+        .entries()
+        .filter_map(|(path, entry)| match path.parent() {
+            Some(_) => Some(path.to_owned()),
+            None => (!entry.is_directory()).then(|| what.name()),
+        });
+    Ok(names.filter(|name| folder.join(name).exists()).count())
+}
+
+/// Chooses the root and the entries directly in it.
+struct TopLevel;
+
+impl Filter for TopLevel {
+    fn matches(&self, _: &Path, _: bool) -> bool {
+        true
+    }
+
+    fn may_match(&self, path: &Path) -> bool {
+        path.components().count() <= 1
     }
 }

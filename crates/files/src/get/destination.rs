@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use peerglass_node::{Arrival, Available, Get, GetError, Node, Shortfall};
 use peerglass_store::download::{LeftOut, Reason, Scope};
-use peerglass_store::update::{Hashed, Record, Records, Spare, Update, UpdateError, under};
+use peerglass_store::update::{Hashed, Record, Records, Spare, Tree, Update, UpdateError, under};
 use peerglass_store::{BlockSource, Cid};
 
 use super::change::Change;
@@ -45,7 +45,7 @@ pub(super) struct Destination {
 /// Why the preparation failed.
 pub(super) enum Failure {
     /// As a download can. The caller explains it.
-    Get(GetError),
+    Get(Box<GetError>),
     Other(Error),
 }
 
@@ -153,7 +153,7 @@ impl Policy {
         &self,
         node: &Node,
         out: &Path,
-        tree: peerglass_store::update::Tree,
+        tree: Tree,
         record: Record,
     ) -> Result<Update, Error> {
         let is_empty = out.read_dir().is_ok_and(|mut it| it.next().is_none());
@@ -352,7 +352,7 @@ impl Written {
 
 impl From<GetError> for Failure {
     fn from(error: GetError) -> Self {
-        Self::Get(error)
+        Self::Get(Box::new(error))
     }
 }
 
