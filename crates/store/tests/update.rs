@@ -53,7 +53,7 @@ impl Term {
     }
 
     fn download(&self, root: Cid) {
-        let download = Download::begin(&self.world.store, root, &self.out, false, 0).unwrap();
+        let download = Download::begin(&self.world.store, root, &self.out, true, 0).unwrap();
         download.fill(&self.world.source).unwrap();
         download.finish().unwrap();
         let record = self.records().load(&self.out);
@@ -152,6 +152,21 @@ fn a_moved_folder_is_renamed_unread_and_only_new_blocks_are_fetched() {
     let roots = term.world.store.roots().unwrap();
     assert_eq!(Vec::from_iter(roots.iter().map(|it| it.cid)), [root]);
     assert!(term.world.store.problem_for_others(&root).is_none());
+}
+
+#[test]
+fn an_update_removes_what_an_ordinary_download_left_of_the_same_share_only() {
+    for (common, removed) in [("same", vec![("old", Change::Removed)]), ("other", vec![])] {
+        let term = Term::new();
+        write(&term.sender(), "common", "same");
+        write(&term.sender(), "old", "old");
+        term.download(term.publish());
+        write(&term.sender(), "common", common);
+        fs::remove_file(term.sender().join("old")).unwrap();
+        let root = term.publish();
+        term.download(root);
+        assert_eq!(changes(&term.update(root)), removed);
+    }
 }
 
 #[test]

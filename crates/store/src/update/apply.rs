@@ -117,7 +117,7 @@ impl Update {
         let (store, root, out) = (&self.store, self.tree.root, &self.out);
         self.staging.clear(store, &root)?;
         if self.tree.filter.is_none() {
-            // An unfinished first download is superseded. If it cannot be given up, it stays listed.
+            // An unfinished first download is superseded. If this fails, it stays listed.
             if part_path(out).exists() && store.has_other_download(&root, out)? {
                 let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);
             }

@@ -7,12 +7,12 @@
 //! |---|---|---|
 //! | changed, added or removed | unchanged | follows the sender |
 //! | unchanged | changed, added or deleted | stays as the receiver has it |
-//! | changed or added | changed or added | the receiver's is renamed, and the sender's is put in place |
+//! | changed or added | changed or added | the receiver's is renamed to make way |
 //! | changed | deleted | the sender's is put in place |
 //! | removed | changed | the receiver's stays |
 //!
 //! ```text
-//!   scan ──► plan ──► download into staging ──► record the intent ──► rename ──► record the result
+//!   scan ──► plan ──► download to staging ──► record intent ──► rename ──► record result
 //! ```
 //!
 //! * The destination changes only by renames and removals, after the download. A kill or a full

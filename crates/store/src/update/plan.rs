@@ -44,7 +44,7 @@ pub enum UpdateError {
     Storage(#[from] StorageError),
 }
 
-/// An update that is planned. Fetch its [download](Update::download), then [apply](Update::apply) it.
+/// A planned update. Fetch its [download](Update::download), then [apply](Update::apply) it.
 pub struct Update {
     pub(super) store: DiskStore,
     pub(super) out: PathBuf,
@@ -112,7 +112,7 @@ impl Update {
         self.tree.root
     }
 
-    /// Returns the output and the scope of a download of the root, unless nothing has to be written.
+    /// Returns the output and the scope of a download of the root, if anything has to be written.
     /// The download must be allowed to overwrite.
     #[must_use]
     pub fn download(&self) -> Option<(PathBuf, Scope)> {

@@ -111,7 +111,7 @@ impl Scan {
         Some(Self { out, found })
     }
 
-    /// Returns whether `entry` was found at `below`. That is no licence to destroy it: see [`is_at`].
+    /// Returns whether `entry` was found at `below`. Before destroying it, ask [`is_at`].
     pub(super) fn holds(&mut self, below: &Path, entry: &Entry) -> bool {
         match (self.found.get_mut(below), &entry.kind) {
             (Some(Found::Directory), Kind::Directory { .. }) => true,
