@@ -136,6 +136,19 @@ fn a_path_updates_that_part_of_a_whole_copy_or_a_copy_of_that_part() {
     );
 }
 
+#[test]
+fn a_new_folder_in_the_place_of_a_deleted_download_is_not_completed() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/sheet", "sheet");
+    let (_sharer, shared) = teacher.share(&["course"]);
+    pupil.fetch(&shared, "copy");
+    fs::remove_dir_all(pupil.path("copy")).unwrap();
+    pupil.write("copy/thesis", "mine");
+    let again = get(&shared, &["-o", "copy"]);
+    pupil.run(&again).fails(1, &["exists already"]);
+    assert_eq!(names(&pupil.path("copy")), ["thesis"]);
+}
+
 /// Returns the share of the second version of a folder of which `pupil` has the first, at `out`.
 fn second_week(teacher: &Home, pupil: &Home, out: &str) -> (Running, Value) {
     let write = |week: &str| {

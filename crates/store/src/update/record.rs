@@ -11,7 +11,7 @@
 //!      1: CID; 2: bytes
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -112,13 +112,25 @@ impl Record {
         self.entries.is_empty() && self.intents.is_empty()
     }
 
-    /// Returns whether the destination was last brought to `root`, and is still of that type.
+    /// Returns the names that were delivered directly into the destination, and are still there.
+    #[must_use]
+    pub fn remaining_names(&self) -> BTreeSet<PathBuf> {
+        let is_remaining = |path: &&PathBuf| {
+            path.components().count() == 1 && self.destination.join(path).symlink_metadata().is_ok()
+        };
+        self.entries.keys().filter(is_remaining).cloned().collect()
+    }
+
+    /// Returns whether the destination was last brought to `root`, and is still of that type. A
+    /// folder with nothing of the download in it is a new one.
     #[must_use]
     pub fn is_of(&self, root: &Cid) -> bool {
         let top = self.entries.get(Path::new(""));
         let found = self.destination.symlink_metadata().ok();
         let is_same = |(top, found): (&Entry, fs::Metadata)| top.is_directory() == found.is_dir();
-        self.root == Some(*root) && top.zip(found).is_some_and(is_same)
+        self.root == Some(*root)
+            && top.zip(found).is_some_and(is_same)
+            && !(self.destination.is_dir() && self.remaining_names().is_empty())
     }
 
     /// Prepares a walk that takes the nodes of the recorded version from here.
@@ -247,7 +259,7 @@ impl Record {
 
 /// Returns a test for whether a path is one of `paths`, or below one.
 pub(super) fn is_within(paths: &[PathBuf]) -> impl Fn(&Path) -> bool + use<> {
-    let paths = std::collections::BTreeSet::from_iter(paths.iter().cloned());
+    let paths = BTreeSet::from_iter(paths.iter().cloned());
     move |path| !paths.is_empty() && path.ancestors().any(|up| paths.contains(up))
 }
 
