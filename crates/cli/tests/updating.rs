@@ -149,6 +149,33 @@ fn a_new_folder_in_the_place_of_a_deleted_download_is_not_completed() {
     assert_eq!(names(&pupil.path("copy")), ["thesis"]);
 }
 
+#[test]
+fn a_path_with_as_many_names_of_the_copy_as_the_whole_removes_nothing_outside_it() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    for name in ["README", "first/sheet"] {
+        teacher.write(&format!("course/{name}"), "old");
+    }
+    let (sharer, shared) = teacher.share(&["course"]);
+    pupil.fetch(&shared, "copy");
+    sharer.interrupt().fine();
+    pupil.write("copy/main.py", "mine");
+    fs::remove_dir_all(teacher.path("course/first")).unwrap();
+    for name in ["README", "main.py"] {
+        teacher.write(&format!("course/second/{name}"), "new");
+    }
+    let (_sharer, shared) = teacher.share(&["course"]);
+    pupil.out(&get(&shared, &["--update", "second", "-o", "copy"]));
+    let expected = [
+        "README",
+        "first/sheet",
+        "main.py",
+        "second/README",
+        "second/main.py",
+    ];
+    assert_eq!(names(&pupil.path("copy")), expected);
+    assert_eq!(pupil.text("copy/README"), "old");
+}
+
 /// Returns the share of the second version of a folder of which `pupil` has the first, at `out`.
 fn second_week(teacher: &Home, pupil: &Home, out: &str) -> (Running, Value) {
     let write = |week: &str| {

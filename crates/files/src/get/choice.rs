@@ -1,19 +1,20 @@
 //! Chooses entries by paths and patterns, and lists them.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use peerglass_node::reports::Stage as Outcome;
 use peerglass_node::{GetError, Node};
 use peerglass_store::Cid;
-use peerglass_store::update::{Filter, Tree, Walk};
+use peerglass_store::update::{Entry, Filter, Records, Tree, Walk};
 
 use super::tree::{fetch_tree, filter};
 use super::{Fetcher, Job};
 use crate::error::Error;
 use crate::patterns::{Patterns, has_wildcard};
 use crate::source::Source;
-use crate::tasks::Pending;
+use crate::tasks::{Pending, blocking};
 
 impl Job {
     /// Returns whether the default target has another name than the CID.
@@ -52,6 +53,10 @@ impl Fetcher<'_> {
         if !self.only.is_empty() || copy.is_none() && !has_wildcard(&what.path) {
             return job.only(self.only);
         }
+        let records = Records::new(self.dir.path());
+        let folder = copy.map(Path::to_owned);
+        let load = move || Ok(folder.map(|folder| records.load(&folder).remaining_names()));
+        let delivered = blocking(load).await?.unwrap_or_default();
         let is_pattern = self.look_into(&job, |node| {
             Box::pin(async move {
                 let part = match node.resolve(what.root, &what.path, &what.sources()).await {
@@ -61,9 +66,9 @@ impl Fetcher<'_> {
                 let Some(copy) = copy else {
                     return Ok(false);
                 };
-                // Taking the whole for a copy of the part would remove most of its files.
-                let whole = common_names(&node, what, what.root, copy).await?;
-                Ok(whole > common_names(&node, what, part, copy).await?)
+                let whole = top_level(&node, what, what.root).await?;
+                let part = top_level(&node, what, part).await?;
+                Ok(is_copy_of_whole(copy, &delivered, what, &whole, &part))
             })
         });
         match is_pattern.await? {
@@ -110,22 +115,40 @@ impl Fetcher<'_> {
     }
 }
 
-/// Returns how many of the names that a fetch of `cid` would put into `folder` are there.
-async fn common_names(
-    node: &Node,
-    what: &Source,
-    cid: Cid,
-    folder: &Path,
-) -> Result<usize, GetError> {
+/// Returns the root `cid` and the entries directly in it.
+async fn top_level(node: &Node, what: &Source, cid: Cid) -> Result<Tree, GetError> {
     let walk = Walk::new(cid, Some(Arc::new(TopLevel))).names_only();
     let (tree, _) = fetch_tree(node, walk, &what.sources()).await?;
-    let names = tree
-        .entries()
-        .filter_map(|(path, entry)| match path.parent() {
-            Some(_) => Some(path.to_owned()),
-            None => (!entry.is_directory()).then(|| what.name()),
-        });
-    Ok(names.filter(|name| folder.join(name).exists()).count())
+    Ok(tree)
+}
+
+/// Returns whether `folder` is a copy of the `whole` share, rather than of the `part` that `what`
+/// names. If any names are known to have been `delivered`, the receiver's own do not count.
+fn is_copy_of_whole(
+    folder: &Path,
+    delivered: &BTreeSet<PathBuf>,
+    what: &Source,
+    whole: &Tree,
+    part: &Tree,
+) -> bool {
+    let is_there = |name: &Path| match delivered.is_empty() {
+        true => folder.join(name).exists(),
+        false => delivered.contains(name),
+    };
+    let common_names = |tree: &Tree| {
+        let names = tree
+            .entries()
+            .filter_map(|(path, entry)| match path.parent() {
+                Some(_) => Some(path.to_owned()),
+                None => (!entry.is_directory()).then(|| what.name()),
+            });
+        names.filter(|name| is_there(name.as_path())).count()
+    };
+    let of_whole = common_names(whole);
+    let of_part = common_names(part);
+    // Taking the whole for a copy of the part would remove its other files, so a tie must not.
+    let is_folder = part.get(Path::new("")).is_some_and(Entry::is_directory);
+    of_whole > of_part || of_whole == of_part && is_folder && of_part < delivered.len()
 }
 
 /// Chooses the root and the entries directly in it.
