@@ -260,7 +260,12 @@ fn files_are_excluded_listed_and_chosen_in_any_normal_form() {
     teacher
         .run(&["share", "course", "--exclude", "[z-a]"])
         .fails(2, &["[z-a]"]);
-    let patterns = ["*.tmp", "!keep.tmp", "/key/", "r\u{e9}sum\u{e9}"];
+    for pattern in ["course/key", "./course/key/"] {
+        teacher
+            .run(&["share", "course", "--exclude", pattern])
+            .fails(2, &["write /key"]);
+    }
+    let patterns = ["*.tmp", "!keep.tmp", "./key/", "r\u{e9}sum\u{e9}"];
     let flags = patterns.map(|it| ["--exclude", it]).concat();
     let (_sharer, share) = teacher.share(&[&["course"], &flags[..]].concat());
     assert_eq!(share["bytes"], shared.concat().len());

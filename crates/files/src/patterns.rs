@@ -32,6 +32,30 @@ pub(crate) fn excluder(
     })
 }
 
+/// Fails if a pattern begins with `root`, as the shell completes it. It would exclude nothing, and
+/// so share what was meant to stay private.
+pub(crate) fn check_excludes(root: &Path, patterns: &[String]) -> Result<(), Error> {
+    let spellings = [root.into(), std::path::absolute(root).unwrap_or_default()];
+    for top in spellings.map(|spelling: PathBuf| names_of(&spelling)) {
+        // Then a pattern that begins so can match.
+        if root.join(&top).exists() {
+            continue;
+        }
+        for pattern in patterns {
+            if let Ok(below) = names_of(Path::new(pattern)).strip_prefix(&top)
+                && below.parent().is_some()
+            {
+                let why = format!(
+                    "a pattern begins inside the shared folder: write /{}",
+                    below.display()
+                );
+                return Err(Error::new(Code::Usage, format!("exclude {pattern:?}"), why));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The paths and patterns that a receiver asks for.
 pub(crate) struct Patterns(Vec<Pattern>);
 
@@ -85,18 +109,10 @@ impl Filter for Patterns {
 
 impl Pattern {
     fn new(text: &str) -> Result<Self, Error> {
-        let is_name =
-            |part: &Component<'_>| !matches!(part, Component::CurDir | Component::RootDir);
-        let path = composed(Path::new(text))
-            .components()
-            .filter(is_name)
-            .collect();
-        let rule = match text.strip_prefix("./") {
-            Some(below) => format!("/{below}"),
-            // Each pattern adds entries, so none can be a negation.
-            None if text.starts_with('!') => format!("\\{text}"),
-            None => text.to_owned(),
-        };
+        let path = names_of(&composed(Path::new(text)));
+        // Each pattern adds entries, so none can be a negation.
+        let escape = if text.starts_with('!') { "\\" } else { "" };
+        let rule = format!("{escape}{text}");
         Ok(Self {
             wildcards: has_wildcard(text).then(|| rules(&[rule])).transpose()?,
             text: text.to_owned(),
@@ -118,12 +134,21 @@ fn rules(patterns: &[String]) -> Result<Gitignore, Error> {
     for pattern in patterns {
         // Only a file has comments.
         let escape = if pattern.starts_with('#') { "\\" } else { "" };
-        let line: String = escape.chars().chain(pattern.nfc()).collect();
+        // Git matches nothing with `./`, which means the top to anyone who writes it.
+        let rule = pattern.strip_prefix('.').filter(|it| it.starts_with('/'));
+        let rule = rule.unwrap_or(pattern.as_str());
+        let line: String = escape.chars().chain(rule.nfc()).collect();
         let added = rules.add_line(None, &line);
         added.blaming_input(|| format!("read the pattern {pattern:?}"))?;
     }
     let rules = rules.build();
     rules.blaming_input(|| "read the patterns".to_owned())
+}
+
+/// Returns `path` without a leading `./` or `/`.
+fn names_of(path: &Path) -> PathBuf {
+    let is_name = |part: &Component<'_>| !matches!(part, Component::CurDir | Component::RootDir);
+    path.components().filter(is_name).collect()
 }
 
 fn composed(path: &Path) -> Cow<'_, Path> {

@@ -13,7 +13,7 @@ use peerglass_store::{HashKind, ImportOptions, parse_cid, unixfs};
 use crate::codes::Offer;
 use crate::error::{Error, While};
 use crate::options::{Hash, Options, ShareOptions};
-use crate::patterns::excluder;
+use crate::patterns::{check_excludes, excluder};
 use crate::report::{Reporter, Stage};
 use crate::requests::{RawPath, ShareRequest};
 use crate::service::Service;
@@ -38,6 +38,7 @@ impl ShareRequest {
         let (import, excludes) = (request.import_options(node.network), &options.exclude);
         let bytes = measure_except(path, &import, &excluder(path, excludes)?);
         let bytes = bytes.blaming_input(sharing)?;
+        check_excludes(path, excludes)?;
         Ok(Self { bytes, ..request })
     }
 
