@@ -1,0 +1,165 @@
+//! Chooses entries by paths and patterns, and lists them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use peerglass_node::reports::Stage as Outcome;
+use peerglass_node::{GetError, Node};
+use peerglass_store::Cid;
+use peerglass_store::update::{Entry, Filter, Records, Tree, Walk};
+
+use super::tree::{fetch_tree, filter};
+use super::{Fetcher, Job};
+use crate::error::Error;
+use crate::patterns::{Patterns, has_wildcard};
+use crate::source::Source;
+use crate::tasks::{Pending, blocking};
+
+impl Job {
+    /// Returns whether the default target has another name than the CID.
+    pub(super) fn is_named(&self) -> bool {
+        self.name.is_some() || !self.what.path.is_empty()
+    }
+
+    /// Returns the default target.
+    pub(super) fn default_name(&self) -> PathBuf {
+        let offered = self.name.clone().filter(|_| self.what.path.is_empty());
+        offered.unwrap_or_else(|| self.what.name())
+    }
+
+    /// Restricts it to what `texts` choose, if there are any.
+    fn only(mut self, texts: &[String]) -> Result<Self, Error> {
+        self.patterns = Patterns::new(texts)?.map(Arc::new);
+        if self.patterns.is_some() {
+            (self.success, self.bytes) = (Outcome::Partial, None);
+        }
+        Ok(self)
+    }
+
+    /// Makes its path choose entries, instead of being the root.
+    fn path_as_pattern(mut self) -> Result<Self, Error> {
+        let path = std::mem::take(&mut self.what.path);
+        self.only(&[path])
+    }
+}
+
+impl Fetcher<'_> {
+    /// Gives `job` its patterns. Its path becomes one if that has a wildcard and names no entry,
+    /// or if it names a part of the copy at `out` that is to be updated.
+    pub(super) async fn choose(&self, job: Job, out: Option<&Path>) -> Result<Job, Error> {
+        let what = &job.what;
+        let copy = out.filter(|out| self.update && out.is_dir() && !what.path.is_empty());
+        if !self.only.is_empty() || copy.is_none() && !has_wildcard(&what.path) {
+            return job.only(self.only);
+        }
+        let records = Records::new(self.dir.path());
+        let folder = copy.map(Path::to_owned);
+        let load = move || Ok(folder.map(|folder| records.load(&folder).remaining_names()));
+        let delivered = blocking(load).await?.unwrap_or_default();
+        let is_pattern = self.look_into(&job, |node| {
+            Box::pin(async move {
+                let part = match node.resolve(what.root, &what.path, &what.sources()).await {
+                    Err(GetError::Path { .. }) => return Ok(true),
+                    part => part?,
+                };
+                let Some(copy) = copy else {
+                    return Ok(false);
+                };
+                let whole = top_level(&node, what, what.root).await?;
+                let part = top_level(&node, what, part).await?;
+                Ok(is_copy_of_whole(copy, &delivered, what, &whole, &part))
+            })
+        });
+        match is_pattern.await? {
+            true => job.path_as_pattern(),
+            false => Ok(job),
+        }
+    }
+
+    /// Returns the chosen entries of `job`, and the name of its root.
+    pub(crate) async fn list(&self, job: Job) -> Result<(Tree, PathBuf), Error> {
+        let job = match self.only.is_empty() && !job.what.path.is_empty() {
+            true => job.path_as_pattern()?,
+            false => job.only(self.only)?,
+        };
+        let (what, filter) = (&job.what, filter(job.patterns.as_ref()));
+        let listing = self.look_into(&job, |node| {
+            Box::pin(async move {
+                let sources = what.sources();
+                let root = node.resolve(what.root, &what.path, &sources).await?;
+                fetch_tree(&node, Walk::new(root, filter).names_only(), &sources).await
+            })
+        });
+        let (tree, _) = listing.await?;
+        job.patterns.iter().try_for_each(|it| it.check(&tree))?;
+        Ok((tree, job.default_name()))
+    }
+
+    /// Runs `look` on a node that may ask for the content of `job`. The sender gets no report.
+    async fn look_into<'a, T>(
+        &self,
+        job: &Job,
+        look: impl FnOnce(Node) -> Pending<'a, Result<T, GetError>>,
+    ) -> Result<T, Error> {
+        self.check_source(job, false)?;
+        let id = format!("{}-names", job.id());
+        let lease = self.lease(&id, Some(self.launcher.timeout())).await?;
+        let looking = async {
+            match look(job.what.confine(&lease.node)).await {
+                Ok(found) => Ok(found),
+                Err(error) => Err(job.explain(&lease.node, error).await),
+            }
+        };
+        lease.run(looking).await
+    }
+}
+
+/// Returns the root `cid` and the entries directly in it.
+async fn top_level(node: &Node, what: &Source, cid: Cid) -> Result<Tree, GetError> {
+    let walk = Walk::new(cid, Some(Arc::new(TopLevel))).names_only();
+    let (tree, _) = fetch_tree(node, walk, &what.sources()).await?;
+    Ok(tree)
+}
+
+/// Returns whether `folder` is a copy of the `whole` share, rather than of the `part` that `what`
+/// names. If any names are known to have been `delivered`, the receiver's own do not count.
+fn is_copy_of_whole(
+    folder: &Path,
+    delivered: &BTreeSet<PathBuf>,
+    what: &Source,
+    whole: &Tree,
+    part: &Tree,
+) -> bool {
+    let is_there = |name: &Path| match delivered.is_empty() {
+        true => folder.join(name).exists(),
+        false => delivered.contains(name),
+    };
+    let common_names = |tree: &Tree| {
+        let names = tree
+            .entries()
+            .filter_map(|(path, entry)| match path.parent() {
+                Some(_) => Some(path.to_owned()),
+                None => (!entry.is_directory()).then(|| what.name()),
+            });
+        names.filter(|name| is_there(name.as_path())).count()
+    };
+    let of_whole = common_names(whole);
+    let of_part = common_names(part);
+    // Taking the whole for a copy of the part would remove its other files, so a tie must not.
+    let is_folder = part.get(Path::new("")).is_some_and(Entry::is_directory);
+    of_whole > of_part || of_whole == of_part && is_folder && of_part < delivered.len()
+}
+
+/// Chooses the root and the entries directly in it.
+struct TopLevel;
+
+impl Filter for TopLevel {
+    fn matches(&self, _: &Path, _: bool) -> bool {
+        true
+    }
+
+    fn may_match(&self, path: &Path) -> bool {
+        path.components().count() <= 1
+    }
+}
