@@ -29,3 +29,8 @@ fn a_hole_is_punched_with_kubo_in_both_roles() {
 fn pairs_of_networks_connect_as_the_manual_says() {
     in_a_namespace("ipfs/pairs.sh", &[TARGET]);
 }
+
+#[test]
+fn a_home_with_ipv4_and_ipv6_exchanges_files_with_one_that_has_only_ipv4() {
+    in_a_namespace("ipfs/dual-stack.sh", &[TARGET]);
+}

@@ -246,6 +246,7 @@ impl Driver {
                 self.reaching.seen_at(peer, &link, observed);
                 self.adapt();
                 self.reaching.help(self.dialer.swarm());
+                self.dialer.check_over_ipv4(&self.env, peer, &link);
             }
             let (swarm, now) = (self.dialer.swarm(), self.env.log.now());
             if self

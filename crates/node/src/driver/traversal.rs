@@ -13,13 +13,18 @@
 //! one. So if DCUtR has not worked after two seconds, both sides check their address on a new
 //! connection, exchange it again, and punch again if one has changed.
 //!
+//! A node with IPv4 and IPv6 may reach all its peers over IPv6, so it makes such checks over IPv4
+//! from the start. Their connections close at once: a relay may send a circuit on any connection,
+//! and only the one with the reservation accepts it. The NAT may therefore assign another port
+//! later.
+//!
 //! A direct connection counts once the peer has identified itself on it. A handshake is not enough:
 //! the peer may have dialled an earlier node at this address, and hangs up when it sees another id.
 //! A download by code runs two such nodes in a row, one for the code and one for the content.
 
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +39,7 @@ use tokio::time::{sleep, timeout};
 use super::connections::{Connection, Connections, Opening};
 use super::env::Env;
 use super::inputs::{Input, Later};
-use crate::nat::{Nat, NatStatus, NoDirectPath, Report, Reports, exchange};
+use crate::nat::{Nat, NatStatus, NatType, NoDirectPath, Report, Reports, exchange};
 use crate::scope::{Scope, ip_of, is_global};
 use crate::streams::link::Link;
 use crate::swarm::{Driven, Substream, quic};
@@ -50,6 +55,8 @@ const RECENT: Duration = Duration::from_secs(2);
 const FRESH: Duration = Duration::from_secs(10);
 /// The number of peers that are asked in a check.
 const CHECKED: usize = 2;
+/// The time after which the connection of a check has reported or failed.
+const CHECK_LIFETIME: Duration = Duration::from_secs(60);
 /// The duration of an attempt.
 const ATTEMPT: Duration = Duration::from_secs(12);
 /// Maximum number of addresses at which a peer is dialled back.
@@ -63,7 +70,9 @@ pub(super) struct Traversal {
     /// When a public IPv4 address was last reported.
     reported: Time,
     /// The connections that were dialled only for a report, and when.
-    checks: (Vec<ConnectionId>, Option<Time>),
+    checks: Vec<(ConnectionId, Time)>,
+    /// When [`Traversal::check_address`] last dialled.
+    checked: Option<Time>,
     attempts: BTreeMap<PeerId, Attempt>,
 }
 
@@ -79,7 +88,8 @@ impl Traversal {
             nat,
             reports: Reports::default(),
             reported: Time::ZERO,
-            checks: (Vec::new(), None),
+            checks: Vec::new(),
+            checked: None,
             attempts: BTreeMap::new(),
         }
     }
@@ -93,7 +103,7 @@ impl Traversal {
         observed: &Multiaddr,
         tried_quic: bool,
     ) {
-        if self.checks.0.contains(&link.id) {
+        if self.checks.iter().any(|(id, _)| *id == link.id) {
             swarm.close_connection(link.id);
         }
         let (now, is_outside) = (env.log.now(), ip_of(observed).is_some_and(is_global));
@@ -111,9 +121,11 @@ impl Traversal {
             None => Report::Tcp,
         };
         if let Report::Quic(SocketAddr::V4(new)) = report {
-            let old = self.nat.status.borrow().public_address;
+            let old = *self.nat.status.borrow();
+            let is_stable = old.nat == NatType::StablePort;
+            let is_other = |old: SocketAddrV4| old.ip() != new.ip() || is_stable && old != new;
             // Otherwise the earlier reports would outvote the new address.
-            if now.since(self.reported) > RECENT && old.is_some_and(|old| old.ip() != new.ip()) {
+            if now.since(self.reported) > RECENT && old.public_address.is_some_and(is_other) {
                 self.reports.forget_ipv4();
             }
             self.reported = now;
@@ -132,19 +144,47 @@ impl Traversal {
     ) {
         let now = env.log.now();
         if now.since(self.reported) <= RECENT
-            || self.checks.1.is_some_and(|it| now.since(it) <= FRESH)
+            || self.checked.is_some_and(|it| now.since(it) <= FRESH)
         {
             return;
         }
-        let suits = |link: &&Connection| {
-            let is_outside = ip_of(&link.address).is_some_and(|ip| ip.is_ipv4() && is_global(ip));
-            link.dialled && link.way == Way::Direct && is_quic(&link.address) && is_outside
-        };
-        let dials = all.connected_peers().filter_map(|(peer, links)| {
-            let address = links.iter().find(suits)?.address.clone();
-            dial_again(swarm, env.book.id_of(peer)?, address)
+        self.checked = Some(now);
+        let observers = all.connected_peers().filter_map(|(peer, links)| {
+            let address = links.iter().find_map(|link| observer(env, peer, link))?;
+            Some((env.book.id_of(peer)?, address))
         });
-        self.checks = (dials.take(CHECKED).collect(), Some(now));
+        for (id, address) in observers.take(CHECKED) {
+            self.check(swarm, id, address, now);
+        }
+    }
+
+    /// Dials `peer` over IPv4 too, if `link` is over IPv6 and few have reported the IPv4 address.
+    pub(super) fn check_over_ipv4(
+        &mut self,
+        env: &Env,
+        swarm: &mut Swarm<Driven>,
+        peer: Peer,
+        link: &Connection,
+    ) {
+        let now = env.log.now();
+        let recent = self.checks.iter().filter(|(_, at)| now.since(*at) <= FRESH);
+        let is_needed = recent.count() < CHECKED
+            && self.reports.of_ipv4() < CHECKED
+            && ip_of(&link.address).is_some_and(|ip| ip.is_ipv6());
+        let is_ipv4 = |own: SocketAddr| own.is_ipv4() && !own.ip().is_loopback();
+        if is_needed
+            && (swarm.listeners().filter_map(quic::socket_address)).any(is_ipv4)
+            && let Some((id, address)) = env.book.id_of(peer).zip(observer(env, peer, link))
+        {
+            self.check(swarm, id, address, now);
+        }
+    }
+
+    fn check(&mut self, swarm: &mut Swarm<Driven>, id: PeerId, address: Multiaddr, now: Time) {
+        self.checks
+            .retain(|(_, at)| now.since(*at) <= CHECK_LIFETIME);
+        let dial = dial_again(swarm, id, address);
+        self.checks.extend(dial.map(|dial| (dial, now)));
     }
 
     /// Begins an attempt, if the relayed `link` is new. Returns the stream to open on it.
@@ -267,6 +307,19 @@ impl Traversal {
     }
 }
 
+/// Returns an address at which `peer`, which was reached on `link`, would see the public IPv4
+/// address of the QUIC socket.
+fn observer(env: &Env, peer: Peer, link: &Connection) -> Option<Multiaddr> {
+    let is_direct = link.dialled && link.way == Way::Direct;
+    let suits = |address: &Multiaddr| {
+        is_quic(address) && ip_of(address).is_some_and(|ip| ip.is_ipv4() && is_global(ip))
+    };
+    match ip_of(&link.address).filter(|ip| is_direct && is_global(*ip))? {
+        IpAddr::V4(_) => Some(link.address.clone()).filter(suits),
+        IpAddr::V6(_) => env.book.addresses_of(peer).into_iter().find(suits),
+    }
+}
+
 /// Checks the public address, and returns the peer's status after its own check.
 async fn exchange_again(link: &Link) -> Option<NatStatus> {
     sleep(CHECK[0]).await;
@@ -284,7 +337,11 @@ async fn follow_move(
     now: [NatStatus; 2],
 ) -> Option<[NatStatus; 2]> {
     let ip = |status: NatStatus| status.public_address.map(|it| *it.ip());
-    if now.map(ip) == before.map(ip) {
+    let has_moved = |(old, new): (NatStatus, NatStatus)| {
+        let is_stable = old.nat == NatType::StablePort && new.nat != NatType::RandomPort;
+        ip(old) != ip(new) || is_stable && old.public_address != new.public_address
+    };
+    if !before.into_iter().zip(now).any(has_moved) {
         return None;
     }
     let remote = quic::multiaddr(now[1].public_address?.into());

@@ -95,6 +95,12 @@ impl Reports {
         }
     }
 
+    /// Returns the number of reports of the public IPv4 address.
+    pub(crate) fn of_ipv4(&self) -> usize {
+        let is_ipv4 = |report: &Report| matches!(report, Report::Quic(SocketAddr::V4(_)));
+        self.0.iter().filter(|(_, report)| is_ipv4(report)).count()
+    }
+
     /// Forgets the reports of a public IPv4 address that has changed.
     pub(crate) fn forget_ipv4(&mut self) {
         let is_ipv4 = |report: &Report| matches!(report, Report::Quic(SocketAddr::V4(_)));

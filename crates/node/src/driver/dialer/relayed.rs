@@ -91,6 +91,13 @@ impl Dialer {
         Some(peer)
     }
 
+    /// Learns the public IPv4 address from `peer`, if that was reached over IPv6. The book must
+    /// have learned its addresses.
+    pub(in crate::driver) fn check_over_ipv4(&mut self, env: &Env, peer: Peer, link: &Connection) {
+        self.traversal
+            .check_over_ipv4(env, &mut self.swarm, peer, link);
+    }
+
     /// `peer` has identified itself on `link`. The book must not have learned its addresses yet.
     pub(in crate::driver) fn traverse(
         &mut self,
