@@ -329,11 +329,11 @@ async fn listen(
     named: bool,
 ) -> Result<Vec<SwarmEvent<BaseEvent>>, StartError> {
     let (mut waiting, mut early) = (HashSet::new(), Vec::new());
+    // All are tested first: on some systems the test of an IPv6 port also meets the IPv4 listener.
+    if let Some(address) = addresses.iter().find(|it| named && is_taken(it)).cloned() {
+        return Err(StartError::PortInUse { address });
+    }
     for address in addresses {
-        // Ports of its own choice were looked at together: some systems take one for IPv4 and IPv6 alike.
-        if named && is_taken(&address) {
-            return Err(StartError::PortInUse { address });
-        }
         match swarm.listen_on(address.clone()) {
             Ok(id) => drop(speaks(&address).then(|| waiting.insert(id))),
             Err(error) if named => return Err(listen_error(address, &error)),
