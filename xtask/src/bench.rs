@@ -17,7 +17,7 @@ struct Bench {
     command: fn() -> Result<Command, Failure>,
 }
 
-const BENCHES: [Bench; 6] = [
+const BENCHES: [Bench; 7] = [
     Bench {
         name: "sim",
         measures: "messages a second and bytes a peer of the simulator",
@@ -42,6 +42,11 @@ const BENCHES: [Bench; 6] = [
         name: "swarm",
         measures: "seconds until up to 30 receivers have a file, beside libtorrent",
         command: swarm,
+    },
+    Bench {
+        name: "idle",
+        measures: "the processor time of an idle daemon that follows ten folders",
+        command: || script("idle.py"),
     },
     Bench {
         name: "predict",

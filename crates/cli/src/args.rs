@@ -45,6 +45,10 @@ pub(crate) struct NodeArgs {
     /// on ports chosen by the system
     #[arg(long, value_name = "MULTIADDR")]
     pub(crate) listen: Vec<String>,
+    /// Use only the ten ports from this one on, for TCP and UDP, so that a firewall can admit them.
+    /// Each node and each link takes one; 0 overrides the settings
+    #[arg(long, value_name = "PORT")]
+    pub(crate) port: Option<u16>,
     /// External address of this machine, such as a port forwarded by a NAT or a DNS name. It is
     /// advertised to peers and included in tickets
     #[arg(long, value_name = "MULTIADDR")]
@@ -88,6 +92,7 @@ impl NodeArgs {
         // Without `..`, so that no new flag is forgotten here.
         let Self {
             listen,
+            port,
             announce,
             bootstrap,
             data_dir: _,
@@ -101,6 +106,7 @@ impl NodeArgs {
             capture: _,
         } = self;
         [listen, announce, bootstrap].into_iter().all(Vec::is_empty)
+            && port.is_none()
             && routers.takes_any()
             && !settings.no_upnp
             && record.is_none()
@@ -235,6 +241,9 @@ pub(crate) struct NodeCommandArgs {
     /// Serve only published shares and those added from now on
     #[arg(long)]
     pub(crate) new_only: bool,
+    /// With --new-only, also serve what earlier daemons were handed; used by --keep
+    #[arg(long, hide = true)]
+    pub(crate) handed_shares: bool,
     /// Accept the shares of `share --anywhere`, under a throwaway peer id
     #[arg(long)]
     pub(crate) anywhere: bool,

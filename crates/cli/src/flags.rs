@@ -31,8 +31,9 @@ const WHERE: [&str; 9] = [
     "invited",
 ];
 /// What a node needs besides, to serve as the one before did.
-const SERVING: [&str; 6] = [
+const SERVING: [&str; 7] = [
     "listen",
+    "port",
     "announce",
     "no_relaying",
     "relay_budget",

@@ -50,6 +50,7 @@ const TOPICS: [(&str, &[&str]); 4] = [
             "bootstrap",
             "invited",
             "listen",
+            "port",
             "announce",
             "up",
             "down",

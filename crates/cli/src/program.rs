@@ -83,7 +83,7 @@ pub(crate) enum Command {
     /// List your shares, or with --near what others offer
     #[command(after_help = "Example: peerglass list --near")]
     List(ListArgs),
-    /// Stop sharing; the files are not deleted
+    /// Stop sharing, or keeping a download; the files are not deleted
     #[command(after_help = "Example: peerglass unshare holiday")]
     Unshare(UnshareArgs),
     /// Show the state of the daemon and of every running `share`

@@ -37,9 +37,11 @@ impl NodeArgs {
         let routers = &self.routers;
         let options = self.settings.options(&routers.relay, routers.upnp)?;
         let options = options.relaying(!routers.no_relaying);
+        let options = options.limits(self.limits.resolve());
         let network = self.network.map(args::Network::resolve);
         let options = network.into_iter().fold(options, Options::network);
         let options = self.listen.iter().fold(options, Options::listen);
+        let options = self.port.into_iter().fold(options, Options::port);
         let options = self.announce.iter().fold(options, Options::announce);
         let options = self.bootstrap.iter().fold(options, Options::bootstrap);
         Ok(routers.invited.iter().fold(options, Options::invitation))
@@ -100,7 +102,7 @@ pub(crate) async fn serve(
 /// What the command line and the settings say about nodes.
 pub(crate) struct Nodes {
     pub(crate) peers: Connectivity,
-    /// The relays, bootstrap peers and UPnP that come from the settings file, as flags.
+    /// The relays, bootstrap peers, ports and UPnP that come from the settings file, as flags.
     remembered: Vec<String>,
     args: NodeArgs,
     pub(crate) output: Output,
@@ -139,7 +141,6 @@ impl Hooks for Nodes {
 
     fn configure(&self, options: &mut peerglass_node::Options) -> Result<(), Failure> {
         let args = &self.args;
-        args.limits.resolve().apply(&options.rates);
         let record =
             |path| recording::of_node(path, &options.network.to_string(), args.capture.resolve());
         options.recorder = args.record.as_deref().map(record).transpose()?;
@@ -148,7 +149,7 @@ impl Hooks for Nodes {
 
     fn observe(&self, node: Node) -> Pending<'_, Result<Box<dyn Observer>, Failure>> {
         let (args, output) = (&self.args, self.output);
-        if !args.announce.is_empty() && args.listen.is_empty() {
+        if !args.announce.is_empty() && args.listen.is_empty() && self.peers.port.is_none() {
             output.warn(
                 "--announce without --listen: this node listens on a different port each time, \
                  and no router can forward to that. Name the port that it forwards to, as in \

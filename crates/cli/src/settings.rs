@@ -42,7 +42,7 @@ pub(crate) fn anywhere_if(flag: bool, options: Options) -> Options {
     }
 }
 
-/// Returns the flags that select the same peers and port mapping as `peers`.
+/// Returns the flags that select the same peers, ports and port mapping as `peers`.
 pub(crate) fn as_flags(peers: &Connectivity) -> Vec<String> {
     let relays = peers.relays.iter().map(|relay| format!("--relay={relay}"));
     let bootstrap = peers.bootstrap.iter();
@@ -51,6 +51,7 @@ pub(crate) fn as_flags(peers: &Connectivity) -> Vec<String> {
     let anywhere = peers.anywhere.then(|| "--anywhere".to_owned());
     relays
         .chain(bootstrap)
+        .chain(peers.port.map(|port| format!("--port={port}")))
         .chain(upnp)
         .chain(anywhere)
         .collect()

@@ -3,6 +3,8 @@
 #![cfg(unix)]
 
 mod hints;
+mod keeping;
+mod restart;
 mod side_by_side;
 
 use crate::support::{ALONE, Ended, Home, Running, field};

@@ -218,3 +218,8 @@ fn a_waiting_sender_with_kubo_relays_has_few_connections_to_a_large_dht_and_is_f
 fn a_host_firewall_and_a_denied_lan_are_named_by_share_get_chat_and_doctor() {
     in_a_namespace("lan/firewall.sh", &[]);
 }
+
+#[test]
+fn a_class_keeps_the_teachers_folder_for_three_weeks_through_crashes_and_firewalls() {
+    in_a_namespace("lan/class.sh", &sized(["3", "8192"], ["8", "204800"]));
+}

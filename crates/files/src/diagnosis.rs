@@ -3,12 +3,12 @@
 use std::fmt::Write;
 
 use peerglass_core::plain::one_line;
-use peerglass_node::firewall::REMEDY;
 use peerglass_node::{Attempt, GetError, Node, Outcome, Reach, Role};
 use peerglass_transfer::FetchError;
 
 use crate::anywhere::NO_ENTRY;
 use crate::error::{Code, Error, Lines};
+use crate::lan::firewall_of_sender;
 use crate::text::count;
 
 /// Converts the error of a fetch, and adds the connection attempts and their outcomes.
@@ -117,7 +117,7 @@ async fn firewall(node: &Node, attempts: &[Attempt]) -> Option<String> {
     sources.find(|it| is_silent(it) && is_near(it))?;
     Some(match node.test_lan().await {
         Some(Err(obstacle)) => obstacle.to_string(),
-        _ => format!("if the sender is on this network, its firewall may block it: {REMEDY}"),
+        _ => firewall_of_sender(),
     })
 }
 

@@ -13,6 +13,8 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::anywhere::{NO_ENTRY, wrong_clock};
+use crate::options::Options;
+use crate::ports;
 use crate::text::count;
 
 /// The maximum time to wait for peers and the router.
@@ -37,6 +39,9 @@ pub struct Checkup {
     pub relays: Vec<Check>,
     /// Whether this machine lets discovery on the LAN through.
     pub lan: Check,
+    /// Whether its firewall admits the [ports](crate::Options::port) of nodes and links. Only UDP
+    /// can be tested from the machine itself.
+    pub ports: Check,
     /// Whether a lookup in the public DHT works. It is tested with [`anywhere`](crate::Options::anywhere).
     pub dht: Check,
     /// Whether relays of the public network grant a reservation. It is tested with `anywhere`.
@@ -62,7 +67,13 @@ impl Check {
     }
 }
 
-pub(crate) async fn examine(node: &Node) -> Result<Checkup, Stopped> {
+/// Tests the ports. A port that a node has taken cannot be tested, so this comes first.
+pub(crate) async fn examine_ports(options: &Options) -> Check {
+    let (works, detail) = ports::examine(options.ports(), options.named_ports()).await;
+    Check { works, detail }
+}
+
+pub(crate) async fn examine(node: &Node, ports: Check) -> Result<Checkup, Stopped> {
     // What has not answered by then is reported as such.
     let (settled, lan, dht) =
         tokio::join!(timeout(TIMEOUT, settle(node)), node.test_lan(), dht(node));
@@ -84,6 +95,7 @@ pub(crate) async fn examine(node: &Node) -> Result<Checkup, Stopped> {
             Some(Err(obstacle)) => Check::new(Some(false), obstacle),
             None => Check::new(None, "not tested: mDNS is off, or there is no IPv4 network"),
         },
+        ports,
         dht,
         public_relays: public_relays(node, reserved.len()).await?,
         clock: clock(node.clock_offset().await),

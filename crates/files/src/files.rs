@@ -8,6 +8,7 @@ mod content;
 mod control;
 mod discovery;
 mod fetching;
+pub(crate) mod keeping;
 pub(crate) mod serving;
 mod sharing;
 

@@ -41,6 +41,7 @@ use crate::anywhere::when_reachable;
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
+use crate::kept::Kept;
 use crate::node::{Launcher, Lease};
 use crate::patterns::Patterns;
 use crate::piped::{MAX_TEXT, text_too_long};
@@ -84,6 +85,9 @@ pub struct Fetched {
     /// [overwrite](crate::GetOptions::overwrite) replaced, sorted by path.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
+    /// The state of a download that was [handed over](crate::GetOptions::keep).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept: Option<Kept>,
     /// The number of blocks that each peer sent, by peer id.
     #[serde(skip)]
     pub blocks_by_peer: BTreeMap<String, u64>,
@@ -604,6 +608,15 @@ async fn get_when_free(
 }
 
 impl Fetched {
+    pub(crate) fn handed_over(kept: Kept) -> Self {
+        Self {
+            cid: kept.cid.clone().unwrap_or_default(),
+            path: kept.path.clone(),
+            kept: Some(kept),
+            ..Self::default()
+        }
+    }
+
     fn new(cid: Cid, path: &Path) -> Self {
         Self {
             cid: cid.to_string(),

@@ -6,6 +6,7 @@
 pub use crate::codes::query::Query;
 pub use crate::codes::redeem::Accept;
 pub use crate::error::{Code, While};
+pub use crate::files::keeping::Handover;
 pub use crate::files::serving::{Purpose, Server};
 pub use crate::get::{Delivery, Seeding};
 pub use crate::hint::Hint;

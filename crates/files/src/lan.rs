@@ -11,10 +11,18 @@ pub(crate) async fn absence(node: &Node) -> String {
     match node.test_lan().await {
         Some(Err(obstacle)) => obstacle.to_string(),
         Some(Ok(())) => {
-            format!("{elsewhere}. A sender on this one may be blocked by its firewall: {REMEDY}")
+            format!("{elsewhere}; {}", firewall_of_sender())
         }
         None => elsewhere.to_owned(),
     }
+}
+
+/// Names the firewall of a sender that does not answer, and the remedies.
+pub(crate) fn firewall_of_sender() -> String {
+    format!(
+        "if the sender is on this network, its firewall may block it: {REMEDY}; on Linux, `doctor` \
+         there names the ports to allow"
+    )
 }
 
 /// Warns, in the background, a sender whom the LAN cannot find.

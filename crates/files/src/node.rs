@@ -112,28 +112,38 @@ impl Launcher {
         timeout: Option<Duration>,
         may_move: bool,
     ) -> Result<Lease, Error> {
-        let options = self.configure(&dir, timeout).await?;
-        remove_piped(&self.home).await?;
-        let mut started = self.start_node(options).await;
-        if may_move && matches!(started, Err(StartError::Store(OpenError::InUse(_)))) {
-            dir = dir.temporary();
-            started = self.start_node(self.configure(&dir, timeout).await?).await;
+        let began = Instant::now();
+        loop {
+            let options = self.configure(&dir, timeout).await?;
+            remove_piped(&self.home).await?;
+            match self.start_node(self.on_fixed_port(options)?).await {
+                Err(StartError::Store(OpenError::InUse(_))) if may_move && !dir.is_temporary() => {
+                    dir = dir.temporary();
+                }
+                // Another process may have chosen the same port.
+                Err(StartError::PortInUse { .. })
+                    if self.options.ports().is_some() && began.elapsed() < PORT_WAIT =>
+                {
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                }
+                started => return self.lease(started, &dir).await,
+            }
         }
-        self.lease(started, &dir).await
     }
 
     /// Starts a short-lived node. It is a DHT client, because peers would keep querying a server
     /// after it has gone.
     async fn start_client(&self, dir: &DataDir, timeout: Option<Duration>) -> Result<Lease, Error> {
         let (began, fetches) = (Instant::now(), timeout.is_some());
-        let retries = fetches && self.follows_another.load(Ordering::Relaxed);
+        let retries = fetches && self.follows_another.load(Ordering::Relaxed)
+            || self.options.ports().is_some();
         loop {
             let mut options = self.configure(dir, timeout).await?;
             options.server = Some(false);
             if !fetches {
                 remove_piped(dir).await?;
             }
-            match self.start_node(options).await {
+            match self.start_node(self.on_fixed_port(options)?).await {
                 Err(StartError::PortInUse { .. } | StartError::Listen { .. })
                     if retries && began.elapsed() < PORT_WAIT =>
                 {
@@ -180,6 +190,14 @@ impl Launcher {
         }
         if let Some(hooks) = &self.hooks {
             hooks.configure(&mut options)?;
+        }
+        Ok(options)
+    }
+
+    fn on_fixed_port(&self, mut options: Options) -> Result<Options, Error> {
+        if let Some(ports) = self.options.ports() {
+            let listen = ports.assign(&options.listen, options.server == Some(false));
+            options.listen = listen.while_doing(|| "start the node".to_owned())?;
         }
         Ok(options)
     }

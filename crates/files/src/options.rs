@@ -12,7 +12,8 @@ use crate::codes::issue::Terms;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::get::Seeding;
-use crate::limits::Quota;
+use crate::limits::{Quota, RateLimits};
+use crate::ports::{Ports, port_of, with_port};
 use crate::report::{Message, Reporter};
 use crate::settings::Settings;
 use crate::settings::peers::{is_own, resolve_bootstrap, resolve_relays};
@@ -39,6 +40,7 @@ pub struct Options {
     pub(crate) download_only: bool,
     pub(crate) swarm: Option<bool>,
     earlier_shares: bool,
+    pub(crate) handed_shares: bool,
     pub(crate) daemon: bool,
     pub(crate) timeout: Duration,
     pub(crate) reporter: Reporter,
@@ -58,6 +60,7 @@ impl Default for Options {
             download_only: false,
             swarm: None,
             earlier_shares: false,
+            handed_shares: false,
             daemon: false,
             timeout: Duration::from_secs(90),
             reporter: Reporter::default(),
@@ -115,6 +118,15 @@ impl Options {
     #[must_use]
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen.push(address.into());
+        self
+    }
+
+    /// Fixes the ports, so that a firewall can admit them: each node and each link for browsers
+    /// takes a free one of the ten from `first` on, for TCP and UDP. They also replace port 0 in
+    /// [`Options::listen`]. Default: 0, for any port.
+    #[must_use]
+    pub fn port(mut self, first: u16) -> Self {
+        self.explicit.port = Some(first);
         self
     }
 
@@ -190,8 +202,25 @@ impl Options {
         self
     }
 
-    /// Makes the node the directory's daemon: it accepts shares and `peerglass stop` from other
-    /// processes, republishes, and verifies its content once a day. Default: no.
+    /// Sets whether a daemon serves those of the earlier shares that a daemon was handed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn handed_shares(mut self, enabled: bool) -> Self {
+        self.handed_shares = enabled;
+        self
+    }
+
+    /// Sets rate limits that override those of the settings.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limits(mut self, limits: RateLimits) -> Self {
+        self.explicit.limits = limits;
+        self
+    }
+
+    /// Makes the node the directory's daemon: it accepts shares, downloads and `peerglass stop`
+    /// from other processes, republishes, and verifies its content once a day. It resumes the kept
+    /// downloads and the rate limits of earlier daemons. Default: no.
     #[must_use]
     pub fn daemon(mut self, enabled: bool) -> Self {
         self.daemon = enabled;
@@ -225,6 +254,26 @@ impl Options {
         }
     }
 
+    /// Returns the rate limits that the options and the settings select.
+    pub(crate) fn chosen_limits(&self) -> RateLimits {
+        let remembered = self.remembered.as_ref().map(|it| it.limits);
+        let (own, remembered) = (self.explicit.limits, remembered.unwrap_or_default());
+        RateLimits {
+            up: own.up.or(remembered.up),
+            down: own.down.or(remembered.down),
+        }
+    }
+
+    pub(crate) fn ports(&self) -> Option<Ports> {
+        self.connectivity().port.map(Ports)
+    }
+
+    /// Returns the ports that the addresses to listen on name.
+    pub(crate) fn named_ports(&self) -> Vec<u16> {
+        let ports = self.listen.iter().filter_map(|address| port_of(address));
+        ports.filter(|port| *port != 0).collect()
+    }
+
     pub(crate) fn is_anywhere(&self) -> bool {
         self.connectivity().anywhere
     }
@@ -242,7 +291,7 @@ impl Options {
         options.explicit.network = None;
         options.earlier_shares = false;
         if beside {
-            options.listen = self.listen.iter().map(|it| on_any_port(it)).collect();
+            options.listen = self.listen.iter().map(|it| with_port(it, 0)).collect();
             options.announce.clear();
             options
                 .explicit
@@ -288,9 +337,7 @@ impl Options {
         node.helps = self.relaying && !self.download_only;
         node.invitation = self.load_invitation()?;
         node.mdns = self.mdns.or(peers.keeps_lan.then_some(true));
-        if let Some(remembered) = &self.remembered {
-            remembered.limits.apply(&node.rates);
-        }
+        self.chosen_limits().apply(&node.rates);
         node.earlier_shares = self.earlier_shares && !self.download_only;
         if self.download_only {
             node.server = Some(false);
@@ -320,13 +367,6 @@ impl Options {
 fn add(list: &mut Option<Vec<String>>, address: String) {
     let list = list.get_or_insert_default();
     list.extend((address != NONE).then_some(address));
-}
-
-/// Replaces the port in a multiaddr such as `/ip4/0.0.0.0/tcp/4001` with 0.
-fn on_any_port(address: &str) -> String {
-    let parts = address.split('/').enumerate();
-    let parts = parts.map(|(index, part)| if index == 4 { "0" } else { part });
-    parts.collect::<Vec<_>>().join("/")
 }
 
 fn parse_addresses(texts: &[String], flag: &str) -> Result<Vec<Multiaddr>, Error> {
@@ -517,6 +557,7 @@ pub struct GetOptions {
     pub(crate) overwrite: bool,
     pub(crate) update: bool,
     pub(crate) only: Vec<String>,
+    pub(crate) keep: bool,
     pub(crate) seeding: Option<Seeding>,
     pub(crate) max_named: Option<usize>,
 }
@@ -551,6 +592,27 @@ impl GetOptions {
     pub fn only(mut self, path_or_pattern: impl Into<String>) -> Self {
         self.only.push(path_or_pattern.into());
         self
+    }
+
+    /// Sets whether to hand the download to the daemon, or else to the handle's own node, and to
+    /// return at once with only [`Fetched::kept`](crate::Fetched::kept) and the path. That node
+    /// waits for a source, serves the copy, and if a followed peer publishes the content, applies
+    /// each new version as an update. The source can then be `PEER/NAME`. The next
+    /// [daemon](Options::daemon) resumes it, until [`Files::unshare`](crate::Files::unshare).
+    /// Default: no.
+    #[must_use]
+    pub fn keep(mut self, enabled: bool) -> Self {
+        self.keep = enabled;
+        self
+    }
+
+    /// Fails if options exclude each other.
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        if self.update && self.overwrite {
+            let why = "an update keeps your changes, and overwriting does not: choose one";
+            return Err(Error::new(Code::Usage, "update and overwrite", why));
+        }
+        Ok(())
     }
 
     /// Makes the fetch go on serving afterwards. A handle's own node does that anyway.

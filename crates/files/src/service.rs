@@ -1,6 +1,7 @@
 //! The state of a node that serves a data directory.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use peerglass_node::{Network, Node};
 use peerglass_store::Cid;
@@ -9,12 +10,17 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::codes::issue::Issuer;
+use crate::data_dir::DataDir;
 use crate::error::Error;
+use crate::kept::feed::Feeds;
+use crate::kept::running::Running;
 use crate::nearby::Listed;
 use crate::node::Lease;
 use crate::options::Options;
 use crate::report::Reporter;
 use crate::requests::Request;
+use crate::saved::{Contents, Saved};
+use crate::text::hex;
 use crate::transfers::table::Table;
 use crate::web::Links;
 
@@ -26,6 +32,7 @@ type Executor = fn(&Service, Request, &Reporter) -> Result<Vec<Value>, Error>;
 pub(crate) struct Service {
     pub(crate) node: Node,
     pub(crate) network: Network,
+    pub(crate) options: Arc<Options>,
     /// Whether the node accepts shares from other processes, and runs until it is stopped.
     pub(crate) is_daemon: bool,
     /// Whether the node serves nothing, whatever its store has.
@@ -37,6 +44,9 @@ pub(crate) struct Service {
     pub(crate) codes: Issuer,
     pub(crate) listed: Listed,
     pub(crate) links: Links,
+    pub(crate) saved: Saved,
+    pub(crate) downloads: Running,
+    pub(crate) feeds: Feeds,
     pub(crate) transfers: watch::Sender<Table>,
     /// Receives the messages that belong to no operation.
     pub(crate) reporter: Reporter,
@@ -58,6 +68,7 @@ impl Service {
         Self {
             node: lease.node.clone(),
             network: options.network,
+            options: Arc::new(options.clone()),
             is_daemon: options.daemon && !options.download_only,
             is_download_only: options.download_only,
             flags,
@@ -66,10 +77,41 @@ impl Service {
             transfers,
             listed: Listed::default(),
             links: Links::default(),
+            saved: Saved::new(lease.dir.path()),
+            downloads: Running::default(),
+            feeds: Feeds::default(),
             reporter: options.reporter.messages_only(),
             stop: watch::Sender::new(false),
             runtime: Handle::current(),
             executor,
+        }
+    }
+
+    /// Names the peers among which this node works. What a daemon was told resumes only in the same
+    /// scope, so that nothing leaves a closed group or reaches the public network unasked.
+    pub(crate) fn scope(&self) -> String {
+        let network = match self.network {
+            _ if self.node.is_anywhere() => crate::anywhere::NETWORK,
+            Network::Ipfs => "ipfs",
+            _ => "private",
+        };
+        match self.node.group() {
+            Some(group) => format!("{network} {}", hex(&group)),
+            None => network.to_owned(),
+        }
+    }
+
+    /// Returns the node's directory, for its own operations.
+    pub(crate) fn data_dir(&self) -> Result<DataDir, Error> {
+        let mut dir = DataDir::new(Some(self.node.store().dir()), self.reporter.clone())?;
+        dir.service = Some(Arc::new(self.clone()));
+        Ok(dir)
+    }
+
+    /// Records a change for the next daemon. This one goes on if that fails.
+    pub(crate) async fn remember(&self, change: impl FnOnce(&mut Contents) + Send + 'static) {
+        if let Err(why) = self.saved.edit(change).await {
+            self.reporter.warn(why);
         }
     }
 

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::data_dir::DataDir;
 use crate::error::{Error, LOOKING, While};
+use crate::kept::Kept;
 use crate::limits::rates_as_json;
 use crate::requests::Request;
 use crate::service::Service;
@@ -50,6 +51,8 @@ pub struct Status {
     relayed: Value,
     /// The paths that are served; `None` if the index cannot be read.
     pub shares: Option<Vec<String>>,
+    /// The downloads that were handed over with [`GetOptions::keep`](crate::GetOptions::keep).
+    pub kept: Vec<Kept>,
     /// The number of connected peers by connection type: `direct`, `punched` or `relayed`.
     pub ways: BTreeMap<String, usize>,
     /// The traffic with each peer, the largest first.
@@ -91,6 +94,8 @@ impl Status {
         let serving = service.clone();
         // `stop` begins with this request, and has to work when the index cannot be read.
         let shares = blocking(move || served_paths(&serving)).await.ok();
+        let downloads = service.saved.load().await.unwrap_or_default().downloads;
+        let kept = (downloads.iter()).map(|(id, record)| service.downloads.describe(*id, record));
         let problems = node.relay_problems().borrow().clone();
         let problems = problems.iter().filter(|problem| problem.is_inbound());
         let budget = node.relay_budget();
@@ -115,6 +120,7 @@ impl Status {
             relay_problems: problems.map(ToString::to_string).collect(),
             relayed: json!({ "bytes": budget.used(), "budget": budget.limit() }),
             shares,
+            kept: kept.collect(),
             ways: count_ways(&status.ways, |_| true),
             accounts: PeerStats::all(&status),
             transfers: service.all_transfers(&status),

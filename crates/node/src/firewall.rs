@@ -4,6 +4,9 @@
 //! not leave the machine. A system that denies access fails the send, as macOS does with
 //! `EHOSTUNREACH`. A firewall that filters looped-back packets, as on Linux, drops the datagram. That
 //! of Windows does not, so messages about silent peers name [`REMEDY`] too.
+//!
+//! Other ports are tested in the same way, and so only for UDP: a TCP connection to the machine
+//! itself takes the loopback interface, which firewalls admit.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -20,6 +23,8 @@ pub const REMEDY: &str = "on Windows, allow Peerglass (or Python) on private net
     Security > Firewall > Allow an app; on macOS, in System Settings > Network > Firewall > Options";
 
 const MDNS: (Ipv4Addr, u16) = (Ipv4Addr::new(224, 0, 0, 251), 5353);
+/// The group of all hosts, which needs no announcement on the network (RFC 1112, appendix I).
+const ALL_HOSTS: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 1);
 /// How long the datagram may take to come back.
 const WAIT: Duration = Duration::from_secs(1);
 
@@ -65,43 +70,54 @@ impl Node {
     #[doc(hidden)]
     pub fn test_lan(&self) -> impl Future<Output = Option<Result<(), Obstacle>>> + use<> {
         let has_mdns = self.inner.has_mdns;
-        crate::blocking(move || has_mdns.then(test_mdns)?)
+        crate::blocking(move || has_mdns.then(|| test(MDNS))?)
+    }
+}
+
+/// Returns whether inbound datagrams to a UDP `port` arrive, or `None` if the port is in use or the
+/// machine has no access to an IPv4 network. It blocks for a second on each network that fails.
+#[must_use]
+pub fn admits(port: u16) -> Option<bool> {
+    match test((ALL_HOSTS, port))? {
+        Ok(()) => Some(true),
+        Err(Obstacle::Firewall(_)) => Some(false),
+        Err(Obstacle::Denied) => None,
     }
 }
 
 /// One network that works is enough.
-fn test_mdns() -> Option<Result<(), Obstacle>> {
+fn test(group: (Ipv4Addr, u16)) -> Option<Result<(), Obstacle>> {
     let (internal, mut verdict) = (internal_addresses(), None);
     for (ip, _) in ipv4_networks().ok()? {
         if ip.is_loopback() || internal.contains(&ip.into()) {
             continue;
         }
-        match comes_back(ip) {
+        match comes_back(ip, group) {
             Ok(true) => return Some(Ok(())),
-            Ok(false) => verdict = Some(Err(Obstacle::Firewall(MDNS.1))),
+            Ok(false) => verdict = Some(Err(Obstacle::Firewall(group.1))),
             Err(error) => verdict = verdict.or(Obstacle::of_send(&error).map(Err)),
         }
     }
     verdict
 }
 
-/// Returns whether any mDNS datagram arrives after one is sent on the network of `ip`.
-fn comes_back(ip: Ipv4Addr) -> io::Result<bool> {
+/// Returns whether any datagram for `group` arrives after one is sent on the network of `ip`.
+fn comes_back(ip: Ipv4Addr, group: (Ipv4Addr, u16)) -> io::Result<bool> {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_reuse_address(true)?;
     #[cfg(unix)]
     socket.set_reuse_port(true)?;
     // Bound to the group, it takes no unicast answers from other programs. Windows refuses that.
-    let local = if cfg!(windows) { ip } else { MDNS.0 };
-    let joined = socket.bind(&SocketAddr::from((local, MDNS.1)).into());
-    let joined = joined.and_then(|()| socket.join_multicast_v4(&MDNS.0, &ip));
+    let local = if cfg!(windows) { ip } else { group.0 };
+    let joined = socket.bind(&SocketAddr::from((local, group.1)).into());
+    let joined = joined.and_then(|()| socket.join_multicast_v4(&group.0, &ip));
     joined.map_err(io::Error::other)?;
     socket.set_multicast_if_v4(&ip)?;
     socket.set_multicast_ttl_v4(0)?;
     socket.set_read_timeout(Some(WAIT))?;
     let (socket, began) = (UdpSocket::from(socket), Instant::now());
     // A DNS query without questions.
-    socket.send_to(&[0; 12], MDNS)?;
+    socket.send_to(&[0; 12], group)?;
     loop {
         match socket.recv(&mut [0; 9000]) {
             Ok(_) => return Ok(true),

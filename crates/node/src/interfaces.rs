@@ -29,7 +29,8 @@ const VIRTUAL: [&str; 13] = [
 ];
 
 /// Returns the addresses on which to listen in order to be reached on every interface.
-pub(crate) fn everywhere() -> Vec<IpAddr> {
+#[must_use]
+pub fn everywhere() -> Vec<IpAddr> {
     // A listener on the unspecified address would never learn where it is reached.
     #[cfg(windows)]
     if if_addrs::get_if_addrs().is_err()

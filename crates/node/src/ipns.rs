@@ -64,6 +64,12 @@ impl Record {
         }
     }
 
+    /// Returns the sequence number and the expiry in Unix nanoseconds.
+    pub(crate) fn version(&self) -> (u64, u64) {
+        let until = self.until.unix_timestamp_nanos().clamp(0, u64::MAX.into());
+        (self.sequence, until as u64)
+    }
+
     /// Signs it.
     pub(crate) fn sign(&self, key: &Keypair) -> Result<Vec<u8>, SigningError> {
         let said = Said {

@@ -10,7 +10,7 @@ use futures::future::{BoxFuture, Shared};
 use libp2p::identity::Keypair;
 use libp2p::{Multiaddr, PeerId};
 use peerglass_stack::{Rejection, Tag};
-use peerglass_store::{Cid, DiskStore};
+use peerglass_store::{Cid, DiskStore, StorageError};
 use peerglass_trace::{Capture, Totals};
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
@@ -148,6 +148,14 @@ impl Node {
     #[doc(hidden)]
     pub async fn introduce_for(&self, share: Cid, enabled: Option<bool>) -> Result<(), Stopped> {
         self.send(Request::IntroduceFor(share, enabled)).await
+    }
+
+    /// Serves one of the [earlier shares](crate::Options::earlier_shares) or downloads. Returns
+    /// whether the store has it for this node's peers.
+    #[doc(hidden)]
+    pub async fn serve_again(&self, root: Cid) -> Result<bool, StorageError> {
+        let disk = Arc::clone(&self.inner.disk);
+        crate::blocking(move || disk.offer().add_if_kept(&root, disk.store())).await
     }
 
     /// What was counted since it started.

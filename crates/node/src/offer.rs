@@ -89,6 +89,16 @@ impl Offer {
         }
     }
 
+    /// Offers `root` if the store keeps it for this node's peers, and returns whether it does.
+    /// Blocks.
+    pub(crate) fn add_if_kept(&self, root: &Cid, store: &DiskStore) -> Result<bool, StorageError> {
+        let is_kept = (store.roots()?.iter()).any(|it| it.cid == *root && self.admits(it));
+        if is_kept {
+            self.add(root, store);
+        }
+        Ok(is_kept)
+    }
+
     /// Offers a block that has arrived.
     pub(crate) fn add_block(&self, cid: &Cid) {
         if let Some(only) = &self.only {

@@ -65,6 +65,17 @@ pub enum PublishError {
     Stopped(#[from] Stopped),
 }
 
+/// A signed statement of what a peer publishes.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Publication {
+    /// The directory of the published shares.
+    pub folder: Cid,
+    /// The sequence number and the expiry in Unix nanoseconds, by which IPNS orders records.
+    pub version: (u64, u64),
+}
+
 impl Node {
     /// Publishes these shares too, and leaves out what is shared no more. If they `are_findable`,
     /// strangers find them by the words of their names. Returns the folder. DHT peers keep the
@@ -115,11 +126,15 @@ impl Node {
     /// Signs that `folder` is what this node publishes now.
     async fn publish_folder(&self, folder: Cid) -> Result<(), PublishError> {
         let key = ipns::key(&self.id());
-        let now = Time::from_nanos(unix_time().as_nanos() as u64);
         // A clock that was set back must not make a record that nobody believes.
         let before = none_if_unanswered(self.get_value(key.clone()).await)?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());
         let number = before.map_or(0, |record| record.sequence.saturating_add(1));
+        // Another call may have published during that lookup. A higher number on the earlier folder
+        // would roll the followers back.
+        let published = self.store().published().map_err(disk::PublishError::from)?;
+        let folder = published.map_or(folder, |it| it.folder);
+        let now = Time::from_nanos(unix_time().as_nanos() as u64);
         let record = Record::new(
             format!("{FOLDER}{folder}"),
             number.max(now.as_secs()),
@@ -157,10 +172,21 @@ impl Node {
 
     /// The folder that `peer` publishes, if any peer knows of one. Fails like [`Node::get_value`].
     pub async fn published_by(&self, peer: PeerId) -> Result<Option<Cid>, AskError> {
+        Ok(self.publication_of(peer).await?.map(|it| it.folder))
+    }
+
+    /// As [`Node::published_by`], with the version. A lookup may return an outdated one.
+    #[doc(hidden)]
+    pub async fn publication_of(&self, peer: PeerId) -> Result<Option<Publication>, AskError> {
         let key = ipns::key(&peer);
         let record = self.get_value(key.clone()).await?;
         let record = record.and_then(|record| Record::read(&key, &record).ok());
-        Ok(record.and_then(|record| parse_cid(record.value.strip_prefix(FOLDER)?).ok()))
+        Ok(record.and_then(|record| {
+            Some(Publication {
+                folder: parse_cid(record.value.strip_prefix(FOLDER)?).ok()?,
+                version: record.version(),
+            })
+        }))
     }
 }
 

@@ -149,6 +149,13 @@ impl Node {
         node.read(look, "", sources).await
     }
 
+    /// Lists one directory, and fetches nothing of its entries. Other peers learn `cid`.
+    #[doc(hidden)]
+    pub async fn list_directory(&self, cid: Cid) -> Result<Vec<Entry>, GetError> {
+        self.read(move |store| export::list(store, &cid), "", &[])
+            .await
+    }
+
     /// Fetches the blocks that `check` needs.
     pub(crate) async fn fetch_nodes_for(
         &self,

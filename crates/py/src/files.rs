@@ -371,6 +371,7 @@ pub(crate) struct OpenArguments {
     settings: Option<Py<Settings>>,
     network: Option<String>,
     listen: Vec<String>,
+    port: Option<i64>,
     announce: Vec<String>,
     bootstrap: Vec<String>,
     relay: Vec<String>,
@@ -403,6 +404,11 @@ impl OpenArguments {
         options = self.anywhere.into_iter().fold(options, Options::anywhere);
         options = self.swarm.into_iter().fold(options, Options::swarm);
         options = self.listen.into_iter().fold(options, Options::listen);
+        if let Some(port) = self.port {
+            let why = |_| format!("invalid port {port}: give a number from 0 to 65535");
+            let port = u16::try_from(port).map_err(why);
+            options = options.port(port.map_err(InvalidInputError::new_err)?);
+        }
         options = self.announce.into_iter().fold(options, Options::announce);
         options = self.bootstrap.into_iter().fold(options, Options::bootstrap);
         options = self.relay.into_iter().fold(options, Options::relay);
@@ -422,13 +428,14 @@ impl OpenArguments {
 struct GetArguments {
     overwrite: bool,
     update: bool,
+    keep: bool,
     only: Vec<String>,
 }
 
 impl GetArguments {
     fn parse(self) -> GetOptions {
         let options = GetOptions::new().overwrite(self.overwrite);
-        let options = options.update(self.update);
+        let options = options.update(self.update).keep(self.keep);
         self.only.into_iter().fold(options, GetOptions::only)
     }
 }

@@ -12,11 +12,12 @@ use crate::own::{self, IDENTITY};
 use crate::private;
 
 /// The files that programs of ours create in a data directory.
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     own::INDEX,
     IDENTITY,
     own::PUBLISHED,
     "checked.json",
+    "daemon.json",
     "friends",
     "ipfs_peers",
     "known_relays",

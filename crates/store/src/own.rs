@@ -24,7 +24,7 @@ pub(crate) const RECORDS: &str = "download-records";
 /// What stands beside the index: at least one of these.
 const BESIDE: [&str; 3] = [IDENTITY, "blocks", "unfinished"];
 /// Directories that programs of ours make in a data directory.
-const WITHIN: [&str; 13] = [
+const WITHIN: [&str; 14] = [
     INDEX,
     IDENTITY,
     "blocks",
@@ -35,6 +35,7 @@ const WITHIN: [&str; 13] = [
     "peerglass.sock",
     "node.log",
     "checked.json",
+    "daemon.json",
     PUBLISHED,
     "followed",
     RECORDS,

@@ -149,6 +149,7 @@ class Files:
         *,
         overwrite: bool = False,
         update: bool = False,
+        keep: bool = False,
         only: str | Iterable[str] = (),
         progress: OnProgress = None,
     ) -> tuple[Fetched, ...]:
@@ -164,11 +165,15 @@ class Files:
             overwrite: Whether to replace existing files.
             update: Whether to bring an earlier download at `target` to this version. The
                 receiver's changes stay; where both sides changed a file, the receiver's is renamed.
+            keep: Whether to hand the download to the daemon, or else to this handle's node, and
+                return at once with its state in `kept`. That node waits for a source, serves the
+                copy, and applies each new version that a followed peer publishes; `source` can
+                then be `"PEER/NAME"`. The next daemon resumes it, until `unshare`.
             only: Paths in the shared directory, or patterns such as `"*.pdf"`. Only what they
                 choose is downloaded, to the same paths below `target`.
             progress: Called with the bytes compared or received so far.
         """
-        options = {"overwrite": overwrite, "update": update, "only": _patterns(only)}
+        options = {"overwrite": overwrite, "update": update, "keep": keep, "only": _patterns(only)}
         return await self._call(
             tuple[Fetched, ...], _native.Files.get, source, target, options, progress=progress
         )
@@ -199,7 +204,7 @@ class Files:
         return await self._call(tuple[Entry, ...], _native.Files.list)
 
     async def unshare(self, path_or_cid: StrPath) -> tuple[Entry, ...]:
-        """Ends a share and returns the removed entries. The files stay."""
+        """Ends a share or a kept download, and returns the removed entries. The files stay."""
         return await self._call(tuple[Entry, ...], _native.Files.unshare, path_or_cid)
 
     async def store(

@@ -24,6 +24,7 @@ def open(
     anywhere: bool | None = None,
     swarm: bool | None = None,
     listen: str | Iterable[str] = (),
+    port: int | None = None,
     announce: str | Iterable[str] = (),
     bootstrap: str | Iterable[str] = (),
     relay: str | Iterable[str] = (),
@@ -49,6 +50,8 @@ def open(
             default they do, but not with `anywhere`. Attached to a daemon, it applies to this
             handle's shares.
         listen: Multiaddrs to listen on; by default TCP and QUIC on all interfaces.
+        port: The first of ten ports to which nodes and links keep, for a firewall; by default,
+            or with 0, any port.
         announce: Further multiaddrs to advertise, such as a forwarded port.
         bootstrap: Peers to join through, as `host:port` or multiaddrs.
         relay: Relays for a node behind NAT, as `host:port` or multiaddrs; `"none"` for none.
@@ -58,7 +61,8 @@ def open(
         invitation: The key file of a closed group, from `peerglass invite`.
         download_only: Whether to be a client that serves nothing. `share` then fails.
         earlier_shares: Whether to serve what was shared from this directory before.
-        daemon: Whether to accept shares and `peerglass stop` from other processes.
+        daemon: Whether to accept shares, downloads and `peerglass stop` from other processes, and
+            to resume the kept downloads and the rate limits of earlier daemons.
         timeout: Seconds without an answer after which `get`, `redeem`, `repair` and `follow` fail.
     """
     options = {
@@ -67,6 +71,7 @@ def open(
         "anywhere": anywhere,
         "swarm": swarm,
         "listen": _listed(listen),
+        "port": port,
         "announce": _listed(announce),
         "bootstrap": _listed(bootstrap),
         "relay": _listed(relay),

@@ -86,6 +86,25 @@ class Change:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Kept:
+    """A download that a node fetches, serves and updates by itself."""
+
+    path: str
+    cid: str | None
+    """The version that is being fetched or served, once it is known."""
+    name: str | None
+    """The published name whose new versions are applied, as `PEER/NAME`."""
+    state: Literal["waiting", "fetching", "complete", "paused"]
+    """`paused`: no daemon runs on the network and in the closed group for which it was kept."""
+    done: int
+    total: int
+    conflicts: tuple[str, ...]
+    """Where the last update moved the receiver's versions of files that both sides had changed."""
+    problem: str | None
+    """Why the last attempt failed. The node tries again."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Fetched:
     """A completed download."""
 
@@ -110,6 +129,8 @@ class Fetched:
     left_out: tuple[LeftOut, ...] = ()
     changes: tuple[Change, ...] = ()
     """What `update` did, or the files that `overwrite` replaced."""
+    kept: Kept | None = None
+    """The state of a download that was handed over with `keep`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -153,6 +174,8 @@ class Entry:
     """The peers that can see it without a ticket."""
     problem: str | None = None
     """The reason why it cannot be served."""
+    kept: Kept | None = None
+    """The state of the download, if it is kept."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -311,6 +334,7 @@ class Checkup:
     dht: Check = _UNTESTED
     public_relays: Check = _UNTESTED
     clock: Check = _UNTESTED
+    ports: Check = _UNTESTED
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -390,6 +414,8 @@ class Status:
     relay_problems: tuple[str, ...]
     shares: tuple[str, ...] | None = None
     """The paths that it serves; `None` if the index cannot be read."""
+    kept: tuple[Kept, ...] = ()
+    """The downloads that were handed over with `keep`."""
     ways: Mapping[str, int]
     """Number of peers by connection type: `direct`, `punched` or `relayed`."""
     accounts: tuple[PeerStats, ...]

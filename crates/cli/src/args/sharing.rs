@@ -118,6 +118,11 @@ pub(crate) struct GetArgs {
     /// file, yours is renamed
     #[arg(long, conflicts_with = "overwrite")]
     pub(crate) update: bool,
+    /// Hand the download to the daemon, starting it if necessary, and return. It waits for a
+    /// source, resumes after a restart and serves the copy, until `unshare`. What a followed peer
+    /// publishes can be given as PEER/NAME, and is updated with each new version
+    #[arg(long, conflicts_with_all = ["list", "seed", "seed_time", "seed_ratio"])]
+    pub(crate) keep: bool,
     /// Show the files of the share, and fetch none
     #[arg(long, conflicts_with_all = ["out", "overwrite", "update", "seed", "seed_time", "seed_ratio"])]
     pub(crate) list: bool,

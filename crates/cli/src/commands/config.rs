@@ -11,9 +11,9 @@ use crate::output::{Output, name};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Keys: network, relay, bootstrap, upnp, up, down, relay-budget, anywhere. Each \
-                  takes the values of the flag with the same name, and that flag overrides it. See \
-                  docs/settings.md.\n\n\
+    after_help = "Keys: network, relay, bootstrap, upnp, up, down, relay-budget, anywhere, port. \
+                  Each takes the values of the flag with the same name, and that flag overrides \
+                  it. See docs/settings.md.\n\n\
                   Examples: peerglass config set relay relay.example.org:4001\n          \
                   peerglass config set up 2M\n          \
                   peerglass config unset relay"

@@ -43,6 +43,7 @@ fn text(checkup: &Checkup) -> String {
         ("IPv6", &checkup.ipv6.detail),
         ("port mapping", &checkup.port_mapping.detail),
         ("LAN", &checkup.lan.detail),
+        ("ports", &checkup.ports.detail),
         ("DHT", &checkup.dht.detail),
         ("public relays", &checkup.public_relays.detail),
         ("clock", &checkup.clock.detail),

@@ -15,7 +15,7 @@ use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;
 
 use crate::args::{GetArgs, duration};
-use crate::commands::{changes, piped};
+use crate::commands::{changes, kept, piped};
 use crate::failure::{Code, Failure, While};
 use crate::output::{MAX_NAMED, Output, count};
 use crate::routers::in_words;
@@ -58,6 +58,9 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     let options = only
         .iter()
         .fold(options.update(args.update), GetOptions::only);
+    if args.keep {
+        return kept::hand_over(args, query, options, accept, output).await;
+    }
     let options = options.max_named((!output.json).then_some(MAX_NAMED));
     files.get_each(query, out, options, accept, print).await
 }

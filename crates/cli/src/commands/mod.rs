@@ -17,6 +17,7 @@ pub(crate) mod history;
 pub(crate) mod hunt;
 pub(crate) mod inspect;
 pub(crate) mod install;
+mod kept;
 pub(crate) mod maelstrom;
 pub(crate) mod merge;
 pub(crate) mod mix;

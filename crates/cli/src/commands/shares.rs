@@ -7,6 +7,7 @@ use peerglass_files::internal::Collection;
 use peerglass_files::{Audience, Entry, EntryKind, Visibility};
 
 use crate::args::UnshareArgs;
+use crate::commands::kept;
 use crate::failure::Failure;
 use crate::output::Output;
 
@@ -18,8 +19,11 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
     }
     let is_any_served = shares.iter().any(|entry| entry.served);
     for entry in &shares {
-        let mut text = format!("{}  {}", entry.cid, one_line(&entry.path));
-        if entry.kind == EntryKind::Unfinished {
+        let mut text = heading(entry);
+        if let Some(download) = &entry.kept {
+            text.push_str("\n  kept: ");
+            text.push_str(&kept::describe(download, "  "));
+        } else if entry.kind == EntryKind::Unfinished {
             text.push_str("\n  not complete: fetch it again to go on");
         } else if entry.audience == Audience::Nobody {
             text.push_str("\n  a copy of yours: nobody else gets it");
@@ -72,9 +76,15 @@ pub(crate) fn forget(
         let ended = match entry.kind {
             EntryKind::Copied => "removed the stored copy",
             EntryKind::Unfinished => "given up, and what had arrived is removed",
+            _ if entry.kept.is_some() => "no longer kept or shared",
             _ => "no longer shared",
         };
-        let path = one_line(&entry.path);
-        output.result(&entry, format_args!("{ended}: {}  {path}", entry.cid))
+        output.result(&entry, format_args!("{ended}: {}", heading(&entry)))
     })
+}
+
+/// The CID of a kept download is unknown until its name has been looked up.
+fn heading(entry: &Entry) -> String {
+    let cid = Some(entry.cid.as_str()).filter(|cid| !cid.is_empty());
+    format!("{}  {}", cid.unwrap_or("?"), one_line(&entry.path))
 }

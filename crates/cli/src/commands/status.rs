@@ -4,10 +4,11 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use indicatif::{HumanBytes, HumanDuration};
 use peerglass_core::plain::one_line;
-use peerglass_files::{PeerStats, Transfer, TransferState};
+use peerglass_files::{Kept, PeerStats, Transfer, TransferState};
 use serde_json::Value;
 
 use crate::args::DataArgs;
+use crate::commands::kept;
 use crate::commands::share::describe;
 use crate::failure::Failure;
 use crate::hint::Hint;
@@ -72,6 +73,7 @@ fn text(status: &Value) -> String {
     });
     let (look, relays) = (look.unwrap_or_default(), relay_lines(status));
     let shares = unless_empty("\nshares:", share_lines(status));
+    let kept = unless_empty("\nkept downloads:", kept_lines(status));
     let receivers = unless_empty("\nreceivers:", receiver_lines(status));
     let ends = match status["background"] == true {
         true => "until `peerglass stop`",
@@ -79,8 +81,8 @@ fn text(status: &Value) -> String {
     };
     format!(
         "peer {} on the network {}\n  {} connected{ways}, {} in the routing table\
-         {router}{relays}\n  {}\n  running for {} s, as process {}, {ends}\n  {checked}{look}{shares}{receivers}\n\
-         addresses:{addresses}{accounts}",
+         {router}{relays}\n  {}\n  running for {} s, as process {}, {ends}\n  {checked}\
+         {look}{shares}{kept}{receivers}\naddresses:{addresses}{accounts}",
         word("peer"),
         word("network"),
         number("connected"),
@@ -112,6 +114,12 @@ fn share_lines(status: &Value) -> String {
         lines.push(format!("and {more} more: `peerglass list` shows all"));
     }
     lines.iter().map(|line| format!("\n  {line}")).collect()
+}
+
+fn kept_lines(status: &Value) -> String {
+    let all = serde_json::from_value::<Vec<Kept>>(status["kept"].clone()).unwrap_or_default();
+    let line = |it: &Kept| format!("\n  {}: {}", one_line(&it.path), kept::describe(it, "    "));
+    all.iter().map(line).collect()
 }
 
 /// Describes the running downloads, then the latest other ones, those that reported first.

@@ -28,8 +28,8 @@
 
 pub use peerglass_files::{
     Audience, Availability, Change, ChangeKind, Cleaned, Damage, DamagedFile, Entry, EntryKind,
-    Error, ErrorKind, Fetched, Files, GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network,
-    Offer, Options, ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource,
-    RepairState, Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions, SharedFile,
-    Stage, Status, Stored, Suspect, Transfer, TransferState, Verified, Visibility,
+    Error, ErrorKind, Fetched, Files, GetOptions, Hash, Kept, KeptState, LeftOut, Match, Message,
+    Neighbor, Network, Offer, Options, ParityHealth, PeerStats, Progress, Publisher, Reach, Repair,
+    RepairSource, RepairState, Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions,
+    SharedFile, Stage, Status, Stored, Suspect, Transfer, TransferState, Verified, Visibility,
 };

@@ -20,10 +20,10 @@ const STARTING: Duration = Duration::from_secs(20);
 const LOG: &str = "node.log";
 
 impl Nodes {
-    /// Returns the daemon that takes a share, and starts one if the share is to `keep`. Returns
-    /// `None` if this command must serve the share itself.
+    /// Returns the daemon that takes a share or download, and starts one if that is to `keep`.
+    /// Returns `None` if this command must serve the share itself.
     pub(crate) fn find_daemon(&self, files: &Files, keep: bool) -> Result<Option<Daemon>, Failure> {
-        let refuse = |why: &str| Err(Failure::new(Code::Usage, "keep the share", why));
+        let refuse = |why: &str| Err(Failure::new(Code::Usage, "hand it to the daemon", why));
         if !keep && !self.args.takes_any() {
             return Ok(None);
         }
@@ -41,7 +41,9 @@ impl Nodes {
         let status = match files.status_if_served() {
             Ok(Some(status)) => status,
             Ok(None) if keep => {
-                spawn(files, &[flags, vec!["--new-only".into()]].concat())?;
+                let only = ["--new-only", "--handed-shares"].map(OsString::from);
+                spawn(files, &[&flags[..], &only].concat())?;
+                self.tell_of_resumed(files)?;
                 return Ok(Some(Daemon::Started));
             }
             Ok(None) => return Ok(None),
@@ -74,8 +76,20 @@ impl Nodes {
         }
     }
 
-    /// Returns a remembered relay, bootstrap peer or UPnP that a running daemon does not use. The
-    /// receiver would look for the code there in vain.
+    /// Says that a new daemon serves more than this command has asked for.
+    fn tell_of_resumed(&self, files: &Files) -> Result<(), Failure> {
+        let served = files.status_if_served()?.and_then(|status| status.shares);
+        if let Some(served @ 1..) = served.map(|paths| paths.len()) {
+            self.output.say(format_args!(
+                "the daemon also serves what it was handed earlier ({served}): `peerglass list` \
+                 names that"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns a remembered relay, bootstrap peer, port or UPnP that a running daemon does not use.
+    /// The receiver would look for the code there in vain.
     fn setting_that_daemon_lacks(&self, files: &Files) -> Option<String> {
         if self.remembered.is_empty() {
             return None;

@@ -53,9 +53,12 @@ impl Offer {
 
     /// Returns whether the ticket is for `cid`.
     pub(crate) fn is(&self, cid: &Cid) -> bool {
-        self.ticket
-            .parse::<Ticket>()
-            .is_ok_and(|ticket| ticket.cid == *cid)
+        self.root() == Some(*cid)
+    }
+
+    /// Returns the CID in the ticket, if that is valid.
+    pub(crate) fn root(&self) -> Option<Cid> {
+        Some(self.ticket.parse::<Ticket>().ok()?.cid)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The receiver: exchanges a code for tickets, and fetches them.
 
 use std::convert::Infallible;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
@@ -187,7 +187,7 @@ impl Redeemed {
 
     /// Asks the user, unless they have agreed before or the share has ended. A refusal is sent to
     /// the sender, and is an error.
-    async fn confirm(
+    pub(crate) async fn confirm(
         &mut self,
         fetcher: &Fetcher<'_>,
         code: &ShortCode,
@@ -228,6 +228,46 @@ impl Redeemed {
         Ok(true)
     }
 
+    /// Returns the source, the target and the fetch of each offer, for a node that keeps them. With
+    /// a `path`, the target is the user's `out`, if any.
+    pub(crate) fn handed_over(
+        &mut self,
+        fetcher: &Fetcher<'_>,
+        path: &str,
+        out: Option<&Path>,
+    ) -> Result<Vec<(String, Option<PathBuf>, Job)>, Error> {
+        let (targets, _) = self.targets(fetcher, path, out)?;
+        let one = |(item, (offer, target)): (usize, (&Offer, _))| {
+            Ok((
+                within(&offer.ticket, path),
+                target,
+                self.job_within(item, path)?,
+            ))
+        };
+        self.offers()
+            .iter()
+            .zip(targets)
+            .enumerate()
+            .map(one)
+            .collect()
+    }
+
+    /// Returns the target of each offer, and whether that is `out` itself.
+    fn targets(
+        &mut self,
+        fetcher: &Fetcher<'_>,
+        path: &str,
+        out: Option<&Path>,
+    ) -> Result<(Vec<Option<PathBuf>>, bool), Error> {
+        let is_own_target =
+            self.check_choice(fetcher, path)? || self.is_own_target(fetcher, out)?;
+        let targets = match is_own_target {
+            true => vec![out.map(Path::to_owned)],
+            false => targets(out, self.offers())?.into_iter().map(Some).collect(),
+        };
+        Ok((targets, is_own_target))
+    }
+
     /// Fetches all offers, or what is at `path` in the only one.
     async fn fetch(
         &mut self,
@@ -266,13 +306,8 @@ impl Redeemed {
         emit: Emit<'_, Delivery>,
     ) -> Result<Reply, Error> {
         let reporter = &fetcher.dir.reporter;
-        let is_own_target =
-            self.check_choice(fetcher, path)? || self.is_own_target(fetcher, out)?;
+        let (targets, is_own_target) = self.targets(fetcher, path, out)?;
         let offers = &self.known.things;
-        let targets = match is_own_target {
-            true => vec![out.map(Path::to_owned)],
-            false => targets(out, offers)?.into_iter().map(Some).collect(),
-        };
         let (mut earlier, mut failures, mut reply) = (Vec::new(), Vec::new(), Reply::Noted);
         let may_go_on = offers.len() > 1 && !self.known.ended;
         for (item, (offer, place)) in offers.iter().zip(&targets).enumerate() {

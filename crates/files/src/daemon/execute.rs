@@ -19,7 +19,7 @@ use crate::share::outcome::Share;
 use crate::share::{import_share, protect, publish};
 use crate::status::Status;
 use crate::stores::entry::entries;
-use crate::stores::remove::Collection;
+use crate::stores::remove::{Collection, unshare};
 use crate::tasks::blocking;
 use crate::verify::verify_store;
 
@@ -33,7 +33,7 @@ impl Service {
         // These change what the node serves in several steps, and must not stop between them.
         let must_finish = matches!(
             request,
-            Request::Store(..) | Request::Unshare(_) | Request::Withdraw(_)
+            Request::Store(..) | Request::Keep(_) | Request::Unshare(_) | Request::Withdraw(_)
         );
         let execute = self.execute(request, reporter);
         if must_finish {
@@ -53,7 +53,8 @@ impl Service {
         match request {
             Request::Status => values([Status::of(self).await?]),
             Request::List => {
-                let mut all = blocking(move || entries(&store)).await?;
+                let (saved, running) = (self.saved.clone(), self.downloads.clone());
+                let mut all = blocking(move || entries(&store, &saved, &running)).await?;
                 all.iter_mut().for_each(|entry| entry.set_served(self));
                 values(all)
             }
@@ -66,12 +67,15 @@ impl Service {
                 values(blocking(discard).await?)
             }
             Request::Unshare(what) => {
-                let remove = move || Collection::Shares.remove(Some(&store), &what.path());
+                self.halt_downloads(what.path()).await;
+                let saved = self.saved.clone();
+                let remove = move || unshare(&store, &saved, &what.path());
                 values(self.unshare(remove).await?)
             }
             Request::Share(request) | Request::ShareExcluding(request) => {
                 values([self.share(&request, reporter).await?])
             }
+            Request::Keep(request) => values([self.keep(request).await?]),
             Request::Code(terms) | Request::OnceCode(terms) => values([self
                 .codes
                 .issue(node, terms, &self.reporter)
@@ -87,13 +91,10 @@ impl Service {
                 Ok(Vec::new())
             }
             Request::Fill(code, offers) => self.codes.fill(&code, offers).await.map(nothing),
-            Request::Offer(offers) => self.listed.add(node, offers).await.map(nothing),
+            Request::Offer(offers) => self.list(offers).await.map(nothing),
             Request::Unlist(cid) => {
                 let cid = parse_cid(&cid).while_doing(|| "unlist it".to_owned())?;
-                self.listed
-                    .remove(|offer| offer.is(&cid))
-                    .await
-                    .map(nothing)
+                self.unlist(cid).await.map(nothing)
             }
             Request::Publish(shares, findable) => {
                 publish(node, shares, findable).await.map(nothing)
@@ -125,6 +126,7 @@ impl Service {
             }
             Request::Limit(limits) => {
                 limits.apply(node.rates());
+                self.remember_limits(limits).await;
                 Ok(vec![rates_as_json(node.rates())])
             }
             Request::Stop => {

@@ -2,12 +2,16 @@
 //! imports it.
 
 mod execute;
+mod keep;
+mod keeper;
 mod maintenance;
+mod restore;
 mod server;
 
 use std::time::Duration;
 
 use crate::anywhere::warn_of_no_entry;
+use crate::kept::running::EndDownloads;
 use crate::node::Lease;
 use crate::notices::report_notices;
 use crate::options::Options;
@@ -18,9 +22,9 @@ use crate::web::EndLinks;
 /// The socket, the tasks and the threads of a service, which end when they are dropped.
 pub(crate) type Background = Vec<Box<dyn Send>>;
 
-/// Answers other processes, follows the receivers of shares and, for a daemon, starts the
-/// [maintenance]. If there is no socket, it warns.
-pub(crate) fn start(
+/// Answers other processes, follows the receivers of shares and, for a daemon, [restores](restore)
+/// its state and starts the [maintenance]. If there is no socket, it warns.
+pub(crate) async fn start(
     lease: &Lease,
     options: &Options,
     scrub_interval: Duration,
@@ -38,6 +42,14 @@ pub(crate) fn start(
         );
     })))];
     background.push(Box::new(EndLinks(service.links.clone())));
+    background.push(Box::new(EndDownloads(service.downloads.clone())));
+    // Before the socket opens, so that the first request sees all of it.
+    if service.is_daemon {
+        match service.restore().await {
+            Ok(announcing) => background.push(Box::new(announcing)),
+            Err(why) => service.reporter.warn(why),
+        }
+    }
     match server::Listener::start(&service, &lease.dir) {
         Ok(listener) => background.push(Box::new(listener)),
         Err(why) => service.reporter.warn(format_args!(

@@ -79,6 +79,10 @@ async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin, service: Servic
             let why = "the peerglass that uses the data directory ends with what it shares";
             Err(Error::new(Code::Failed, "hand the share over", why))
         }
+        Ok(Request::Keep(_)) if !service.is_daemon => {
+            let why = "the peerglass that uses the data directory is not a daemon";
+            Err(Error::new(Code::Failed, "hand the download over", why))
+        }
         Ok(request) => service.execute(request, &service.reporter).await,
         Err(error) => Err(Error::new(Code::Usage, UNREADABLE, error)),
     };

@@ -27,7 +27,7 @@ impl Files {
         outcome.map(|()| entries)
     }
 
-    /// Ends the shares with a path or CID, and returns them. The files stay.
+    /// Ends the shares and kept downloads with a path or CID, and returns them. The files stay.
     ///
     /// # Errors
     ///

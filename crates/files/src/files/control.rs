@@ -47,6 +47,26 @@ impl Files {
         let set = self.blocking(move |files| files.limit(limits)).await?;
         set.map(drop).ok_or_else(|| none_runs(&self.dir, doing))
     }
+
+    /// Fails unless the handle's own node or a suitable daemon can take a share or download over.
+    /// The process may have been replaced since the handle was opened. It blocks.
+    pub(super) fn check_node(&self, doing: &str) -> Result<(), Error> {
+        let refuse = |why: &str| Err(Error::new(Code::Usage, doing, why));
+        if self.launcher.options.download_only {
+            return refuse("the handle is download-only: open one without that option");
+        }
+        let dir = &self.dir;
+        let status = dir.status()?.ok_or_else(|| none_runs(dir, doing))?;
+        match self.mismatch(&status)? {
+            Some(why) => refuse(why),
+            None if dir.service.is_some() || status.background => Ok(()),
+            None => refuse(&format!(
+                "process {} uses the data directory and is not a daemon: stop it, or open another \
+                 directory",
+                status.process
+            )),
+        }
+    }
 }
 
 #[doc(hidden)]
@@ -128,7 +148,7 @@ impl Files {
             std::thread::sleep(Duration::from_millis(20));
         }
         dir.reporter
-            .info("it has ended; its shares stay registered");
+            .info("it has ended; its shares stay registered, but not their codes and links");
         if is_any_nested() {
             dir.reporter
                 .info("`share` still runs in another terminal: `peerglass status` shows it");

@@ -6,7 +6,7 @@ use peerglass_node::Multiaddr;
 
 use super::{Files, push_to, single};
 use crate::availability::{Availability, availability, providers};
-use crate::doctor::{Checkup, examine};
+use crate::doctor::{Checkup, examine, examine_ports};
 use crate::error::{Code, Error, ErrorKind, While};
 use crate::follow::{Publisher, follow, unfollow};
 use crate::nearby::{Neighbor, nearby};
@@ -86,6 +86,7 @@ impl Files {
     /// Fails if the node cannot start, or stops.
     pub async fn doctor(&self) -> Result<Checkup, Error> {
         let dir = self.dir_with_node()?.temporary();
+        let ports = examine_ports(&self.launcher.options).await;
         // A client asks no volunteer for a reservation.
         let lease = match dir.service.is_none() && self.launcher.options.is_anywhere() {
             true => self.launcher.start(dir, None, false).await?,
@@ -93,7 +94,7 @@ impl Files {
         };
         let doing = || "examine the network".to_owned();
         lease
-            .run(async { examine(&lease.node).await.while_doing(doing) })
+            .run(async { examine(&lease.node, ports).await.while_doing(doing) })
             .await
     }
 

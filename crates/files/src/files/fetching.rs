@@ -8,7 +8,7 @@ use crate::codes::redeem::{Accept, Redeemed};
 use crate::codes::visit::Visit;
 use crate::codes::{Offer, parse_code};
 use crate::contents::{SharedFile, contents};
-use crate::error::{Code, Error, While};
+use crate::error::{Error, While};
 use crate::get::{Delivery, Fetched, Fetcher};
 use crate::options::GetOptions;
 use crate::piped::read_text;
@@ -45,6 +45,9 @@ impl Files {
     ) -> Result<Vec<Fetched>, Error> {
         let out = std::path::absolute(target).blaming_input(|| "use the target path".to_owned())?;
         let (query, accept, mut all) = (self.query(source)?, Accept::Anything, Vec::new());
+        if options.keep {
+            return self.keep(query, &out, options).await;
+        }
         self.get_each(query, Some(&out), options, accept, &mut push_to(&mut all))
             .await?;
         Ok(all.into_iter().map(|delivery| delivery.fetched).collect())
@@ -86,10 +89,7 @@ impl Files {
         // Boxed, because the nesting of futures counts towards the caller's `recursion_limit`.
         Box::pin(async move {
             let (files, _guard) = self.operation()?;
-            if options.update && options.overwrite {
-                let why = "an update keeps your changes, and overwriting does not: choose one";
-                return Err(Error::new(Code::Usage, "update and overwrite", why));
-            }
+            options.check()?;
             let fetcher = Fetcher {
                 update: options.update,
                 only: &options.only,
@@ -162,7 +162,7 @@ impl Files {
         visit.run(Box::pin(decline)).await
     }
 
-    fn fetcher(&self, overwrite: bool) -> Fetcher<'_> {
+    pub(super) fn fetcher(&self, overwrite: bool) -> Fetcher<'_> {
         Fetcher {
             dir: &self.dir,
             launcher: &self.launcher,

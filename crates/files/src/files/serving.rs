@@ -14,6 +14,7 @@ use crate::piped::temporary_store;
 use crate::scratch::Scratch;
 use crate::service::Service;
 use crate::share::plan::{OnStep, Plan};
+use crate::tasks::Pending;
 
 /// The interval between a daemon's verifications of its content.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -55,7 +56,9 @@ impl Files {
             Purpose::Daemon(interval) => interval,
             _ => SCRUB_INTERVAL,
         };
-        let (service, background) = daemon::start(&lease, &self.launcher.options, scrub_interval);
+        let options = &self.launcher.options;
+        let starting: Pending<'_, _> = Box::pin(daemon::start(&lease, options, scrub_interval));
+        let (service, background) = starting.await;
         let node = Some(OwnNode {
             service: Arc::new(service.clone()),
             lease: Arc::clone(&lease),

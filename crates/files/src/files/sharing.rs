@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use super::{Files, single};
 use crate::codes::parse_code;
-use crate::error::{Code, Error};
+use crate::error::Error;
 use crate::options::ShareOptions;
 use crate::piped::Piped;
+use crate::ports::warn_if_blocked;
 use crate::report::Stage;
-use crate::requests::client::none_runs;
 use crate::requests::{RawPath, Request};
 use crate::share::outcome::Share;
 use crate::share::plan::{Daemon, OnStep, Plan};
@@ -100,7 +100,13 @@ impl Files {
         daemon: Daemon,
         on_step: OnStep<'_>,
     ) -> Result<Vec<Share>, Error> {
-        plan.submit(&self.dir, daemon, on_step)
+        let shares = plan.submit(&self.dir, daemon, on_step)?;
+        // The daemon's own warning is only in its log.
+        let link = shares.first().and_then(|share| share.link.as_deref());
+        if let Some(link) = link.filter(|_| self.dir.service.is_none()) {
+            warn_if_blocked(link, self.launcher.options.ports(), &self.dir.reporter);
+        }
+        Ok(shares)
     }
 
     /// Follows the transfers of a code, also after the handle is closed.
@@ -116,26 +122,9 @@ impl Files {
         options: ShareOptions,
         adapt: fn(Plan) -> Result<Plan, Error>,
     ) -> Result<Share, Error> {
-        if self.launcher.options.download_only {
-            let why = "the handle is download-only: open one without that option";
-            return Err(Error::new(Code::Usage, "share", why));
-        }
         let path = path.to_owned();
         self.blocking(move |files| {
-            let dir = &files.dir;
-            // The process may have been replaced since the handle was opened.
-            let status = dir.status()?.ok_or_else(|| none_runs(dir, "share"))?;
-            if let Some(why) = files.mismatch(&status)? {
-                return Err(Error::new(Code::Usage, "share", why));
-            }
-            if dir.service.is_none() && !status.background {
-                let why = format!(
-                    "process {} uses the data directory and is not a daemon: stop it, or open \
-                     another directory",
-                    status.process
-                );
-                return Err(Error::new(Code::Usage, "share", why));
-            }
+            files.check_node("share")?;
             let plan = adapt(files.plan(&[&path], options)?)?;
             single(files.submit(&plan, Daemon::Existing, &mut |_| Ok(()))?)
         })

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::one_line;
 use peerglass_core::{pasted, redact};
-use peerglass_node::{Listing, PeerInfo, Ticket};
+use peerglass_node::{Listing, PeerInfo, Ticket, ticket};
 use peerglass_store::disk::FINDABLE;
 use peerglass_store::{Cid, parse_cid, private};
 use serde::{Deserialize, Serialize};
 
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
+use crate::source::Source;
 use crate::text::name;
 
 const FOLDER: &str = "followed";
@@ -51,15 +52,14 @@ impl Followed {
                 let addresses = ticket.addresses.iter().map(ToString::to_string);
                 (ticket.peer.to_string(), addresses.collect())
             }
-            Err(why) if peerglass_node::ticket::is_meant(who) => {
+            Err(why) if ticket::is_meant(who) => {
                 return Err(Error::new(Code::Usage, doing(), why));
             }
             Err(_) => (pasted::trim(who), Vec::new()),
         };
         let end: String = peer.chars().skip(peer.len().saturating_sub(6)).collect();
         let called = called.unwrap_or(&end).trim();
-        let is_name = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');
-        if called.is_empty() || called.len() > 60 || !called.chars().all(is_name) {
+        if !is_name(called) {
             let why = "the name must be one short word of letters and digits";
             return Err(Error::new(Code::Usage, doing(), why));
         }
@@ -173,6 +173,39 @@ pub(crate) fn load_followed(dir: &DataDir) -> Result<Vec<Followed>, Error> {
     }
     all.sort_by(|a: &Followed, b| a.name.cmp(&b.name));
     Ok(all)
+}
+
+/// Splits `PEER/NAME` into one of the `followed` peers and the path in what it publishes. Returns
+/// `None` for a ticket or CID.
+pub(crate) fn published_name<'a>(
+    followed: &'a [Followed],
+    text: &str,
+) -> Result<Option<(&'a Followed, String)>, Error> {
+    let Err(invalid) = Source::parse(text) else {
+        return Ok(None);
+    };
+    let mut names = text.split('/').filter(|name| !name.is_empty());
+    let (called, path) = (names.next(), Vec::from_iter(names).join("/"));
+    let called = called.unwrap_or_default();
+    let why = match followed.iter().find(|one| one.name == called) {
+        Some(one) if !path.is_empty() => return Ok(Some((one, path))),
+        Some(_) => format!("add the name of a published share, as in {called}/NAME"),
+        None if path.is_empty() || !is_name(called) || ticket::is_meant(text) => {
+            return Err(invalid);
+        }
+        None => format!("you follow no peer called {called}: `peerglass follow` lists all"),
+    };
+    Err(Error::new(
+        Code::Usage,
+        format!("keep {}", abbreviate(text)),
+        why,
+    ))
+}
+
+/// Returns whether a followed peer can be called so.
+fn is_name(called: &str) -> bool {
+    let is_letter = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');
+    !called.is_empty() && called.len() <= 60 && called.chars().all(is_letter)
 }
 
 /// Abbreviates a ticket for an error message.

@@ -17,17 +17,16 @@
 
 pub(crate) mod client;
 mod connection;
+pub(crate) mod path;
 pub(crate) mod socket;
-
-#[cfg(unix)]
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub(crate) use self::path::RawPath;
 use crate::codes::Offer;
 use crate::codes::issue::Terms;
+use crate::kept::KeepRequest;
 use crate::limits::{Quota, RateLimits};
 use crate::options::Hash;
 
@@ -50,6 +49,8 @@ pub(crate) enum Request {
     Share(ShareRequest),
     /// Adds a share that excludes entries. A daemon that would share them rejects this.
     ShareExcluding(ShareRequest),
+    /// Takes a download over, and returns its [`Kept`](crate::Kept).
+    Keep(KeepRequest),
     /// Creates a code.
     Code(Terms),
     /// Creates a code with which shares will end. A daemon that cannot end them rejects this.
@@ -108,31 +109,6 @@ pub(crate) struct ShareRequest {
     /// Whether its receivers learn of each other. By default, the node decides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) swarm: Option<bool>,
-}
-
-/// A path as bytes, because it need not be UTF-8.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct RawPath(Vec<u8>);
-
-impl RawPath {
-    /// Makes `path` absolute, because the other process has another working directory.
-    pub(crate) fn here(path: &Path) -> Self {
-        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        Self::of(&path)
-    }
-
-    /// Keeps `path` as written, because it may be a CID or a name.
-    pub(crate) fn of(path: &Path) -> Self {
-        Self(path.as_os_str().as_encoded_bytes().to_vec())
-    }
-
-    /// Returns the path.
-    pub(crate) fn path(&self) -> PathBuf {
-        #[cfg(unix)]
-        return <OsString as std::os::unix::ffi::OsStringExt>::from_vec(self.0.clone()).into();
-        #[cfg(not(unix))]
-        String::from_utf8_lossy(&self.0).into_owned().into()
-    }
 }
 
 /// One line of a reply.

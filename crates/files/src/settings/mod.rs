@@ -1,4 +1,4 @@
-//! [`Settings`]: the TOML file in which a user remembers a relay, a network, limits and UPnP.
+//! [`Settings`]: the TOML file in which a user remembers a relay, a network, ports and limits.
 //!
 //! | module | contents |
 //! |---|---|
@@ -101,7 +101,7 @@ impl Settings {
         text::parse(contents).blaming_input(|| "read the settings".to_owned())
     }
 
-    /// Returns every key with its value; `anywhere` only if the file sets it.
+    /// Returns every key with its value; `anywhere` and `port` only if the file sets them.
     #[must_use]
     pub fn list(&self) -> Vec<Setting> {
         let line = |key| self.lines.iter().find(|(its, _)| *its == key);
@@ -112,7 +112,8 @@ impl Settings {
             unused: self.values.is_unused(key),
         };
         // A file of an earlier release lists as it did then.
-        let is_listed = |key: &Key| *key != Key::Anywhere || line(*key).is_some();
+        let is_listed =
+            |key: &Key| ![Key::Anywhere, Key::Port].contains(key) || line(*key).is_some();
         Key::ALL
             .into_iter()
             .filter(is_listed)

@@ -23,10 +23,11 @@ pub(super) enum Key {
     Down,
     RelayBudget,
     Anywhere,
+    Port,
 }
 
 impl Key {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Network,
         Self::Relay,
         Self::Bootstrap,
@@ -35,6 +36,7 @@ impl Key {
         Self::Down,
         Self::RelayBudget,
         Self::Anywhere,
+        Self::Port,
     ];
 
     pub(super) fn named(name: &str) -> Result<Self, String> {
@@ -59,6 +61,7 @@ impl Key {
             Self::Down => "down",
             Self::RelayBudget => "relay-budget",
             Self::Anywhere => "anywhere",
+            Self::Port => "port",
         }
     }
 
@@ -70,6 +73,7 @@ impl Key {
             Self::Upnp | Self::Anywhere => "true or false",
             Self::Up | Self::Down => r#"bytes per second, such as "500K" or "2M", or "none""#,
             Self::RelayBudget => r#"bytes per day, such as "500M" or "50G", or "none""#,
+            Self::Port => r#"a number up to 65535, such as 4001, or "none""#,
         }
     }
 
@@ -90,6 +94,8 @@ pub(crate) struct Values {
     pub(crate) bootstrap: Option<Vec<String>>,
     pub(crate) upnp: Option<bool>,
     pub(crate) anywhere: Option<bool>,
+    /// The first fixed port; 0 for none.
+    pub(crate) port: Option<u16>,
     pub(crate) limits: RateLimits,
     pub(crate) relay_budget: Option<Quota>,
 }
@@ -108,6 +114,8 @@ pub struct Connectivity {
     pub upnp: bool,
     /// Whether the node is for codes that work anywhere.
     pub anywhere: bool,
+    /// The first of the fixed ports.
+    pub port: Option<u16>,
     /// Whether only remembered values have replaced [`Network::Lan`]. The node then keeps mDNS, so
     /// that remembering a relay does not cut a user off from neighbours.
     pub(crate) keeps_lan: bool,
@@ -148,6 +156,8 @@ impl Values {
             Key::Up => self.limits.up = Some(rate()?),
             Key::Down => self.limits.down = Some(rate()?),
             Key::RelayBudget => self.relay_budget = Some(lower.parse().map_err(|_| invalid())?),
+            Key::Port if lower == NONE => self.port = Some(0),
+            Key::Port => self.port = Some(lower.parse().map_err(|_| invalid())?),
         }
         Ok(())
     }
@@ -164,6 +174,10 @@ impl Values {
             Key::Bootstrap => list(&self.bootstrap),
             Key::Upnp => (self.upnp == Some(true)).to_string(),
             Key::Anywhere => (self.anywhere == Some(true)).to_string(),
+            Key::Port => match self.port {
+                None | Some(0) => NONE.to_owned(),
+                Some(port) => port.to_string(),
+            },
             Key::Up => self.limits.up.unwrap_or(Ceiling(None)).into(),
             Key::Down => self.limits.down.unwrap_or(Ceiling(None)).into(),
             Key::RelayBudget => {
@@ -225,6 +239,7 @@ impl Values {
             bootstrap: list(&self.bootstrap, &remembered.bootstrap, is_same),
             upnp: self.upnp.unwrap_or(upnp),
             anywhere: false,
+            port: self.port.or(remembered.port).filter(|port| *port != 0),
             keeps_lan: network == Network::Private
                 && self.network.or(remembered.network).is_none()
                 && self.network_over(&Self::default()) == Network::Lan,

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::import::measure_except;
-use peerglass_store::{HashKind, ImportOptions, parse_cid, unixfs};
+use peerglass_store::{Cid, HashKind, ImportOptions, parse_cid, unixfs};
 
 use crate::codes::Offer;
 use crate::error::{Error, While};
@@ -16,6 +16,7 @@ use crate::options::{Hash, Options, ShareOptions};
 use crate::patterns::excluder;
 use crate::report::{Reporter, Stage};
 use crate::requests::{RawPath, ShareRequest};
+use crate::saved::HandedShare;
 use crate::service::Service;
 use crate::share::outcome::{Protected, Share};
 use crate::stores::entry::{Entry, cids};
@@ -84,11 +85,29 @@ pub(crate) async fn import_share(
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
+    service.remember_share(shared.ticket.cid, request).await;
     let share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     Ok((share, shared.ticket))
 }
 
 impl Service {
+    /// Records how `root` is shared now. It is not listed until a request says so again.
+    async fn remember_share(&self, root: Cid, request: &ShareRequest) {
+        // The tickets of a throwaway peer id end with its node.
+        let lasts = self.is_daemon && !self.node.is_anywhere();
+        let (scope, swarm, is_once) = (self.scope(), request.swarm, request.once.is_some());
+        self.remember(move |saved| {
+            saved.listed.retain(|offer| !offer.is(&root));
+            let root = root.to_string();
+            match (is_once, lasts) {
+                (true, _) => None,
+                (false, true) => saved.shares.insert(root, HandedShare { scope, swarm }),
+                (false, false) => saved.shares.remove(&root),
+            };
+        })
+        .await;
+    }
+
     /// Ends the shares that `remove` takes out of the store, and returns them.
     pub(crate) async fn unshare(
         &self,
@@ -110,11 +129,31 @@ impl Service {
         for cid in cids(&gone).filter(|cid| !self.node.gives(cid)) {
             self.node.withdraw(cid).await.while_doing(doing)?;
         }
-        let cids: Vec<_> = cids(&gone).collect();
-        let is_gone = |offer: &Offer| cids.iter().any(|cid| offer.is(cid));
-        self.listed.remove(is_gone).await?;
+        for cid in cids(&gone) {
+            self.unlist(cid).await?;
+        }
         republish(&self.node, &self.reporter);
         Ok(gone)
+    }
+
+    /// Lists `offers` on the LAN, in place of those with the same names.
+    pub(crate) async fn list(&self, offers: Vec<Offer>) -> Result<(), Error> {
+        self.listed.add(&self.node, offers.clone()).await?;
+        self.remember(move |saved| {
+            // A share that no daemon was handed ends with this node.
+            let is_handed = |offer: &Offer| offer.root().is_some_and(|it| saved.is_handed(&it));
+            let lasting = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
+            (saved.listed).retain(|old| offers.iter().all(|new| new.name != old.name));
+            saved.listed.extend(lasting);
+        })
+        .await;
+        Ok(())
+    }
+
+    pub(crate) async fn unlist(&self, root: Cid) -> Result<(), Error> {
+        self.remember(move |saved| saved.listed.retain(|offer| !offer.is(&root)))
+            .await;
+        self.listed.remove(|offer| offer.is(&root)).await
     }
 }
 

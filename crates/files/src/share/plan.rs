@@ -292,7 +292,7 @@ fn ask_recent(dir: &DataDir, request: &Request, doing: &str) -> Result<Option<St
 }
 
 /// Explains `error` if the daemon could not read the request.
-fn blame_old_daemon(error: Error, doing: &str) -> Error {
+pub(crate) fn blame_old_daemon(error: Error, doing: &str) -> Error {
     let why = "the daemon is of an earlier release: end it with `peerglass stop`, then try again";
     match error.parts().1 == UNREADABLE {
         true => Error::new(Code::Usage, doing, why),

@@ -1,10 +1,14 @@
 //! What a store holds: shares, downloads and copies.
 
 use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::update::is_staged_for;
 use peerglass_store::{Cid, DiskStore, disk, export, parse_cid};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, While};
+use crate::kept::Kept;
+use crate::kept::running::Running;
+use crate::saved::Saved;
 use crate::service::Service;
 use crate::verify::LastCheck;
 
@@ -31,6 +35,9 @@ pub struct Entry {
     pub shown_to: Vec<Visibility>,
     /// Why it cannot be served completely.
     pub problem: Option<String>,
+    /// The state of the download, if it is [kept](crate::GetOptions::keep).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<Kept>,
 }
 
 /// The origin of an [`Entry`].
@@ -102,6 +109,26 @@ impl Entry {
             },
             shown_to: Vec::new(),
             problem,
+            kept: None,
+        }
+    }
+
+    /// Returns the entry of a kept download of which the store has nothing. Its CID may be unknown.
+    pub(crate) fn awaiting(kept: Kept) -> Self {
+        Self {
+            cid: kept.cid.clone().unwrap_or_default(),
+            path: kept.path.clone(),
+            bytes: kept.total,
+            // The store has no root for a selection of files.
+            kind: match kept.done > 0 && kept.done == kept.total {
+                true => EntryKind::Downloaded,
+                false => EntryKind::Unfinished,
+            },
+            served: false,
+            audience: Audience::default(),
+            shown_to: Vec::new(),
+            problem: None,
+            kept: Some(kept),
         }
     }
 
@@ -124,8 +151,32 @@ impl Entry {
     }
 }
 
+/// Returns the entries of a store and its kept downloads.
+pub(crate) fn entries(
+    store: &DiskStore,
+    saved: &Saved,
+    running: &Running,
+) -> Result<Vec<Entry>, Error> {
+    let mut all = stored_entries(store)?;
+    // A daemon reports a file that it cannot read.
+    for (id, record) in saved.read().unwrap_or_default().downloads {
+        let kept = running.describe(id, &record);
+        // The state covers the download of an update.
+        all.retain(|entry| !is_staged_for(entry.path.as_ref(), &record.target()));
+        let is_its = |entry: &&mut Entry| {
+            let is_download = [EntryKind::Downloaded, EntryKind::Unfinished].contains(&entry.kind);
+            is_download && entry.kept.is_none() && entry.path == kept.path
+        };
+        match all.iter_mut().find(is_its) {
+            Some(entry) => entry.kept = Some(kept),
+            None => all.push(Entry::awaiting(kept)),
+        }
+    }
+    Ok(all)
+}
+
 /// Returns the entries of a store, each with its problem.
-pub(crate) fn entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
+fn stored_entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
     let doing = || "list what is shared".to_owned();
     let roots = store.roots().while_doing(doing)?;
     let published = store.published().while_doing(doing)?;

@@ -19,9 +19,11 @@ use peerglass_store::{Cid, DiskStore, OpenError, parse_cid};
 
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, LOOKING};
+use crate::kept::running::Running;
 use crate::piped::{forget_piped, remove_leftovers};
 use crate::requests::socket::HOW_TO_RESUME;
 use crate::requests::{RawPath, Request};
+use crate::saved::Saved;
 use crate::stores::entry::{Entry, entries};
 use crate::stores::remove::Collection;
 use crate::text::name;
@@ -68,7 +70,7 @@ impl Store {
     fn list(&self) -> Result<Vec<Entry>, Error> {
         match self {
             Self::Missing => Ok(Vec::new()),
-            Self::Open(store) => entries(store),
+            Self::Open(store) => entries(store, &Saved::new(store.dir()), &Running::default()),
             Self::Served(dir) => dir.query(&Request::List),
         }
     }

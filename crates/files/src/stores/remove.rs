@@ -1,9 +1,11 @@
 //! Removing shares and copies from every store of a data directory.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use peerglass_core::plain::one_line;
 use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::update::is_staged_for;
 use peerglass_store::{DiskStore, StorageError, parse_cid};
 
 use super::merge;
@@ -12,9 +14,13 @@ use crate::error::{Code, Error, While};
 use crate::hint::Hint;
 use crate::report::Emit;
 use crate::requests::{RawPath, Request};
+use crate::saved::{Contents, Saved};
 use crate::stores::entry::{Entry, EntryKind};
 use crate::stores::{Store, Stores, locate, only_one};
 use crate::text::name;
+
+/// How long a cancelled download may take to release its target.
+const RELEASE_WAIT: Duration = Duration::from_secs(5);
 
 /// The entries among which a name is looked up. Ending a share never deletes a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +87,9 @@ impl Stores {
         for store in &self.0 {
             let removed = match store {
                 Store::Missing => collection.remove(None, what),
+                Store::Open(store) if collection == Collection::Shares => {
+                    unshare(store, &Saved::new(store.dir()), what)
+                }
                 Store::Open(store) => collection.remove(Some(store), what),
                 Store::Served(dir) => dir.query(&collection.request(locate(what))),
             };
@@ -176,6 +185,51 @@ impl Collection {
             return Err(Error::new(Code::NotFound, doing(), why));
         }
         Ok(gone.iter().map(|root| Entry::of(root, None)).collect())
+    }
+}
+
+/// Ends the shares and downloads with this path or CID, and stops keeping them. Their tasks must
+/// have ended.
+pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<Vec<Entry>, Error> {
+    let end = |saved: &mut Contents| {
+        let ended = saved.downloads.extract_if(.., |_, it| it.is_called(what));
+        Vec::from_iter(ended.map(|(_, record)| record))
+    };
+    // A file that cannot be read must not keep a share from ending.
+    let kept = match saved.read() {
+        Ok(_) => saved.edit_blocking(end)?,
+        Err(_) => Vec::new(),
+    };
+    let mut gone = Vec::new();
+    for record in kept {
+        let ended = end_download(store, &record.target())?;
+        let entry = ended.first().map(|root| Entry::of(root, None));
+        let entry = entry.unwrap_or_else(|| Entry::awaiting(record.describe()));
+        let kept = Some(record.describe());
+        gone.push(Entry { kept, ..entry });
+    }
+    match Collection::Shares.remove(Some(store), what) {
+        Err(why) if why.code() == Code::NotFound && !gone.is_empty() => Ok(gone),
+        others => Ok([gone, others?].concat()),
+    }
+}
+
+/// Ends the download at `target`. One that was just cancelled releases it in the background.
+fn end_download(store: &DiskStore, target: &Path) -> Result<Vec<Root>, Error> {
+    let (doing, began) = (format!("unshare {}", name(target)), Instant::now());
+    let end = || {
+        let staged = store.give_up(|root| is_staged_for(&root.path, target));
+        for root in staged.while_doing(|| doing.clone())? {
+            // It stays if it holds more.
+            let _ = root.path.parent().map(std::fs::remove_dir);
+        }
+        end_share(store, target, &doing)
+    };
+    loop {
+        match end() {
+            Err(_) if began.elapsed() < RELEASE_WAIT => std::thread::sleep(RELEASE_WAIT / 100),
+            ended => return ended,
+        }
     }
 }
 

@@ -31,6 +31,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::error::{Code, Error, While};
+use crate::ports;
 use crate::service::Service;
 use crate::transfers::table::Table;
 
@@ -115,12 +116,14 @@ impl Service {
             let why = "this machine has no address: connect it to a network";
             return Err(Error::new(Code::Failed, doing(), why));
         };
-        let listener = TcpListener::bind((ip, 0)).await.while_doing(doing)?;
+        let port = ports::for_link(self.options.ports()).while_doing(doing)?;
+        let listener = TcpListener::bind((ip, port)).await.while_doing(doing)?;
         let address: SocketAddr = listener.local_addr().while_doing(doing)?;
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).while_doing(doing)?;
         let token = data_encoding::BASE32_NOPAD.encode(&secret).to_lowercase();
         let url = format!("http://{address}/{token}");
+        ports::test_link(&url, self.options.ports(), &self.reporter);
         self.update(|table| table.open_link(code, once));
         let site = Site {
             service: self.clone(),

@@ -37,6 +37,7 @@ pub use apply::{Change, Outcome};
 pub use plan::{Update, UpdateError};
 pub use record::{Record, Records};
 pub use spare::{Hashed, Spare};
+pub use staging::is_staged_for;
 pub use tree::{Entry, Filter, Kind, Piece, Tree, Walk};
 
 pub use crate::download::under;

@@ -29,9 +29,7 @@ pub(super) struct Staging {
 impl Staging {
     /// Creates and locks it beside `out`, or inside if a rename from there could not work.
     pub(super) fn open(out: &Path) -> Result<Self, DownloadError> {
-        let mut hidden = OsString::from(".");
-        hidden.push(out.file_name().unwrap_or_default());
-        let beside = with_ending(&out.with_file_name(hidden), ENDING);
+        let beside = beside(out);
         let disk = |path: &Path| Some(identity(path, &path.metadata().ok()?)?.0);
         let is_mount_point = out.is_dir() && out.parent().is_none_or(|up| disk(up) != disk(out));
         match (!is_mount_point).then(|| Self::at(beside, out)) {
@@ -106,6 +104,18 @@ impl Drop for Staging {
         // It stays if it holds something to resume.
         let _ = fs::remove_dir(&self.directory);
     }
+}
+
+/// Returns whether `path` is the output to which an update of `out` downloads.
+#[must_use]
+pub fn is_staged_for(path: &Path, out: &Path) -> bool {
+    (path.parent()).is_some_and(|it| it == beside(out) || it == out.join(ENDING))
+}
+
+fn beside(out: &Path) -> PathBuf {
+    let mut hidden = OsString::from(".");
+    hidden.push(out.file_name().unwrap_or_default());
+    with_ending(&out.with_file_name(hidden), ENDING)
 }
 
 fn discard(path: &Path) -> Result<(), StorageError> {

@@ -1,0 +1,68 @@
+//! `peerglass get --keep`, and how `status` and `list` describe a kept download.
+
+use std::time::Duration;
+
+use indicatif::HumanBytes;
+use peerglass_core::plain::one_line;
+use peerglass_files::internal::{Accept, Daemon, Query};
+use peerglass_files::{GetOptions, Kept, KeptState, Options};
+
+use crate::args::GetArgs;
+use crate::failure::Failure;
+use crate::hint::Hint;
+use crate::output::Output;
+use crate::running::Nodes;
+use crate::{limits, settings};
+
+/// The maximum number of conflicts that the text names.
+const NAMED: usize = 5;
+
+/// Runs `peerglass get --keep`.
+pub(crate) async fn hand_over(
+    args: &GetArgs,
+    query: Query,
+    options: GetOptions,
+    accept: Accept,
+    output: Output,
+) -> Result<(), Failure> {
+    // Unlike other downloads, it follows the setting `anywhere`, as the daemon does.
+    let timeout = Duration::from_secs(args.patience);
+    let adapt = |options: Options| settings::anywhere_if(args.anywhere, options).timeout(timeout);
+    let (files, nodes) = Nodes::open(&args.node, &adapt, output)?;
+    let handover = files.prepare_handover(query, args.out.as_deref(), options, accept);
+    let handover = handover.await?;
+    let daemon = nodes.find_daemon(&files, true)?.unwrap_or(Daemon::Existing);
+    limits::hand_over(args.node.limits, &files, output)?;
+    files.hand_over(handover, daemon, &mut |kept| {
+        let (path, state) = (one_line(&kept.path), describe(&kept, "  "));
+        output.result(&kept, format_args!("{path}: {state}"))?;
+        output.say(format_args!(
+            "the daemon keeps it: `peerglass status` shows its state, and `{}` ends that",
+            Hint::new("unshare").arg(&kept.path)
+        ));
+        Ok(())
+    })
+}
+
+/// Describes the state, and in further lines what needs the user's attention.
+pub(crate) fn describe(kept: &Kept, indent: &str) -> String {
+    let (done, total) = (HumanBytes(kept.done), HumanBytes(kept.total));
+    let mut text = match kept.state {
+        KeptState::Fetching => format!("fetching, {done} of {total}"),
+        KeptState::Complete => format!("complete ({total})"),
+        KeptState::Paused => "paused until a daemon runs on its network and in its group".into(),
+        _ if kept.problem.is_some() => "waiting to try again".to_owned(),
+        _ => "waiting for a source".to_owned(),
+    };
+    if let Some(name) = &kept.name {
+        text += &format!("; follows {}", one_line(name));
+    }
+    let conflicts = kept.conflicts.iter().take(NAMED);
+    let conflicts = conflicts.map(|it| format!("changed on both sides; your version is {it}"));
+    let more = kept.conflicts.len().saturating_sub(NAMED);
+    let more = (more > 0).then(|| format!("and {more} more: --json names all"));
+    for line in conflicts.chain(more).chain(kept.problem.clone()) {
+        text += &format!("\n{indent}{}", one_line(line));
+    }
+    text
+}

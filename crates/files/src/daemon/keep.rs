@@ -1,0 +1,141 @@
+//! Accepts, starts and ends kept downloads.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use peerglass_store::parse_cid;
+
+use super::keeper::Keeper;
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error};
+use crate::follow::followed::{load_followed, published_name};
+use crate::kept::{KeepRequest, Kept, Record, Subscription, is_same_place};
+use crate::patterns::has_wildcard;
+use crate::saved::Contents;
+use crate::service::Service;
+use crate::source::Source;
+use crate::tasks::blocking;
+
+/// How long a request waits for the publication of a followed peer, so that the reply can tell of
+/// a mistyped name.
+const FIRST_LOOK: Duration = Duration::from_secs(3);
+
+impl Service {
+    /// Records a download, and starts it. A repeated request makes it try again at once.
+    pub(super) async fn keep(&self, request: KeepRequest) -> Result<Kept, Error> {
+        let (dir, scope) = (self.data_dir()?, self.scope());
+        let new = blocking(move || record_of(&dir, request, scope)).await?;
+        let saved = self.saved.load().await?;
+        let repeated = saved.downloads.iter().find(|(_, old)| repeats(&new, old));
+        let repeated = repeated.map(|(id, _)| *id);
+        if let Some(id) = repeated {
+            self.downloads.end(id).await;
+        }
+        let (id, record) = self.saved.edit(move |it| enter(it, repeated, new)).await?;
+        let keeper = Keeper::new(self, id, record).await?;
+        // The task reports every other outcome.
+        if let Err(why) = keeper.first_look(FIRST_LOOK).await
+            && why.code() == Code::NotFound
+            && repeated.is_none()
+        {
+            self.saved.edit(move |it| it.downloads.remove(&id)).await?;
+            return Err(why);
+        }
+        let record = keeper.record();
+        keeper.start();
+        Ok(self.downloads.describe(id, &record))
+    }
+
+    /// Serves what has arrived of a recorded download, and goes on with it.
+    pub(super) async fn start_download(&self, id: u64, mut record: Record) {
+        let cid = record.arrived.as_ref().map(|it| parse_cid(&it.cid));
+        // The store has no root for a selection of files.
+        let is_whole = record.request.only.is_empty() && !has_wildcard(&record.request.source);
+        if let Some(Ok(cid)) = cid.filter(|_| is_whole)
+            && !matches!(self.node.serve_again(cid).await, Ok(true))
+        {
+            // The store has lost it, and indexes the copy again in an update.
+            (record.arrived, record.request.update) = (None, true);
+        }
+        match Keeper::new(self, id, record).await {
+            Ok(keeper) => keeper.start(),
+            Err(why) => self.reporter.warn(why),
+        }
+    }
+
+    /// Ends the tasks of the downloads with this path or CID.
+    pub(super) async fn halt_downloads(&self, what: PathBuf) {
+        // Without a readable file, no download runs.
+        let saved = self.saved.load().await.unwrap_or_default();
+        for (id, _) in saved.downloads.iter().filter(|(_, it)| it.is_called(&what)) {
+            self.downloads.end(*id).await;
+        }
+    }
+}
+
+fn record_of(dir: &DataDir, request: KeepRequest, scope: String) -> Result<Record, Error> {
+    let followed = load_followed(dir)?;
+    let (origin, publisher, path) = match published_name(&followed, &request.source)? {
+        Some((publisher, path)) => (
+            format!("{}/{path}", publisher.peer),
+            Some(publisher),
+            Some(path),
+        ),
+        None => {
+            let source = Source::parse(&request.source)?;
+            let sender = source.ticket.as_ref().map(|it| it.peer.to_string());
+            let publisher = followed.iter().find(|it| Some(&it.peer) == sender.as_ref());
+            (source.id(), publisher, None)
+        }
+    };
+    Ok(Record {
+        request,
+        origin,
+        scope,
+        publisher: publisher.map(|it| Subscription {
+            called: it.name.clone(),
+            peer: it.peer.clone(),
+            path,
+            version: (0, 0),
+        }),
+        arrived: None,
+    })
+}
+
+/// Returns whether `new` asks for what `old` was made for.
+fn repeats(new: &Record, old: &Record) -> bool {
+    let inside = new
+        .request
+        .file_name
+        .iter()
+        .map(|it| new.target().join(it.path()));
+    let mut targets = inside.chain([new.target()]);
+    new.origin == old.origin && targets.any(|it| is_same_place(&it, &old.target()))
+}
+
+/// Enters a request, and returns its id and record. One that is `repeated` goes on from the version
+/// that it has reached, and checks the copy.
+fn enter(saved: &mut Contents, repeated: Option<u64>, mut new: Record) -> (u64, Record) {
+    // What another download of the same peer has seen rules older publications out.
+    if let Some(new) = &mut new.publisher {
+        let all = saved.downloads.values().flat_map(|it| &it.publisher);
+        let seen = all.filter(|it| it.peer == new.peer).map(|it| it.version);
+        let (sequence, expiry) = seen.max().unwrap_or_default();
+        new.version = (sequence, expiry.saturating_sub(1));
+    }
+    if let Some(old) = repeated.and_then(|id| saved.downloads.remove(&id)) {
+        let request = &mut new.request;
+        (request.target, request.file_name) = (old.request.target, old.request.file_name);
+        request.claim = request.claim.take().or(old.request.claim);
+        request.update = !request.overwrite && (request.update || old.request.update);
+        if let (Some(new), Some(earlier)) = (&mut new.publisher, old.publisher)
+            && earlier.path.is_some()
+        {
+            (new.path, new.version) = (earlier.path, earlier.version);
+            request.source = old.request.source;
+        }
+    }
+    saved.last_id += 1;
+    saved.downloads.insert(saved.last_id, new.clone());
+    (saved.last_id, new)
+}

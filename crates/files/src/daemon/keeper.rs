@@ -1,0 +1,446 @@
+//! [`Keeper`]: the task of one kept download.
+//!
+//! ```text
+//!   follow:  a newer publication ──▶ look the name up ──▶ another CID ──┐
+//!                                                                       ▼ cancels
+//!   fetch:   attempt ──▶ arrived: announce it, and wait          ◀── the record's source
+//!               └──▶ failed: pause, or less if a peer connects
+//! ```
+//!
+//! A publication counts only if its version is above the recorded one, so neither a peer that still
+//! holds an old record nor a restart brings an earlier version back.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_core::backoff;
+use peerglass_core::plain::one_line;
+use peerglass_node::published::Publication;
+use peerglass_node::reports::Claim;
+use peerglass_node::{GetError, Network, PeerInfo, Ticket, comparable};
+use peerglass_store::disk::FINDABLE;
+use peerglass_store::export::Found;
+use peerglass_store::unixfs::Entry;
+use peerglass_store::{Cid, parse_cid};
+use tokio::sync::{Mutex, watch};
+use tokio::time::sleep;
+
+use crate::error::{Code, Error, While};
+use crate::follow::followed::load_followed;
+use crate::get::{ChangeKind, Delivery, Fetched, Fetcher, Job, Seeding, make_folder};
+use crate::kept::feed::{Feed, arrival, keep_dialling};
+use crate::kept::running::Activity;
+use crate::kept::{Arrived, Record, Subscription};
+use crate::node::Launcher;
+use crate::report::{Meter, Progress, Stage};
+use crate::requests::RawPath;
+use crate::service::Service;
+use crate::source::Source;
+use crate::tasks::blocking;
+use crate::text::name;
+
+/// The first and the longest pause between attempts that fail.
+const PAUSE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
+/// The maximum number of a publisher's names in an error.
+const MAX_NAMED: usize = 10;
+
+pub(super) struct Keeper {
+    service: Service,
+    id: u64,
+    record: watch::Sender<Record>,
+    activity: watch::Sender<Activity>,
+    feed: Option<Arc<Feed>>,
+    /// Held while an attempt may change the target.
+    turn: Arc<Mutex<()>>,
+}
+
+impl Keeper {
+    pub(super) async fn new(service: &Service, id: u64, record: Record) -> Result<Self, Error> {
+        let mut keeper = Self {
+            service: service.clone(),
+            id,
+            record: watch::Sender::new(record),
+            activity: watch::Sender::default(),
+            feed: None,
+            turn: Arc::default(),
+        };
+        if let Some(subscription) = keeper.record().publisher {
+            // One that is not followed now may be followed again.
+            let publisher = keeper.followed(&subscription).await.or_else(|_| {
+                let id = subscription.peer.parse();
+                let id = id.while_doing(|| format!("follow {}", subscription.called))?;
+                let addresses = Vec::new();
+                Ok::<_, Error>(PeerInfo { id, addresses })
+            })?;
+            keeper.feed = Some(service.feeds.of(&service.node, service.network, publisher));
+        }
+        Ok(keeper)
+    }
+
+    pub(super) fn record(&self) -> Record {
+        self.record.borrow().clone()
+    }
+
+    pub(super) fn start(self) {
+        let (running, id) = (self.service.downloads.clone(), self.id);
+        let activity = self.activity.subscribe();
+        let task = tokio::spawn(async move {
+            tokio::select! {
+                never = self.follow() => match never {},
+                never = self.fetch_each_version() => match never {},
+            }
+        });
+        running.add(id, task, activity);
+    }
+
+    /// Waits for a publication that the record can accept, if it comes from a followed peer. The
+    /// error is the last reason against one: the feed's may be outdated.
+    pub(super) async fn first_look(&self, time: Duration) -> Result<(), Error> {
+        let (Some(feed), mut outcome) = (&self.feed, Ok(())) else {
+            return Ok(());
+        };
+        let mut latest = feed.latest.clone();
+        let look = async {
+            loop {
+                let publication = *latest.borrow_and_update();
+                if let Some(publication) = publication {
+                    outcome = self.accept(publication).await;
+                }
+                if publication.is_some() && outcome.is_ok() || latest.changed().await.is_err() {
+                    break;
+                }
+            }
+        };
+        // Without an answer in time, the task goes on waiting.
+        let _ = tokio::time::timeout(time, look).await;
+        outcome
+    }
+
+    async fn follow(&self) -> Infallible {
+        let (Some(feed), mut failures) = (&self.feed, 0) else {
+            return std::future::pending().await;
+        };
+        let mut latest = feed.latest.clone();
+        loop {
+            let publication = *latest.borrow_and_update();
+            let problem = match publication {
+                Some(publication) => self.accept(publication).await.err(),
+                None => None,
+            };
+            self.report(|it| &mut it.name_problem, problem.as_ref());
+            failures = tokio::select! {
+                Ok(()) = latest.changed() => 0,
+                () = self.pause(failures, true), if problem.is_some() => failures.saturating_add(1),
+                else => std::future::pending().await,
+            };
+        }
+    }
+
+    /// Makes what `publication` has under the name the version to fetch, unless it is outdated.
+    async fn accept(&self, publication: Publication) -> Result<(), Error> {
+        let record = self.record();
+        let is_newer = |it: &&Subscription| it.version < publication.version;
+        let Some(subscription) = record.publisher.as_ref().filter(is_newer) else {
+            return Ok(());
+        };
+        let PeerInfo { id, addresses } = self.followed(subscription).await?;
+        let source = Source::parse(&record.request.source).ok();
+        let path = match (&subscription.path, &source) {
+            (None, Some(source)) => self.name_of(source, publication.folder).await?,
+            (path, _) => path.clone(),
+        };
+        let Some(path) = path else {
+            return Ok(());
+        };
+        let source = match subscription.path {
+            None => None,
+            Some(_) => {
+                let (cid, inside) = self
+                    .look_up(subscription, publication.folder, &path)
+                    .await?;
+                let ticket = Ticket {
+                    cid,
+                    peer: id,
+                    addresses,
+                };
+                let is_new = source.is_none_or(|it| it.root != cid);
+                is_new.then(|| format!("{ticket}/{inside}/"))
+            }
+        };
+        self.save(|record| {
+            if let Some(subscription) = &mut record.publisher {
+                (subscription.path, subscription.version) = (Some(path), publication.version);
+            }
+            let request = &mut record.request;
+            if let Some(source) = source {
+                // The permission to overwrite was for the version that the user asked for.
+                request.overwrite &= Source::parse(&request.source).is_err();
+                (request.source, request.claim) = (source, None);
+            }
+            request.update = !request.overwrite;
+        })
+        .await;
+        Ok(())
+    }
+
+    /// Returns the publisher's addresses, or fails if the user has stopped following it.
+    async fn followed(&self, subscription: &Subscription) -> Result<PeerInfo, Error> {
+        let dir = self.service.data_dir()?;
+        let all = blocking(move || load_followed(&dir)).await?;
+        let publisher = all.iter().find(|it| it.peer == subscription.peer);
+        publisher.and_then(|it| it.info()).ok_or_else(|| {
+            let why = format!("you no longer follow {}", subscription.called);
+            Error::new(Code::Usage, "look for a new version", why)
+        })
+    }
+
+    /// Returns the path under which `folder` has `source`, if it does.
+    async fn name_of(&self, source: &Source, folder: Cid) -> Result<Option<String>, Error> {
+        let shares = self.shares_in(folder).await?;
+        let share = shares.into_iter().find(|it| it.cid == source.root);
+        let name = share.and_then(|it| String::from_utf8(it.name).ok());
+        Ok(name.map(|name| match source.path.as_str() {
+            "" => name,
+            inside => format!("{name}/{inside}"),
+        }))
+    }
+
+    /// Returns the share in `folder` with which `path` begins, and the rest of the path.
+    async fn look_up<'a>(
+        &self,
+        subscription: &Subscription,
+        folder: Cid,
+        path: &'a str,
+    ) -> Result<(Cid, &'a str), Error> {
+        let (wanted, inside) = path.split_once('/').unwrap_or((path, ""));
+        let shares = self.shares_in(folder).await?;
+        let text = |it: &Entry| String::from_utf8_lossy(&it.name).into_owned();
+        let exact = shares.iter().find(|it| it.name == wanted.as_bytes());
+        let alike = || {
+            shares
+                .iter()
+                .find(|it| comparable(&text(it)) == comparable(wanted))
+        };
+        if let Some(share) = exact.or_else(alike) {
+            return Ok((share.cid, inside));
+        }
+        let names = Vec::from_iter(shares.iter().take(MAX_NAMED).map(text));
+        let why = match (&subscription.called, names.is_empty()) {
+            (called, true) => format!("{called} publishes nothing"),
+            (called, false) => format!("{called} publishes only {}", names.join(", ")),
+        };
+        Err(Error::new(Code::NotFound, format!("find {wanted}"), why))
+    }
+
+    /// Lists a published directory. Any peer may be asked for it, because its CID is public.
+    async fn shares_in(&self, folder: Cid) -> Result<Vec<Entry>, Error> {
+        let listed = self.service.node.list_directory(folder).await;
+        let mut shares = listed.while_doing(|| "read what is published".to_owned())?;
+        shares.retain(|it| it.name != FINDABLE.as_bytes());
+        Ok(shares)
+    }
+
+    async fn fetch_each_version(&self) -> Infallible {
+        let mut record = self.record.subscribe();
+        loop {
+            let source = record.borrow().request.source.clone();
+            self.activity
+                .send_modify(|it| (it.progress, it.fetch_problem) = (None, None));
+            // The sender is in `self`, so the channel is open.
+            let replaced = async { drop(record.wait_for(|it| it.request.source != source).await) };
+            tokio::select! {
+                biased;
+                () = replaced => {}
+                never = self.fetch_and_serve(&source) => match never {},
+            }
+        }
+    }
+
+    async fn fetch_and_serve(&self, source: &str) -> Infallible {
+        let node = &self.service.node;
+        // A name has no source until it is looked up.
+        let Ok(what) = Source::parse(source) else {
+            return std::future::pending().await;
+        };
+        let mut failures = 0;
+        let attempts = async {
+            while self.record().current().is_none() {
+                let problem = self.attempt(source, &what).await.err();
+                self.activity.send_modify(|it| it.progress = None);
+                self.report(|it| &mut it.fetch_problem, problem.as_ref());
+                if let Some(problem) = problem {
+                    self.pause(failures, problem.code() == Code::NotFound).await;
+                    failures = failures.saturating_add(1);
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = attempts => {}
+            never = keep_dialling(node, what.sources().pop()) => match never {},
+        }
+        if let Some(Ok(cid)) = self.record().current().map(|it| parse_cid(&it.cid)) {
+            node.joined().await;
+            // Without a record it is still found by mDNS and through the sender.
+            let _ = node.announce(cid).await;
+        }
+        // An update removes unused blocks. Followers who return while the publisher is away need
+        // this one.
+        if let Some(publication) = self.feed.as_ref().and_then(|it| *it.latest.borrow()) {
+            let _ = self.shares_in(publication.folder).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Fetches `source`, which is parsed as `what`, and records that it has arrived.
+    async fn attempt(&self, source: &str, what: &Source) -> Result<(), Error> {
+        self.claim_target(what).await?;
+        let (record, service) = (self.record(), &self.service);
+        let (request, activity) = (&record.request, self.activity.clone());
+        let mut dir = service.data_dir()?;
+        // The threads of a cancelled attempt go on to their next check, and hold its reporter.
+        let turn = Arc::clone(&self.turn).lock_owned().await;
+        let (reporter, _guard) = dir.reporter.cancellable();
+        dir.reporter = reporter.with_meters(move |_, _| {
+            let _held = &turn;
+            meter(activity.clone())
+        });
+        let launcher = Launcher::new(dir.clone(), (*service.options).clone(), None);
+        let fetcher = Fetcher {
+            dir: &dir,
+            launcher: &launcher,
+            overwrite: request.overwrite,
+            update: request.update,
+            only: &request.only,
+            // A copy that is in place already has to be indexed.
+            seeding: Some(Seeding::default()),
+            max_named: Some(MAX_NAMED),
+            node: Some(&service.node),
+        };
+        let mut job = Job::new(source)?;
+        job.claim = (request.claim.clone()).map(|(token, item)| Claim::new(token, item));
+        let mut result = Fetched::default();
+        let emit = &mut |Delivery { fetched, .. }| {
+            result = fetched;
+            Ok(())
+        };
+        fetcher.run(job, Some(&record.target()), emit).await?;
+        self.arrived(source, result).await;
+        Ok(())
+    }
+
+    /// Decides whether the content goes into the target or becomes it. Of several kept downloads
+    /// to one path, which would undo each other, the newest then updates the others' copy.
+    async fn claim_target(&self, what: &Source) -> Result<(), Error> {
+        let (request, service) = (self.record().request, &self.service);
+        let mut target = request.target.path();
+        if let Some(file_name) = request.file_name {
+            let (node, sources) = (what.confine(&service.node), what.sources());
+            let look = async {
+                let cid = node.resolve(what.root, &what.path, &sources).await?;
+                node.look(cid, &sources).await
+            };
+            let found: Result<_, GetError> = look.await;
+            let found = found.map_err(|why| Error::new(Code::NotFound, "reach a source", why));
+            if found? == Found::File {
+                make_folder(&target)?;
+                target.push(file_name.path());
+            }
+            let target = RawPath::of(&target);
+            self.save(|it| (it.request.target, it.request.file_name) = (target, None))
+                .await;
+        }
+        let mut replaced = service
+            .saved
+            .edit(move |it| it.keep_newest(&target))
+            .await?;
+        if !replaced.is_empty() {
+            self.save(|it| it.request.update = !it.request.overwrite)
+                .await;
+        }
+        // If this task is among them, it ends there.
+        replaced.sort_by_key(|id| *id == self.id);
+        for id in replaced {
+            service.downloads.end(id).await;
+        }
+        Ok(())
+    }
+
+    async fn arrived(&self, source: &str, fetched: Fetched) {
+        let (service, target) = (&self.service, self.record().target());
+        let path = name(&target);
+        service.reporter.info(format_args!("{path} is complete"));
+        let changes = fetched.changes.into_iter();
+        let conflicts = changes.filter(|it| it.kind == ChangeKind::Conflict);
+        let conflicts = Vec::from_iter(conflicts.filter_map(|it| it.other));
+        for own in conflicts.iter().map(one_line) {
+            (service.reporter).warn(format_args!("changed on both sides; your version is {own}"));
+        }
+        let arrived = Arrived {
+            source: source.to_owned(),
+            cid: fetched.cid,
+            bytes: fetched.bytes,
+            conflicts,
+        };
+        let earlier = self.record().arrived.and_then(|it| parse_cid(&it.cid).ok());
+        self.save(|record| {
+            record.arrived = Some(arrived);
+            (record.request.overwrite, record.request.update) = (false, true);
+        })
+        .await;
+        let roots = service.node.store().roots().unwrap_or_default();
+        if let Some(earlier) = earlier.filter(|cid| roots.iter().all(|it| it.cid != *cid)) {
+            // This only fails when the node has stopped.
+            let _ = service.node.withdraw(earlier).await;
+        }
+    }
+
+    /// Changes the record, and writes it unless the download has been ended.
+    async fn save(&self, change: impl FnOnce(&mut Record)) {
+        self.record.send_modify(change);
+        // The latest state is read under the file's lock, so that writes cannot overtake each
+        // other.
+        let (id, record) = (self.id, self.record.subscribe());
+        self.service
+            .remember(move |saved| {
+                if let Some(saved) = saved.downloads.get_mut(&id) {
+                    saved.clone_from(&record.borrow());
+                }
+            })
+            .await;
+    }
+
+    /// Shows `problem` in the status, and logs it unless it is the last one again.
+    fn report(&self, field: fn(&mut Activity) -> &mut Option<String>, problem: Option<&Error>) {
+        let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
+        let (new, mut old) = (problem.map(|it| first_line(&it.to_string())), None);
+        self.activity
+            .send_modify(|it| old = std::mem::replace(field(it), new.clone()));
+        if let Some(problem) = problem.filter(|_| new != old) {
+            let target = self.record().target();
+            let path = name(&target);
+            (self.service.reporter).warn(format_args!("{path} is kept, but the node {problem}"));
+        }
+    }
+
+    /// Waits before the next attempt, at most until the sender connects, or any peer if the last
+    /// attempt `lacked_source`. On the public network, peers connect all the time.
+    async fn pause(&self, failures: u32, lacked_source: bool) {
+        let source = Source::parse(&self.record().request.source).ok();
+        let sender = source.and_then(|it| Some(it.ticket?.peer));
+        let any_will_do = lacked_source && self.service.network != Network::Ipfs;
+        tokio::select! {
+            () = sleep(backoff::delay(PAUSE[0], failures, PAUSE[1])) => {}
+            () = arrival(&self.service.node, |peer| any_will_do || Some(peer) == sender) => {}
+        }
+    }
+}
+
+fn meter(activity: watch::Sender<Activity>) -> Meter {
+    Box::new(move |progress: Progress| {
+        if progress.stage == Stage::Fetching && progress.sources > 0 {
+            activity.send_modify(|it| it.progress = Some((progress.done, progress.total)));
+        }
+    })
+}

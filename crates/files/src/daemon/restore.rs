@@ -1,0 +1,117 @@
+//! Brings back what an earlier daemon of the data directory was told.
+
+use peerglass_node::Ticket;
+use peerglass_store::disk::RootKind;
+use peerglass_store::{Cid, parse_cid};
+
+use crate::codes::Offer;
+use crate::error::{Error, LOOKING, While};
+use crate::limits::RateLimits;
+use crate::saved::{Contents, ToldLimit};
+use crate::service::Service;
+use crate::tasks::{AbortOnDrop, blocking};
+
+impl Service {
+    /// Restores the limits, shares and kept downloads. The returned task does what has to wait for
+    /// the network.
+    pub(super) async fn restore(&self) -> Result<AbortOnDrop, Error> {
+        let saved = self.prune().await?;
+        let [up, down] = saved.limits.map(|told| Some(told?.limit));
+        RateLimits { up, down }.apply(self.node.rates());
+        let (scope, mut served) = (self.scope(), Vec::new());
+        for (root, share) in saved.shares.iter().filter(|(_, it)| it.scope == scope) {
+            let doing = || format!("serve {root} again");
+            let root = parse_cid(root).while_doing(doing)?;
+            if self.options.handed_shares {
+                self.node.serve_again(root).await.while_doing(doing)?;
+            }
+            if self.serves(&root) {
+                let introduced = self.node.introduce_for(root, share.swarm);
+                introduced.await.while_doing(doing)?;
+                served.push(root);
+            }
+        }
+        for (id, record) in saved.downloads {
+            if record.scope == scope {
+                self.start_download(id, record).await;
+            }
+        }
+        let service = self.clone();
+        Ok(AbortOnDrop(tokio::spawn(async move {
+            if let Err(why) = service.list_again(&served).await {
+                service.reporter.warn(why);
+            }
+            // A node with all its earlier shares announces them by itself.
+            for root in served.into_iter().filter(|_| service.options.handed_shares) {
+                service.node.joined().await;
+                // The tickets work without the announcement.
+                let _ = service.node.announce(root).await;
+            }
+        })))
+    }
+
+    /// Records limits that were set while a daemon runs.
+    pub(super) async fn remember_limits(&self, limits: RateLimits) {
+        if !self.is_daemon {
+            return;
+        }
+        let chosen = self.options.chosen_limits();
+        let changes = [(limits.up, chosen.up), (limits.down, chosen.down)];
+        self.remember(move |saved| {
+            for (told, (limit, over)) in saved.limits.iter_mut().zip(changes) {
+                *told = limit.map(|limit| ToldLimit { limit, over }).or(*told);
+            }
+        })
+        .await;
+    }
+
+    /// Returns the saved state without the shares that have ended since, and without the limits
+    /// that a flag or setting replaces.
+    async fn prune(&self) -> Result<Contents, Error> {
+        let (store, chosen) = (self.node.store().clone(), self.options.chosen_limits());
+        let saved = self.saved.clone();
+        blocking(move || {
+            let mut roots = store.roots().while_doing(|| LOOKING.to_owned())?;
+            roots.retain(|root| root.kind == RootKind::Shared);
+            let prune = |saved: &mut Contents| {
+                let is_shared = |cid: &str| roots.iter().any(|root| root.cid.to_string() == cid);
+                saved.shares.retain(|cid, _| is_shared(cid));
+                (saved.listed).retain(|offer| roots.iter().any(|root| offer.is(&root.cid)));
+                for (told, chosen) in saved.limits.iter_mut().zip([chosen.up, chosen.down]) {
+                    told.take_if(|told| chosen.is_some() && chosen != told.over);
+                }
+            };
+            // On a full disk, the next start prunes the file.
+            let _ = saved.edit_blocking(prune);
+            let mut contents = saved.read()?;
+            prune(&mut contents);
+            Ok(contents)
+        })
+        .await
+    }
+
+    /// Lists the saved offers of the `served` shares, with the node's present addresses.
+    async fn list_again(&self, served: &[Cid]) -> Result<(), Error> {
+        let Some(first) = served.first() else {
+            return Ok(());
+        };
+        let ticket = self.node.ticket(*first).await;
+        let ticket = ticket.while_doing(|| "list the shares again".to_owned())?;
+        let renew = |offer: Offer| {
+            let cid = offer.root().filter(|root| served.contains(root))?;
+            let ticket = Ticket {
+                cid,
+                ..ticket.clone()
+            }
+            .to_string();
+            Some(Offer { ticket, ..offer })
+        };
+        // Read only now: the ticket may have waited for a relay, and a share be unlisted meanwhile.
+        let listed = self.saved.load().await?.listed;
+        let offers = Vec::from_iter(listed.into_iter().filter_map(renew));
+        match offers.is_empty() {
+            true => Ok(()),
+            false => self.listed.add(&self.node, offers).await,
+        }
+    }
+}

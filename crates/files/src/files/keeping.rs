@@ -1,0 +1,173 @@
+//! Hands downloads to the node that keeps them.
+
+use std::path::{Path, PathBuf};
+
+use peerglass_node::codes::Code as ShortCode;
+use peerglass_store::storable_name;
+
+use super::{Files, push_to};
+use crate::codes::query::Query;
+use crate::codes::redeem::{Accept, Redeemed};
+use crate::codes::visit::Visit;
+use crate::error::{Code, Error, While};
+use crate::follow::followed::{load_followed, published_name};
+use crate::get::{Fetched, Fetcher, is_folder};
+use crate::kept::{KeepRequest, Kept};
+use crate::options::GetOptions;
+use crate::patterns::{Patterns, has_wildcard};
+use crate::report::Emit;
+use crate::requests::{RawPath, Request};
+use crate::share::plan::{Daemon, blame_old_daemon};
+use crate::source::Source;
+use crate::tasks::Pending;
+use crate::text::name;
+
+const KEEPING: &str = "keep the download";
+
+/// Downloads that were checked and are ready to be handed over.
+pub struct Handover(Vec<KeepRequest>);
+
+impl Files {
+    pub(super) async fn keep(
+        &self,
+        query: Query,
+        out: &Path,
+        options: GetOptions,
+    ) -> Result<Vec<Fetched>, Error> {
+        // First, so that no code is used up in vain.
+        self.blocking(|files| files.check_node(KEEPING)).await?;
+        let handover = self.prepare_handover(query, Some(out), options, Accept::Anything);
+        let handover = handover.await?;
+        self.blocking(move |files| {
+            let mut all = Vec::new();
+            files.hand_over(handover, Daemon::Existing, &mut push_to(&mut all))?;
+            Ok(all.into_iter().map(Fetched::handed_over).collect())
+        })
+        .await
+    }
+
+    /// Redeems a code, and chooses the targets as [`Files::get_each`] does.
+    #[doc(hidden)]
+    pub fn prepare_handover<'a>(
+        &'a self,
+        query: Query,
+        out: Option<&'a Path>,
+        options: GetOptions,
+        accept: Accept,
+    ) -> Pending<'a, Result<Handover, Error>> {
+        Box::pin(async move {
+            let (files, _guard) = self.operation()?;
+            options.check()?;
+            Patterns::new(&options.only)?;
+            if out == Some(Path::new("-")) {
+                let why = "the daemon cannot write to standard output: give -o a path";
+                return Err(Error::new(Code::Usage, KEEPING, why));
+            }
+            Ok(Handover(match query {
+                Query::Other(source) => vec![files.request(source, out, None, &options)?],
+                Query::Code(code, path) => {
+                    (files.requests_of_code(&code, &path, out, &options, accept)).await?
+                }
+            }))
+        })
+    }
+
+    /// Hands the downloads to the node that serves the directory.
+    #[doc(hidden)]
+    pub fn hand_over(
+        &self,
+        Handover(requests): Handover,
+        daemon: Daemon,
+        emit: Emit<'_, Kept>,
+    ) -> Result<(), Error> {
+        for (index, request) in requests.into_iter().enumerate() {
+            let reply = self.dir.query(&Request::Keep(request));
+            if reply.is_err() && daemon == Daemon::Started && index == 0 {
+                self.dir.ask(&Request::Stop)?;
+            }
+            let reply = reply.map_err(|why| blame_old_daemon(why, KEEPING))?;
+            reply.into_iter().try_for_each(&mut *emit)?;
+        }
+        Ok(())
+    }
+
+    async fn requests_of_code(
+        &self,
+        code: &ShortCode,
+        path: &str,
+        out: Option<&Path>,
+        options: &GetOptions,
+        accept: Accept,
+    ) -> Result<Vec<KeepRequest>, Error> {
+        if code.is_anywhere() && !self.launcher.options.is_anywhere() {
+            let why = "the code works anywhere, so the daemon must too: add --anywhere";
+            return Err(Error::new(Code::Usage, KEEPING, why));
+        }
+        let fetcher = Fetcher {
+            update: options.update,
+            only: &options.only,
+            ..self.fetcher(options.overwrite)
+        };
+        let visit = Visit::begin(&fetcher, code).await?;
+        let fetcher = &visit.fetcher(&fetcher);
+        let redeem = async {
+            let mut redeemed = Redeemed::new(fetcher, code).await?;
+            if let Accept::Confirmed(ask) = accept {
+                redeemed.confirm(fetcher, code, ask).await?;
+            }
+            redeemed.handed_over(fetcher, path, out)
+        };
+        let mut requests = Vec::new();
+        for (source, target, job) in visit.run(Box::pin(redeem)).await? {
+            let request = self.request(source, target.as_deref(), job.name, options)?;
+            requests.push(KeepRequest {
+                claim: job.claim.map(|claim| (claim.token, claim.item)),
+                // A code has named its item already.
+                file_name: request.file_name.filter(|_| !path.is_empty()),
+                ..request
+            });
+        }
+        Ok(requests)
+    }
+
+    /// Checks a source and its target. `offered` is the name that a code has for the whole share.
+    fn request(
+        &self,
+        source: String,
+        out: Option<&Path>,
+        offered: Option<PathBuf>,
+        options: &GetOptions,
+    ) -> Result<KeepRequest, Error> {
+        let path = match published_name(&load_followed(&self.dir)?, &source)? {
+            Some((_, path)) => path,
+            None => {
+                let Source { root, path, .. } = Source::parse(&source)?;
+                let whole = offered.map_or_else(|| root.to_string(), |it| it.display().to_string());
+                format!("{whole}/{path}")
+            }
+        };
+        let (whole, inside) = path.split_once('/').unwrap_or((&path, ""));
+        let is_selection = has_wildcard(inside) || !options.only.is_empty();
+        let own_name = match Path::new(inside).file_name().and_then(|it| it.to_str()) {
+            Some(last) if !has_wildcard(inside) => storable_name(last),
+            _ => storable_name(whole),
+        };
+        let own_name = Path::new(&own_name);
+        let target = std::path::absolute(out.unwrap_or(own_name));
+        let target = target.blaming_input(|| "use the target path".to_owned())?;
+        // Without a slash at its end, the path is that of the store's entry.
+        let target = PathBuf::from_iter(target.components());
+        let parent = target.parent().unwrap_or(&target);
+        let doing = || format!("save it in {}", name(parent));
+        std::fs::read_dir(parent).blaming_input(doing)?;
+        Ok(KeepRequest {
+            source,
+            file_name: (out.is_some_and(is_folder) && !is_selection).then(|| RawPath::of(own_name)),
+            target: RawPath::of(&target),
+            overwrite: options.overwrite,
+            update: options.update,
+            only: options.only.clone(),
+            claim: None,
+        })
+    }
+}

@@ -1,0 +1,129 @@
+//! [`Feed`]: the latest publication of a followed peer.
+//!
+//! The DHT notifies no reader of a new record, so it is polled: once for each peer, however many of
+//! its names are kept.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use peerglass_core::backoff;
+use peerglass_node::published::Publication;
+use peerglass_node::reports::PeerId;
+use peerglass_node::{Network, Node, Notice, PeerInfo};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+use crate::tasks::AbortOnDrop;
+
+/// The first pause between polls and between dials. It doubles up to [`INTERVAL`].
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_secs(15);
+/// The interval between polls of the public DHT, where a lookup dials dozens of volunteers.
+const PUBLIC_INTERVAL: Duration = Duration::from_secs(300);
+
+/// The feeds of a node.
+#[derive(Clone, Default)]
+pub(crate) struct Feeds(Arc<Mutex<BTreeMap<PeerId, Weak<Feed>>>>);
+
+/// Polls until it is dropped.
+pub(crate) struct Feed {
+    /// Its version never decreases.
+    pub(crate) latest: watch::Receiver<Option<Publication>>,
+    hurry: Arc<Notify>,
+    _task: AbortOnDrop,
+}
+
+impl Feeds {
+    /// Returns the feed of `publisher`, and has it polled at once.
+    pub(crate) fn of(&self, node: &Node, network: Network, publisher: PeerInfo) -> Arc<Feed> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, feed| feed.strong_count() > 0);
+        if let Some(feed) = all.get(&publisher.id).and_then(Weak::upgrade) {
+            feed.hurry.notify_one();
+            return feed;
+        }
+        let interval = match network {
+            Network::Ipfs => PUBLIC_INTERVAL,
+            _ => INTERVAL,
+        };
+        let (id, (sender, latest)) = (publisher.id, watch::channel(None));
+        let (node, hurry) = (node.clone(), Arc::new(Notify::new()));
+        let feed = Arc::new(Feed {
+            latest,
+            hurry: Arc::clone(&hurry),
+            _task: AbortOnDrop(tokio::spawn(async move {
+                tokio::select! {
+                    never = poll(&node, id, interval, &hurry, &sender) => match never {},
+                    never = keep_dialling(&node, Some(publisher)) => match never {},
+                }
+            })),
+        });
+        all.insert(id, Arc::downgrade(&feed));
+        feed
+    }
+}
+
+async fn poll(
+    node: &Node,
+    publisher: PeerId,
+    interval: Duration,
+    hurry: &Notify,
+    latest: &watch::Sender<Option<Publication>>,
+) -> Infallible {
+    let mut polls = 0;
+    loop {
+        let returned = arrival(node, move |peer| peer == publisher);
+        // Without an answer, the last publication stands.
+        if let Ok(Some(new)) = node.publication_of(publisher).await {
+            latest.send_if_modified(|latest| {
+                let is_newer = latest.is_none_or(|old| old.version < new.version);
+                if is_newer {
+                    *latest = Some(new);
+                }
+                is_newer
+            });
+        }
+        // A publisher that has just started is about to publish.
+        polls = tokio::select! {
+            () = sleep(backoff::delay(FIRST_PAUSE, polls, interval)) => polls.saturating_add(1),
+            () = returned => 0,
+            () = hurry.notified() => 0,
+        };
+    }
+}
+
+/// Connects to `peer`, and again whenever the connection is lost. Without mDNS, a peer that returns
+/// does not know who waits for it.
+pub(crate) async fn keep_dialling(node: &Node, peer: Option<PeerInfo>) -> Infallible {
+    let (Some(peer), mut dials) = (peer, 0) else {
+        return std::future::pending().await;
+    };
+    loop {
+        node.connect(peer.clone()).await;
+        sleep(backoff::delay(FIRST_PAUSE, dials, INTERVAL)).await;
+        dials = dials.saturating_add(1);
+    }
+}
+
+/// Waits until a peer that `is_wanted` has identified itself after this call.
+pub(crate) fn arrival<F: Fn(PeerId) -> bool>(
+    node: &Node,
+    is_wanted: F,
+) -> impl Future<Output = ()> + use<F> {
+    let mut notices = node.notices();
+    async move {
+        loop {
+            match notices.recv().await {
+                // The pause lets it enter the routing table, and bounds the caller's rate.
+                Ok(Notice::Identified { peer, .. }) if is_wanted(peer) => {
+                    return sleep(FIRST_PAUSE).await;
+                }
+                Ok(_) | Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => std::future::pending().await,
+            }
+        }
+    }
+}

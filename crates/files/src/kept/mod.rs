@@ -1,0 +1,156 @@
+//! Kept downloads: those that a node fetches, serves and updates by itself.
+//!
+//! | module | contents |
+//! |---|---|
+//! | here | the request, the stored record and the state that users see |
+//! | `running` | the tasks of a node |
+//! | `feed` | the latest publication of a followed peer |
+//! | `daemon::keeper` | what each task does |
+
+pub(crate) mod feed;
+pub(crate) mod running;
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::requests::path::RawPath;
+
+/// A download that was handed to a node with [`GetOptions::keep`](crate::GetOptions::keep).
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Kept {
+    /// The target.
+    pub path: String,
+    /// The CID of the version that is being fetched or served, once it is known.
+    pub cid: Option<String>,
+    /// The published name whose new versions are applied, as `PEER/NAME`.
+    pub name: Option<String>,
+    /// What the node is doing.
+    pub state: KeptState,
+    /// The verified bytes of this version.
+    pub done: u64,
+    /// Its size in bytes, as far as it is known.
+    pub total: u64,
+    /// The paths to which the last update moved the receiver's versions of files that both sides
+    /// had changed.
+    pub conflicts: Vec<String>,
+    /// Why the last attempt failed. The node tries again.
+    pub problem: Option<String>,
+}
+
+/// The state of a [`Kept`] download.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum KeptState {
+    /// No source has answered yet, or the last attempt has failed.
+    #[default]
+    Waiting,
+    /// Blocks are arriving.
+    Fetching,
+    /// The latest known version is in place.
+    Complete,
+    /// No daemon runs on the network and in the closed group for which it was kept.
+    Paused,
+}
+
+/// What a user asks to keep. The fields are the wire format, and part of the stored format.
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
+pub(crate) struct KeepRequest {
+    /// A ticket or CID with its path, or `PEER/NAME`.
+    pub(crate) source: String,
+    pub(crate) target: RawPath,
+    /// The name that a file gets inside the target, if that is a directory to put it into.
+    pub(crate) file_name: Option<RawPath>,
+    pub(crate) overwrite: bool,
+    pub(crate) update: bool,
+    /// The selected paths and patterns; empty for all.
+    pub(crate) only: Vec<String>,
+    /// The token and the item with which the receipt refers to a code.
+    pub(crate) claim: Option<(Vec<u8>, usize)>,
+}
+
+/// A kept download. The fields are the stored format.
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
+pub(crate) struct Record {
+    /// What is left to do of the request: its target is resolved, and it is for the latest version.
+    pub(crate) request: KeepRequest,
+    /// What the user named, without addresses. It identifies a repeated request.
+    pub(crate) origin: String,
+    /// The [scope](crate::service::Service::scope) of the node that accepted it.
+    pub(crate) scope: String,
+    pub(crate) publisher: Option<Subscription>,
+    /// The last version that has arrived whole.
+    pub(crate) arrived: Option<Arrived>,
+}
+
+/// The followed peer from which a kept download comes.
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
+pub(crate) struct Subscription {
+    /// The local name for the peer.
+    pub(crate) called: String,
+    pub(crate) peer: String,
+    /// The path in its publication. For a ticket it is unknown until the peer is seen to publish
+    /// it.
+    pub(crate) path: Option<String>,
+    /// The version of the newest publication that was accepted.
+    pub(crate) version: (u64, u64),
+}
+
+/// A version that has arrived whole.
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
+pub(crate) struct Arrived {
+    /// The source from which it came.
+    pub(crate) source: String,
+    pub(crate) cid: String,
+    pub(crate) bytes: u64,
+    pub(crate) conflicts: Vec<String>,
+}
+
+impl Record {
+    pub(crate) fn target(&self) -> PathBuf {
+        self.request.target.path()
+    }
+
+    /// Returns the latest version, if that has arrived.
+    pub(crate) fn current(&self) -> Option<&Arrived> {
+        (self.arrived.as_ref()).filter(|it| it.source == self.request.source)
+    }
+
+    /// Returns whether `what` is its target or one of its CIDs.
+    pub(crate) fn is_called(&self, what: &Path) -> bool {
+        let kept = self.describe();
+        let mut cids = kept.cid.iter().chain(self.arrived.iter().map(|it| &it.cid));
+        is_same_place(&self.target(), what) || cids.any(|cid| what == Path::new(cid))
+    }
+
+    /// Describes the download as far as the record tells: without a node, it is paused.
+    pub(crate) fn describe(&self) -> Kept {
+        let name = |it: &Subscription| Some(format!("{}/{}", it.called, it.path.as_ref()?));
+        let wanted = crate::source::Source::parse(&self.request.source).ok();
+        let wanted = wanted.filter(|it| it.path.is_empty());
+        let (current, arrived) = (self.current(), self.arrived.as_ref());
+        let bytes = current.map_or(0, |it| it.bytes);
+        Kept {
+            path: self.target().display().to_string(),
+            cid: (current.map(|it| it.cid.clone())).or(wanted.map(|it| it.root.to_string())),
+            name: self.publisher.as_ref().and_then(name),
+            state: KeptState::Paused,
+            done: bytes,
+            total: bytes,
+            conflicts: arrived.map(|it| it.conflicts.clone()).unwrap_or_default(),
+            problem: None,
+        }
+    }
+}
+
+/// Returns whether two paths, which need not exist, lead to the same name in the same directory.
+pub(crate) fn is_same_place(one: &Path, other: &Path) -> bool {
+    let place = |path: &Path| {
+        let path = std::path::absolute(path).ok()?;
+        let beside = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
+        path.canonicalize().ok().or_else(beside)
+    };
+    one == other || place(one).is_some_and(|one| Some(one) == place(other))
+}

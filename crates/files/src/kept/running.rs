@@ -1,0 +1,86 @@
+//! [`Running`]: the tasks of a node's kept downloads.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use super::{Kept, KeptState, Record};
+
+/// The tasks, by the ids of their records.
+#[derive(Clone, Default)]
+pub(crate) struct Running(Arc<Mutex<BTreeMap<u64, Task>>>);
+
+/// Ends all tasks when it is dropped. They would keep the node running.
+pub(crate) struct EndDownloads(pub(crate) Running);
+
+struct Task {
+    handle: JoinHandle<()>,
+    activity: watch::Receiver<Activity>,
+}
+
+/// What a task knows beyond its record.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Activity {
+    /// The verified bytes and the total, while blocks are arriving.
+    pub(crate) progress: Option<(u64, u64)>,
+    /// Why the last fetch failed.
+    pub(crate) fetch_problem: Option<String>,
+    /// Why the latest publication was not accepted.
+    pub(crate) name_problem: Option<String>,
+}
+
+impl Running {
+    pub(crate) fn add(&self, id: u64, handle: JoinHandle<()>, activity: watch::Receiver<Activity>) {
+        if let Some(earlier) = self.tasks().insert(id, Task { handle, activity }) {
+            earlier.handle.abort();
+        }
+    }
+
+    /// Cancels a task, and waits until it no longer changes its target.
+    pub(crate) async fn end(&self, id: u64) {
+        let task = self.tasks().remove(&id);
+        if let Some(Task {
+            handle,
+            mut activity,
+        }) = task
+        {
+            handle.abort();
+            // The task and its blocking threads hold the senders.
+            while activity.changed().await.is_ok() {}
+        }
+    }
+
+    pub(crate) fn describe(&self, id: u64, record: &Record) -> Kept {
+        let kept = record.describe();
+        let Some(activity) = self.tasks().get(&id).map(|it| it.activity.borrow().clone()) else {
+            return kept;
+        };
+        let (state, (done, total)) = match (record.current(), activity.progress) {
+            (Some(_), _) => (KeptState::Complete, (kept.done, kept.total)),
+            (None, Some(progress)) => (KeptState::Fetching, progress),
+            (None, None) => (KeptState::Waiting, (0, 0)),
+        };
+        let fetch_problem = activity
+            .fetch_problem
+            .filter(|_| state == KeptState::Waiting);
+        Kept {
+            state,
+            done,
+            total,
+            problem: activity.name_problem.or(fetch_problem),
+            ..kept
+        }
+    }
+
+    fn tasks(&self) -> MutexGuard<'_, BTreeMap<u64, Task>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for EndDownloads {
+    fn drop(&mut self) {
+        self.0.tasks().values().for_each(|task| task.handle.abort());
+    }
+}

@@ -1,0 +1,144 @@
+//! Kept downloads that follow a published name.
+
+use std::fs;
+use std::time::Duration;
+
+use peerglass_files::{
+    ErrorKind, Files, GetOptions, Kept, KeptState, Options, Share, ShareOptions,
+};
+
+use crate::{World, joining, loopback};
+
+async fn publish(world: &World, anna: &Files, text: &str) -> Share {
+    fs::create_dir_all(world.path("course")).unwrap();
+    fs::write(world.path("course/plan"), text).unwrap();
+    let published = ShareOptions::new().publish(true);
+    anna.share_with(world.path("course"), published)
+        .await
+        .unwrap()
+}
+
+async fn keep(world: &World, files: &Files, source: &str, target: &str) -> Kept {
+    let options = GetOptions::new().keep(true);
+    let handed = files.get_with(source, world.path(target), options).await;
+    handed.unwrap().remove(0).kept.unwrap()
+}
+
+async fn wait_until(files: &Files, is_so: impl Fn(&[Kept]) -> bool) {
+    for _ in 0..1800 {
+        if is_so(&files.status().await.unwrap().kept) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("{:#?}", files.status().await.unwrap().kept);
+}
+
+fn has(kept: &Kept, share: &Share) -> bool {
+    kept.state == KeptState::Complete && kept.cid.as_ref() == Some(&share.cid)
+}
+
+async fn daemon(world: &World, name: &str, options: Options) -> Files {
+    world.open(name, options.daemon(true)).await
+}
+
+fn text(world: &World, path: &str) -> String {
+    fs::read_to_string(world.path(path)).unwrap()
+}
+
+#[tokio::test]
+async fn a_name_a_path_in_it_and_its_ticket_are_updated_until_the_peer_is_unfollowed() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    let first = publish(&world, &anna, "one").await;
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&first.ticket, Some("anna")).await.unwrap();
+    for (source, target) in [
+        ("anna/course", "by-name"),
+        (&first.ticket, "by-ticket"),
+        ("anna/course/plan", "folder/"),
+    ] {
+        keep(&world, &ben, source, target).await;
+    }
+    let plans = || ["by-name", "by-ticket", "folder"].map(|it| text(&world, &format!("{it}/plan")));
+    let is_following = |it: &Kept| it.state == KeptState::Complete && it.name.is_some();
+    wait_until(&ben, |all| all.iter().all(is_following)).await;
+    assert_eq!(plans(), ["one"; 3]);
+
+    // The publisher may also return to earlier content.
+    for version in ["second", "one"] {
+        let share = publish(&world, &anna, version).await;
+        let is_updated = |all: &[Kept]| {
+            has(&all[0], &share) && has(&all[1], &share) && text(&world, "folder/plan") == version
+        };
+        wait_until(&ben, is_updated).await;
+        assert_eq!(plans(), [version; 3]);
+    }
+
+    ben.unfollow("anna").await.unwrap();
+    publish(&world, &anna, "the last").await;
+    let is_ended = |it: &Kept| (it.problem.iter()).any(|it| it.contains("no longer follow anna"));
+    wait_until(&ben, |all| all.iter().all(is_ended)).await;
+    assert_eq!(plans(), ["one"; 3]);
+}
+
+#[tokio::test]
+async fn a_name_that_is_not_published_is_refused_or_leaves_the_copy_alone() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    let share = publish(&world, &anna, "one").await;
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&share.ticket, Some("anna")).await.unwrap();
+    keep(&world, &ben, "anna/course", "copy").await;
+    wait_until(&ben, |all| has(&all[0], &share)).await;
+
+    let typo = ben.get_with("anna/corse", world.path("x"), GetOptions::new().keep(true));
+    let error = typo.await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::NotFound);
+    assert!(
+        error.to_string().contains("publishes only course"),
+        "{error}"
+    );
+
+    anna.unshare(world.path("course")).await.unwrap();
+    wait_until(&ben, |all| all.len() == 1 && all[0].problem.is_some()).await;
+    assert_eq!(text(&world, "copy/plan"), "one");
+}
+
+#[tokio::test]
+async fn a_peer_with_an_old_publication_does_not_roll_a_restarted_daemon_back() {
+    let world = World::new();
+    let stale = world.open("stale", loopback()).await;
+    let anna = world.open("anna", joining(&stale).await).await;
+    let old = publish(&world, &anna, "old").await;
+    // It gets all that a rollback needs: the record, the list and the content.
+    stale.follow(&old.ticket, Some("anna")).await.unwrap();
+    stale.get(&old.ticket, world.path("old")).await.unwrap();
+    let witness = world.open("witness", joining(&stale).await).await;
+    witness.follow(&old.ticket, Some("anna")).await.unwrap();
+    anna.close().await.unwrap();
+
+    // Without the first record, only the clock numbers the second.
+    let second = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let then = second();
+    while second() == then {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let anna = world.open("anna", loopback()).await;
+    let new = publish(&world, &anna, "the new one").await;
+    let ben = daemon(&world, "ben", joining(&anna).await).await;
+    ben.follow(&new.ticket, Some("anna")).await.unwrap();
+    keep(&world, &ben, "anna/course", "copy").await;
+    wait_until(&ben, |all| has(&all[0], &new)).await;
+    anna.close().await.unwrap();
+    ben.close().await.unwrap();
+
+    let ben = daemon(&world, "ben", joining(&stale).await).await;
+    // A follower that has seen nothing newer takes the old version.
+    keep(&world, &witness, "anna/course", "witnessed").await;
+    wait_until(&witness, |all| has(&all[0], &old)).await;
+    let kept = keep(&world, &ben, "anna/course", "copy").await;
+    assert_eq!(kept.cid.as_ref(), Some(&new.cid));
+    wait_until(&ben, |all| has(&all[0], &new)).await;
+    assert_eq!(text(&world, "copy/plan"), "the new one");
+}
