@@ -65,19 +65,25 @@ class Browser:
         self, page: Path | str, fragment: str = "", size: tuple[int, int] = (1200, 900)
     ) -> None:
         """Loads a file or an address, and waits until it has been drawn."""
+        self.load(page, fragment, size)
+        # The panels decide on the room for the pictures, and those on the legend.
+        self.run(f"{FRAME}.then(() => {FRAME})")
+
+    def load(
+        self, page: Path | str, fragment: str = "", size: tuple[int, int] = (1200, 900)
+    ) -> None:
+        """Loads a file or an address, without waiting for its scripts."""
         metrics = {"width": size[0], "height": size[1], "deviceScaleFactor": 1, "mobile": False}
         self.call("Emulation.setDeviceMetricsOverride", **metrics)
         # A change of the fragment alone would not load the page again.
         self._navigate("about:blank")
         self.requests, self.errors = [], []
         self._navigate((page if isinstance(page, str) else page.as_uri()) + fragment)
-        # The panels decide on the room for the pictures, and those on the legend.
-        self.run(f"{FRAME}.then(() => {FRAME})")
 
     def run(self, script: str) -> Any:
         """Evaluates `script`, waits for the next frame, and returns the script's value."""
-        value = self._evaluate(script)
-        self._evaluate(FRAME)
+        value = self.evaluate(script)
+        self.evaluate(FRAME)
         return value
 
     def press(self, key: str) -> None:
@@ -85,12 +91,12 @@ class Browser:
         text = {"Enter": "\r"}.get(key, key if len(key) == 1 else "")
         self.call("Input.dispatchKeyEvent", type="keyDown", key=key, text=text)
         self.call("Input.dispatchKeyEvent", type="keyUp", key=key)
-        self._evaluate(FRAME)
+        self.evaluate(FRAME)
 
     def click(self, x: float, y: float) -> None:
         for kind in ["mousePressed", "mouseReleased"]:
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
-        self._evaluate(FRAME)
+        self.evaluate(FRAME)
 
     def download(self, folder: Path, start: Callable[[], object]) -> Path:
         """Calls `start`, and returns the file that the page then saves into an empty `folder`."""
@@ -114,7 +120,8 @@ class Browser:
         assert "error" not in message, f"{method}: {message['error']}"
         return message["result"]
 
-    def _evaluate(self, script: str) -> Any:
+    def evaluate(self, script: str) -> Any:
+        """Returns the value of `script` at once. It also works where the page may run none."""
         reply = self.call(
             "Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True
         )

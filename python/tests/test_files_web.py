@@ -7,7 +7,9 @@ import io
 import os
 import random
 import re
+import shutil
 import socket
+import struct
 import time
 import zipfile
 from collections.abc import Callable, Iterator
@@ -19,6 +21,7 @@ import pytest
 from browser import CHROMIUM, Browser
 from peerglass import files
 from prerequisites import require
+from sizes import LONG, sized
 
 LOCAL = "/ip4/127.0.0.1/tcp/0"
 CONTENT = random.Random(1).randbytes(3_000_000)
@@ -116,10 +119,11 @@ def test_names_stay_text_and_files_are_never_rendered(node: files.BlockingFiles)
         Path("trip", name).write_text(name)
     link, _ = link_of(node, "trip")
     assert b"<img" not in request(link).read()
-    for name in AWKWARD:
+    for name, kind in zip(AWKWARD, ["text/html", "text/plain", "image/jpeg"], strict=True):
         answer = request(f"{link}/{quote(name)}")
         assert answer.read().decode() == name
-        assert answer.headers["Content-Type"] == "application/octet-stream"
+        assert answer.headers["Content-Type"] == kind
+        assert "; sandbox" in answer.headers["Content-Security-Policy"]
         assert answer.headers.get_content_disposition() == "attachment"
         assert unquote(answer.headers["Content-Disposition"].split("UTF-8''")[1]) == name
     archive = zipfile.ZipFile(io.BytesIO(request(f"{link}?zip").read()))
@@ -127,12 +131,82 @@ def test_names_stay_text_and_files_are_never_rendered(node: files.BlockingFiles)
     assert archive.getinfo("trip/film.mp4").compress_type == zipfile.ZIP_DEFLATED
     assert {name: archive.read(name) for name in archive.namelist()} == {
         **dict.fromkeys(["trip/", "trip/days/", "trip/days/empty/", "trip/days/nothing"], b""),
-        **{f"trip/{name}": name.encode() for name in AWKWARD},
+        "trip/_img src=x onerror=alert(1)_.html": AWKWARD[0].encode(),
+        "trip/a_b;c%41 _#&.txt": AWKWARD[1].encode(),
+        "trip/Grüße 👩.jpg": AWKWARD[2].encode(),
         "trip/film.mp4": CONTENT,
         "trip/.._.._x": b"..\\..\\x",
         "trip/.._. (2)._x": b".._.._x",
         "trip/line__X-Injected_ 1": b"line\r\nX-Injected: 1",
     }
+
+
+def test_a_type_follows_the_extension_unless_a_phone_would_rename_the_file(
+    node: files.BlockingFiles,
+) -> None:
+    unknown = "application/octet-stream"
+    kinds = {"A.HEIC": "image/heic", "a.svg": "image/svg+xml", "a.py": unknown, "jpg": unknown}
+    for name in kinds:
+        Path("trip", name).touch()
+    link, _ = link_of(node, "trip")
+    assert {name: request(f"{link}/{name}").headers["Content-Type"] for name in kinds} == kinds
+    assert request(f"{link}?zip", "HEAD").headers["Content-Type"] == "application/zip"
+    assert b"<b>Keep</b>" in request(link).read()
+
+
+def test_a_zip_has_every_file_under_a_name_that_windows_takes(node: files.BlockingFiles) -> None:
+    names = {
+        "Makefile": "Makefile",
+        "makefile": "makefile (2)",
+        "a*.py": "a_.py",
+        "a?.py": "a_ (2).py",
+        "aux.tar.gz": "_aux.tar.gz",
+        "com1/end ": "_com1/end_",
+        "etc./x|y": "etc_/x_y",
+        "Lab/x": "Lab/x",
+        "lab/x": "lab (2)/x",
+        "com10": "com10",
+    }
+    for name in names:
+        Path("why?", name).parent.mkdir(parents=True, exist_ok=True)
+        Path("why?", name).write_text(name)
+    link, _ = link_of(node, "why?")
+    archive = zipfile.ZipFile(io.BytesIO(request(f"{link}?zip").read()))
+    found = {archive.read(it).decode(): it for it in archive.namelist() if not it.endswith("/")}
+    assert found == {name: f"why_/{zipped}" for name, zipped in names.items()}
+    # The ZIP and the single files count as the same.
+    request(f"{link}/a%3F.py").read()
+    until(lambda: states(node) == ["downloaded"])
+
+
+def test_a_zip_has_files_of_any_size_and_number(node: files.BlockingFiles) -> None:
+    # Around the size of a deflate block, and in the long tier the most entries without ZIP64.
+    sizes = [0, 1, 65_534, 65_535, 65_536, 131_070] + [0] * sized(0, 65_535)
+    Path("many").mkdir()
+    for number, size in enumerate(sizes):
+        Path(f"many/{number:05}").write_bytes(CONTENT[:size])
+    archive = zipfile.ZipFile(io.BytesIO(request(link_of(node, "many")[0] + "?zip").read()))
+    assert [archive.read(it) for it in archive.namelist()[1:]] == [CONTENT[:n] for n in sizes]
+
+
+def test_a_file_of_4_gib_announces_zip64_in_its_header(node: files.BlockingFiles) -> None:
+    Path("disk").mkdir()
+    with open("disk/a", "wb") as large:
+        # Only the size in the archive needs 64 bits.
+        large.truncate((4 << 30) - 2)
+    Path("disk/b").write_text("after")
+    with request(link_of(node, "disk")[0] + "?zip") as answer, open("all.zip", "wb") as copy:
+        start = answer.read(200)
+        header = start[start.index(b"PK\3\4", 1) :]
+        assert struct.unpack_from("<H12x2I", header, 4) == (45, 0xFFFFFFFF, 0xFFFFFFFF)
+        assert struct.pack("<2H2Q", 1, 16, 0, 0) in header
+        if not LONG:
+            return
+        copy.write(start)
+        shutil.copyfileobj(answer, copy)
+    with zipfile.ZipFile("all.zip") as archive:
+        assert archive.testzip() is None and archive.read("disk/b") == b"after"
+    os.remove("all.zip")
 
 
 def test_ranges_have_the_bytes_of_the_file(node: files.BlockingFiles) -> None:
@@ -176,6 +250,10 @@ def test_once_ends_only_when_each_browser_has_every_byte(node: files.BlockingFil
     until(lambda: states(node) == ["downloaded"])
     request(f"{link}?zip").read()
     request(f"{link}?zip", source=2).read()
+    until(lambda: states(node) == ["downloaded"] * 2)
+    # Some browsers fetch again for their download manager.
+    assert request(f"{link}/film.mp4", source=2).read() == CONTENT
+    assert request(f"{link}/film.mp4", source=3).status == 410
     receivers = node.wait_for_receivers(code)
     assert [(it.peer, it.state) for it in receivers] == [
         ("web:127.0.0.1", "downloaded"),

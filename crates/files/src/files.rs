@@ -4,6 +4,7 @@
 //! public ones wrap. They are **unstable**, like [`crate::internal`]. Those that are not `async`
 //! block, and need a handle from [`Files::for_command`] or [`Files::operation`].
 
+mod collecting;
 mod content;
 mod control;
 mod discovery;
@@ -27,6 +28,7 @@ use crate::report::{Meter, Progress, Reporter};
 use crate::stores::warn_of_lost_index;
 use crate::tasks::{Pending, blocking};
 use crate::text::name;
+use crate::web::upload::Collector;
 
 /// A data directory and the node that serves it.
 ///
@@ -62,6 +64,8 @@ struct State {
     node: Option<OwnNode>,
     /// The files of shared texts.
     texts: Vec<Piped>,
+    /// The links that take uploads.
+    collectors: Vec<Arc<Collector>>,
 }
 
 impl Files {

@@ -98,3 +98,4 @@ pub use crate::status::{PeerStats, Status};
 pub use crate::stores::entry::{Audience, Entry, EntryKind, Visibility};
 pub use crate::transfers::{Transfer, TransferState};
 pub use crate::verify::{Damage, DamagedFile, ParityHealth, Verified};
+pub use crate::web::upload::options::{CollectOptions, Inbox, Upload};

@@ -9,8 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use peerglass_files::{
-    Error, ErrorKind, Fetched, GetOptions, Hash, Message, Network, Options, Progress,
-    SearchOptions, ShareOptions, Stage,
+    CollectOptions, Error, ErrorKind, Fetched, GetOptions, Hash, Message, Network, Options,
+    Progress, SearchOptions, ShareOptions, Stage,
 };
 use pyo3::create_exception;
 use pyo3::prelude::*;
@@ -121,6 +121,24 @@ impl Files {
     fn wait_for_receivers(&self, code: String, done: Done) -> PyResult<Call> {
         let files = self.handle()?;
         spawn(done, async move { files.wait_for_receivers(&code).await })
+    }
+
+    fn collect(&self, folder: PathBuf, options: CollectArguments, done: Done) -> PyResult<Call> {
+        let (files, options) = (self.handle()?, options.parse()?);
+        spawn(
+            done,
+            async move { files.collect_with(folder, options).await },
+        )
+    }
+
+    fn next_upload(&self, link: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.next_upload(&link).await })
+    }
+
+    fn stop_collecting(&self, link: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.stop_collecting(&link).await })
     }
 
     fn get_text(&self, source: String, done: Done) -> PyResult<Call> {
@@ -399,6 +417,37 @@ impl OpenArguments {
             options = options.invitation(invitation);
         }
         Ok(options)
+    }
+}
+
+/// The keyword arguments of `Files.collect`. The numbers are signed, to explain a negative one.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+struct CollectArguments {
+    max_size: i128,
+    max_files: i128,
+    min_free: i128,
+    address: Option<String>,
+    port: i128,
+}
+
+impl CollectArguments {
+    fn parse(self) -> PyResult<CollectOptions> {
+        fn number<T: TryFrom<i128>>(name: &str, value: i128, range: &str) -> PyResult<T> {
+            let why = || format!("invalid {name} {value}: give a number from {range}");
+            T::try_from(value).map_err(|_| InvalidInputError::new_err(why()))
+        }
+        let options = CollectOptions::new()
+            .max_size(number("max_size", self.max_size, "1 to 2**64 - 1")?)
+            .max_files(number("max_files", self.max_files, "1 to 2**64 - 1")?)
+            .min_free(number("min_free", self.min_free, "0 to 2**64 - 1")?)
+            .port(number("port", self.port, "0 to 65535")?);
+        let Some(text) = self.address else {
+            return Ok(options);
+        };
+        let why = format!("invalid address {text:?}: give an IP address of this machine");
+        let address = text.parse().map_err(|_| InvalidInputError::new_err(why))?;
+        Ok(options.address(address))
     }
 }
 

@@ -26,6 +26,7 @@ from peerglass.files._results import (
     DamagedFile,
     Entry,
     Fetched,
+    Inbox,
     LeftOut,
     Match,
     Neighbor,
@@ -41,6 +42,7 @@ from peerglass.files._results import (
     Stored,
     Suspect,
     Transfer,
+    Upload,
     Verified,
 )
 from peerglass.files._settings import Setting, Settings, forget_relay
@@ -56,6 +58,7 @@ __all__ = [
     "Entry",
     "Fetched",
     "Files",
+    "Inbox",
     "InvalidInputError",
     "LeftOut",
     "Match",
@@ -76,6 +79,7 @@ __all__ = [
     "Stored",
     "Suspect",
     "Transfer",
+    "Upload",
     "Verified",
     "forget_relay",
     "open",

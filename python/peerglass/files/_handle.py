@@ -15,6 +15,7 @@ from peerglass.files._results import (
     Cleaned,
     Entry,
     Fetched,
+    Inbox,
     Match,
     Neighbor,
     Offer,
@@ -25,6 +26,7 @@ from peerglass.files._results import (
     Status,
     Stored,
     Transfer,
+    Upload,
     Verified,
     decode,
 )
@@ -147,6 +149,47 @@ class Files:
         return await self._call(
             tuple[Fetched, ...], _native.Files.get, *arguments, progress=progress
         )
+
+    async def collect(
+        self,
+        folder: StrPath,
+        *,
+        max_size: int = 4 << 30,
+        max_files: int = 10_000,
+        min_free: int = 256 << 20,
+        address: str | None = None,
+        port: int = 0,
+    ) -> Inbox:
+        """Opens a link whose page takes uploads from any browser on the LAN, until
+        `stop_collecting` or `close`. An upload never replaces a file.
+
+        Args:
+            folder: Where the files are saved. It is created if necessary.
+            max_size: Maximum size in bytes of the files that are sent together.
+            max_files: Maximum number of files in all.
+            min_free: Bytes that uploads must leave free on the disk.
+            address: The link's IP address; by default the one, of those that the handle listens
+                on, that a device on the LAN most likely reaches.
+            port: The link's TCP port; 0 is any free one.
+        """
+        options = {
+            "max_size": max_size,
+            "max_files": max_files,
+            "min_free": min_free,
+            "address": address,
+            "port": port,
+        }
+        return await self._call(Inbox, _native.Files.collect, folder, options)
+
+    async def next_upload(self, link: str) -> Upload | None:
+        """Waits for the next file that arrives by a link of `collect`. Each is returned once, in
+        order. After the link has stopped and the last was returned, the result is `None`.
+        """
+        return await self._call(Upload, _native.Files.next_upload, link)
+
+    async def stop_collecting(self, link: str) -> None:
+        """Ends a link of `collect`. Unfinished uploads are deleted, and whole files stay."""
+        await self._call(object, _native.Files.stop_collecting, link)
 
     async def redeem(self, code: str) -> tuple[Offer, ...]:
         """Returns what a code offers, without downloading it. `get` still accepts the code."""

@@ -98,6 +98,30 @@ class Fetched:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Inbox:
+    """A folder that takes uploads from browsers, and its limits."""
+
+    link: str
+    """The URL of the page, for browsers on the LAN. It is not encrypted."""
+    path: str
+    max_size: int
+    max_files: int
+    min_free: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Upload:
+    """A file from a browser, whole and durably written. Its name and content are untrusted."""
+
+    name: str
+    """The name under which it was saved in the folder."""
+    path: str
+    bytes: int
+    address: str
+    """The IP address of the browser."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Offer:
     """An item that a code or a neighbor offers. Its name and size are untrusted."""
 

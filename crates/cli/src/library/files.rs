@@ -27,9 +27,9 @@
 //! daemon that already serves the data directory.
 
 pub use peerglass_files::{
-    Audience, Availability, Cleaned, Damage, DamagedFile, Entry, EntryKind, Error, ErrorKind,
-    Fetched, Files, GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network, Offer, Options,
-    ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource, RepairState,
-    Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions, Stage, Status, Stored,
-    Suspect, Transfer, TransferState, Verified, Visibility,
+    Audience, Availability, Cleaned, CollectOptions, Damage, DamagedFile, Entry, EntryKind, Error,
+    ErrorKind, Fetched, Files, GetOptions, Hash, Inbox, LeftOut, Match, Message, Neighbor, Network,
+    Offer, Options, ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource,
+    RepairState, Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions, Stage, Status,
+    Stored, Suspect, Transfer, TransferState, Upload, Verified, Visibility,
 };

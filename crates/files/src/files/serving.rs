@@ -61,12 +61,15 @@ impl Files {
             lease: Arc::clone(&lease),
             background,
         });
-        let texts = Vec::new();
+        let state = State {
+            node,
+            ..State::default()
+        };
         let files = Self {
             dir: lease.dir.clone(),
             launcher: Arc::clone(&self.launcher),
             mode: Mode::Own,
-            state: Arc::new(Mutex::new(Some(State { node, texts }))),
+            state: Arc::new(Mutex::new(Some(state))),
         };
         Ok(Server {
             files,
@@ -93,6 +96,7 @@ impl Files {
     /// Fails if the node did not shut down cleanly.
     pub async fn close(&self) -> Result<(), Error> {
         self.end_texts().await;
+        self.stop_collectors().await;
         let Some(node) = self.state().take().and_then(|state| state.node) else {
             return Ok(());
         };

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use peerglass_node::codes::Code;
 use peerglass_store::Cid;
@@ -15,6 +16,9 @@ use super::{BROWSER, Transfer, TransferState};
 
 /// The maximum number of separate ranges that are kept of one file.
 const MAX_RANGES: usize = 64;
+/// How long a link outlasts its last receiver. Some browsers fetch a file a second time for their
+/// download manager, and a user who has discarded a blocked download tries again.
+const GRACE: Duration = Duration::from_secs(10);
 
 /// A part of the file at a path in the link.
 pub(crate) struct Piece {
@@ -28,6 +32,8 @@ pub(super) struct Link {
     is_once: bool,
     /// Whether one of its shares has ended.
     pub(super) is_unshared: bool,
+    /// The end of the [`GRACE`] period, while there is one.
+    pub(super) grace: Option<Instant>,
     browsers: BTreeMap<IpAddr, Browser>,
 }
 
@@ -129,6 +135,41 @@ impl Table {
         true
     }
 
+    /// Applies the `end` of a download, after which a browser that has everything may come again.
+    pub(crate) fn end_download(
+        &mut self,
+        code: &Code,
+        address: IpAddr,
+        now: Instant,
+        end: impl FnOnce(&mut Browser),
+    ) {
+        let Some(issued) = self.issued(code) else {
+            return;
+        };
+        let (is_open, total) = (issued.has_open_link(), issued.bytes());
+        if let Some(link) = &mut issued.link
+            && let Some(browser) = link.browsers.get_mut(&address)
+        {
+            end(browser);
+            if is_open && link.is_once && browser.has_all(total) {
+                link.grace = Some(now + GRACE);
+            }
+        }
+    }
+
+    /// Returns the end of a link's grace period.
+    pub(crate) fn grace(&self, code: &Code) -> Option<Instant> {
+        let issued = self.codes.iter().find(|issued| issued.code == *code)?;
+        issued.link.as_ref()?.grace
+    }
+
+    /// Ends a grace period, unless a download has moved its `end`.
+    pub(crate) fn end_grace(&mut self, code: &Code, end: Instant) {
+        if let Some(link) = self.issued(code).and_then(|it| it.link.as_mut()) {
+            link.grace.take_if(|grace| *grace == end);
+        }
+    }
+
     pub(crate) fn browser(&mut self, code: &Code, address: IpAddr) -> Option<&mut Browser> {
         self.issued(code)?.link.as_mut()?.browsers.get_mut(&address)
     }
@@ -146,8 +187,10 @@ impl Issued {
         self.receivers.len() + complete.count() >= self.uses as usize
     }
 
+    /// Returns whether a download is running, or may be repeated.
     pub(super) fn is_being_downloaded(&self) -> bool {
-        self.browsers().any(|(_, it)| it.running.0 > 0)
+        let has_grace = self.link.as_ref().is_some_and(|it| it.grace.is_some());
+        has_grace || self.browsers().any(|(_, it)| it.running.0 > 0)
     }
 
     pub(super) fn downloads(&self) -> impl Iterator<Item = Transfer> {

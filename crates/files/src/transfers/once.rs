@@ -43,7 +43,7 @@ impl Service {
     pub(crate) async fn withdraw(&self, code: &Code) {
         self.update(|table| {
             if let Some(issued) = table.issued(code) {
-                issued.is_withdrawn |= issued.ending().is_none();
+                issued.withdraw();
             }
         });
         self.codes.close(code).await;
@@ -54,6 +54,7 @@ impl Service {
     pub(crate) async fn end_temporary_shares(&self) {
         self.update(|table| {
             for issued in &mut table.codes {
+                issued.link.iter_mut().for_each(|it| it.grace = None);
                 issued.is_withdrawn |= !issued.temporary.is_empty() && issued.ending().is_none();
             }
         });

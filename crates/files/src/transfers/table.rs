@@ -160,7 +160,7 @@ impl Table {
     /// Notes that `cid` is no longer shared.
     pub(crate) fn unshared(&mut self, cid: &Cid) {
         for issued in self.codes.iter_mut().filter(|it| it.offers(cid)) {
-            issued.is_withdrawn |= issued.ending().is_none();
+            issued.withdraw();
             issued.link.iter_mut().for_each(|it| it.is_unshared = true);
         }
     }
@@ -333,6 +333,12 @@ impl Issued {
         } else {
             self.is_invalidated.then_some(Ending::Invalidated)
         }
+    }
+
+    /// Notes that its shares end now. That is no failure if only a grace period was left.
+    pub(super) fn withdraw(&mut self) {
+        self.link.iter_mut().for_each(|it| it.grace = None);
+        self.is_withdrawn |= self.ending().is_none();
     }
 
     fn offers(&self, cid: &Cid) -> bool {

@@ -1,84 +1,60 @@
-//! Answers one request to a link.
+//! Answers one request to the link of a share.
 //!
 //! | request | response |
 //! |---|---|
 //! | `/TOKEN/FOLDER…`, with `?from=N` for later pages | the folder's page |
 //! | `/TOKEN/FOLDER…?zip` | the folder as a ZIP |
 //! | `/TOKEN/FOLDER…/FILE` | the file, or one range of it (RFC 9110, section 14) |
-//! | anything without the token | an empty 404 |
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full, StreamBody};
+use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
-use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, StatusCode, header};
 use peerglass_core::plain::one_line;
 use peerglass_node::blocking;
 use peerglass_store::export::{ExportError, cat_range};
-use percent_encoding::percent_decode_str;
 
 use super::download::{Download, Refusal};
 use super::page::{encoded, listing, notice};
+use super::response::{POLICY, Response, empty, html, not_allowed, set};
+use super::server::{Answer, Pages};
 use super::tree::{Blocks, Entry, Folder, Found};
 use super::{Site, zip};
 use crate::transfers::browsers::Piece;
 
-type Response = hyper::Response<UnsyncBoxBody<Bytes, io::Error>>;
-type Answer = (Response, Option<Arc<Download>>);
-
-/// Nothing that is shared can run in the link's origin, and no other site learns the token.
-const PROTECTION: [(HeaderName, &str); 4] = [
-    (header::CACHE_CONTROL, "no-store"),
-    (header::REFERRER_POLICY, "no-referrer"),
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (
-        header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
-    ),
-];
 /// How long a request waits for shares that are still being read.
 const READING: Duration = Duration::from_secs(3);
 const UNREADABLE: &str = "This was changed or removed after it was shared. Ask for a new link.";
 
-/// Returns the response, and the download that it is.
-pub(super) async fn answer(
-    site: &Arc<Site>,
-    browser: IpAddr,
-    request: Request<Incoming>,
-) -> Answer {
-    let request = request.into_parts().0;
-    let mut names = request.uri.path().split('/').filter(|it| !it.is_empty());
-    if !names.next().is_some_and(|token| site.is_token(token)) {
-        return (empty(StatusCode::NOT_FOUND), None);
+impl Pages for Site {
+    async fn answer(
+        self: &Arc<Self>,
+        browser: IpAddr,
+        names: Vec<String>,
+        request: Request<Incoming>,
+    ) -> Answer {
+        let visit = Visit {
+            site: self,
+            browser,
+            names,
+            request: &request.into_parts().0,
+        };
+        visit.answer().await.unwrap_or_else(|why| {
+            let reporter = &self.service.reporter;
+            reporter.warn(format_args!(
+                "a browser's request failed: {}",
+                one_line(why)
+            ));
+            refuse(StatusCode::INTERNAL_SERVER_ERROR, UNREADABLE)
+        })
     }
-    let decode = |name| percent_decode_str(name).decode_utf8_lossy().into_owned();
-    let visit = Visit {
-        site,
-        browser,
-        names: names.map(decode).collect(),
-        request: &request,
-    };
-    let (mut response, download) = visit.answer().await.unwrap_or_else(|why| {
-        let reporter = &site.service.reporter;
-        reporter.warn(format_args!(
-            "a browser's request failed: {}",
-            one_line(why)
-        ));
-        refuse(StatusCode::INTERNAL_SERVER_ERROR, UNREADABLE)
-    });
-    for (name, value) in PROTECTION {
-        set(&mut response, name, value);
-    }
-    (response, download)
 }
 
 /// A request with the token.
@@ -92,9 +68,7 @@ struct Visit<'a> {
 impl Visit<'_> {
     async fn answer(&self) -> Result<Answer, ExportError> {
         if ![Method::GET, Method::HEAD].contains(&self.request.method) {
-            let mut response = empty(StatusCode::METHOD_NOT_ALLOWED);
-            set(&mut response, header::ALLOW, "GET, HEAD");
-            return Ok((response, None));
+            return Ok((not_allowed("GET, HEAD"), None));
         }
         let Site { service, code, .. } = &**self.site;
         // A script may use the link as soon as the first share is printed.
@@ -128,7 +102,7 @@ impl Visit<'_> {
             .and_then(|it| it.strip_prefix("from="));
         let from = from.and_then(|it| it.parse().ok()).unwrap_or(0);
         let path = self.names.iter().map(|name| format!("/{}", encoded(name)));
-        let url = format!("/{}{}", self.site.token, String::from_iter(path));
+        let url = format!("/{}{}", self.site.token.0, String::from_iter(path));
         let blocks = self.blocks();
         let page = blocking(move || listing(&blocks, &folder, &url, from)).await?;
         Ok(html(StatusCode::OK, page))
@@ -174,7 +148,6 @@ impl Visit<'_> {
 
     async fn zip(&self, folder: Folder) -> Answer {
         let mut response = attachment(&format!("{}.zip", folder.name));
-        set(&mut response, header::CONTENT_TYPE, "application/zip");
         // Without content, hyper would answer HEAD with a length of 0.
         *response.body_mut() = StreamBody::new(stream::empty()).boxed_unsync();
         let (blocks, path) = (self.blocks(), self.path());
@@ -208,7 +181,7 @@ impl Visit<'_> {
         }
         let frames = stream::iter(first).chain(chunks).map_ok(Frame::data);
         *response.body_mut() = StreamBody::new(frames).boxed_unsync();
-        (response, Some(download))
+        (response, Some(Box::new(move || download.confirm())))
     }
 
     fn path(&self) -> String {
@@ -243,12 +216,20 @@ fn attachment(name: &str) -> Response {
     let (plain, exact) = (name.replace(['"', '%', ';'], "_"), encoded(name));
     let disposition = format!("attachment; filename=\"{plain}\"; filename*=UTF-8''{exact}");
     set(&mut response, header::CONTENT_DISPOSITION, disposition);
-    set(
-        &mut response,
-        header::CONTENT_TYPE,
-        "application/octet-stream",
-    );
+    set(&mut response, header::CONTENT_TYPE, media_type(name));
+    // A browser that displays HTML or SVG all the same gives it no script and no origin.
+    let policy = format!("{POLICY}; sandbox allow-downloads");
+    set(&mut response, header::CONTENT_SECURITY_POLICY, policy);
     response
+}
+
+/// Phones choose the viewer by the type, and some add its extension to the name. So source code is
+/// not plain text, which would make `lab.py.txt`.
+fn media_type(name: &str) -> &'static str {
+    let extension = name.rsplit_once('.').unwrap_or_default().1;
+    let known = mime_guess::from_ext(extension).first_raw();
+    let known = known.filter(|it| *it != "text/plain" || extension.eq_ignore_ascii_case("txt"));
+    known.unwrap_or("application/octet-stream")
 }
 
 /// Returns a page that loads itself again.
@@ -262,31 +243,6 @@ fn later(why: &str) -> Answer {
 
 fn refuse(status: StatusCode, text: &str) -> Answer {
     (html(status, notice(text)), None)
-}
-
-fn html(status: StatusCode, page: String) -> Response {
-    let mut response = empty(status);
-    set(
-        &mut response,
-        header::CONTENT_TYPE,
-        "text/html; charset=utf-8",
-    );
-    let page = Full::from(page).map_err(|never| match never {});
-    *response.body_mut() = page.boxed_unsync();
-    response
-}
-
-fn empty(status: StatusCode) -> Response {
-    let mut response = Response::default();
-    *response.status_mut() = status;
-    response
-}
-
-/// No value here has a control character, so each is valid.
-fn set(response: &mut Response, name: HeaderName, value: impl ToString) {
-    if let Ok(value) = HeaderValue::try_from(value.to_string()) {
-        response.headers_mut().insert(name, value);
-    }
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::io::{self, BufWriter, Write};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use bytes::Bytes;
 use futures::{Stream, stream};
@@ -12,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinHandle;
 
 use super::Site;
-use crate::transfers::browsers::Piece;
+use crate::transfers::browsers::{Browser, Piece};
 
 /// The bytes that are sent at once, which take three seconds at the lowest upload limit.
 const CHUNK: usize = 64 << 10;
@@ -143,8 +144,8 @@ impl Drop for Download {
             None => Vec::new(),
         };
         self.site.service.update(|table| {
-            let browser = table.browser(&self.site.code, self.browser);
-            browser.map(|it| it.end(sent, pieces, is_confirmed))
+            let end = |it: &mut Browser| it.end(sent, pieces, is_confirmed);
+            table.end_download(&self.site.code, self.browser, Instant::now(), end);
         });
     }
 }

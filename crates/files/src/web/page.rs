@@ -1,4 +1,4 @@
-//! The HTML of a link: plain pages without scripts, with rows that a finger can hit.
+//! The HTML of a link: plain pages that need no script, with rows that a finger can hit.
 
 use std::fmt::Write;
 
@@ -22,7 +22,19 @@ li{display:flex;gap:1em;align-items:center;border-top:1px solid #8884}\
 li>:first-child{flex:1;padding:.8em 0}\
 small{white-space:nowrap}\
 .all{display:block;padding:.8em;border-radius:.4em;background:#0b57d0;color:#fff;\
-text-align:center;text-decoration:none}";
+text-align:center;text-decoration:none}\
+button,input,progress{box-sizing:border-box;width:100%;margin:.5em 0;font:inherit}\
+button{border:0}\
+button:disabled{opacity:.6}\
+input{padding:1em;border:2px dashed #888;border-radius:.4em}\
+::file-selector-button{padding:.6em;font:inherit}\
+.good,.bad{padding:.6em .8em;border-left:.3em solid #188038;background:#8882}\
+.bad{border-color:#d93025}";
+
+/// Chrome blocks most downloads over HTTP, and no page can prevent that.
+const KEEP: &str = "<p>If Chrome says that a file cannot be downloaded securely, or blocks it, \
+choose <b>Keep</b> in its message or its list of downloads. It asks because this connection is \
+not encrypted.</p>";
 
 /// Returns a page with one sentence.
 pub(super) fn notice(text: &str) -> String {
@@ -50,6 +62,9 @@ pub(super) fn listing(
             body,
             r#"<a class=all href="{url}?zip">Download all as a ZIP</a>"#
         );
+    }
+    if !entries.is_empty() {
+        body += KEEP;
     }
     body += "<ul>";
     for entry in entries.iter().skip(from).take(ROWS) {
@@ -80,7 +95,7 @@ pub(super) fn encoded(name: &str) -> String {
     utf8_percent_encode(name, RESERVED).to_string()
 }
 
-fn document(title: &str, body: &str) -> String {
+pub(super) fn document(title: &str, body: &str) -> String {
     format!(
         "<!doctype html><html lang=en><meta charset=utf-8>\
          <meta name=viewport content=\"width=device-width,initial-scale=1\">\
@@ -90,12 +105,12 @@ fn document(title: &str, body: &str) -> String {
 }
 
 /// Escapes the text of an element.
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     text.replace('<', "&lt;").replace('>', "&gt;")
 }
 
-fn size(bytes: u64) -> String {
+pub(super) fn size(bytes: u64) -> String {
     match bytes.max(1).ilog(1024) as usize {
         0 => format!("{bytes} B"),
         power => {

@@ -1,4 +1,5 @@
-//! The connections of a link: who may have one, how many, and for how long.
+//! The connections of a link: who may have one, how many, and for how long. A request without
+//! the token gets an empty 404.
 //!
 //! Each carries one request. A browser sends no receipt, but if it gives up, its system resets the
 //! connection: at once for bytes that are unread, and otherwise when more arrive. So a download
@@ -8,60 +9,86 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use peerglass_node::interfaces::ipv4_networks;
 use peerglass_node::scope::is_global;
+use percent_encoding::percent_decode_str;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use super::Site;
-use super::answer::answer;
+use super::listener::{Listener, Token};
+use super::response::{Response, empty, protect};
 
-/// The maximum number of connections, and of those from one address.
-const CONNECTIONS: usize = 128;
+/// The maximum number of connections, beyond which they wait, and of those from one address.
+const CONNECTIONS: usize = 256;
 const PER_ADDRESS: usize = 16;
 /// How long a request may take to arrive, and its maximum size.
 const REQUEST: Duration = Duration::from_secs(10);
 const REQUEST_BYTES: usize = 128 << 10;
-/// How long a browser may read nothing. Some do that while they ask where to save the file.
-const STALL: Duration = Duration::from_secs(120);
+/// How long a browser may read or send nothing. Some do that while they ask where to save a file.
+pub(super) const STALL: Duration = Duration::from_secs(120);
 /// How long a reset may take to arrive.
 const RESET: Duration = Duration::from_secs(2);
+/// How long the rest of a refused upload is read. Closing before its end resets the connection,
+/// which can keep the browser from showing the refusal.
+const LINGER: Duration = Duration::from_secs(2);
 /// The pause before a socket is asked again.
 const POLL: Duration = Duration::from_millis(20);
 
-/// Accepts connections until the link is closed, which ends them too.
-pub(super) async fn serve(listener: TcpListener, site: &Arc<Site>) {
+/// A response, and what to call once the browser has read all of it.
+pub(super) type Answer = (Response, Option<Box<dyn Fn() + Send + Sync>>);
+
+/// What a link serves.
+pub(super) trait Pages: Send + Sync + 'static {
+    /// Answers a request that has the token. `names` are the rest of its path, decoded.
+    fn answer(
+        self: &Arc<Self>,
+        browser: IpAddr,
+        names: Vec<String>,
+        request: Request<Incoming>,
+    ) -> impl Future<Output = Answer> + Send;
+}
+
+/// Accepts connections until the link is `closed`, which ends them too.
+pub(super) async fn serve(
+    listener: &Listener,
+    pages: &Arc<impl Pages>,
+    closed: impl Future<Output = ()>,
+) {
     let (mut tasks, mut owners) = (JoinSet::new(), BTreeMap::new());
-    let mut table = site.service.transfers.subscribe();
+    let mut closed = pin!(closed);
     loop {
         let accepted = tokio::select! {
-            _ = table.wait_for(|table| table.linked(&site.code).is_none()) => return,
-            accepted = listener.accept() => accepted,
+            biased;
+            () = &mut closed => return tasks.shutdown().await,
+            Some(ended) = tasks.join_next_with_id() => {
+                owners.remove(&ended.map_or_else(|panic| panic.id(), |(id, ())| id));
+                continue;
+            }
+            accepted = listener.socket.accept(), if owners.len() < CONNECTIONS => accepted,
         };
-        while let Some(ended) = tasks.try_join_next_with_id() {
-            owners.remove(&ended.map_or_else(|panic| panic.id(), |(id, ())| id));
-        }
         let Ok((stream, from)) = accepted else {
             // Descriptors have run out, and other connections may end.
             sleep(POLL).await;
             continue;
         };
-        let (ip, own) = (from.ip(), listener.local_addr().map(|it| it.ip()));
-        if owners.len() < CONNECTIONS
-            && owners.values().filter(|it| **it == ip).count() < PER_ADDRESS
-            && own.is_ok_and(|own| is_on_lan(ip, own))
+        let ip = from.ip();
+        if owners.values().filter(|it| **it == ip).count() < PER_ADDRESS
+            && is_on_lan(ip, listener.address.ip())
         {
-            owners.insert(tasks.spawn(converse(stream, ip, Arc::clone(site))).id(), ip);
+            let conversation = converse(stream, ip, listener.token.clone(), Arc::clone(pages));
+            owners.insert(tasks.spawn(conversation).id(), ip);
         }
     }
 }
@@ -79,11 +106,12 @@ fn is_on_lan(ip: IpAddr, own: IpAddr) -> bool {
     }
 }
 
-async fn converse(stream: TcpStream, from: IpAddr, site: Arc<Site>) {
-    let (mut stream, download) = (Impatient::new(stream), OnceLock::new());
-    let service = service_fn(|request| async {
-        let (response, begun) = answer(&site, from, request).await;
-        begun.map(|it| download.set(it));
+async fn converse(stream: TcpStream, from: IpAddr, token: Token, pages: Arc<impl Pages>) {
+    let (mut stream, sequel) = (Impatient::new(stream), OnceLock::new());
+    let service = service_fn(|request: Request<Incoming>| async {
+        let has_body = !request.body().is_end_stream();
+        let (response, confirm) = answer(&token, &pages, from, request).await;
+        sequel.get_or_init(|| (confirm, has_body));
         Ok::<_, Infallible>(response)
     });
     let served = http1::Builder::new()
@@ -92,12 +120,35 @@ async fn converse(stream: TcpStream, from: IpAddr, site: Arc<Site>) {
         .max_buf_size(REQUEST_BYTES)
         .keep_alive(false)
         .serve_connection(TokioIo::new(&mut stream), service);
-    if served.await.is_ok()
-        && let Some(download) = download.get()
-        && timeout(STALL, ends_in_order(stream.stream)).await == Ok(true)
+    let (is_served, mut stream) = (served.await.is_ok(), stream.stream);
+    let Some((confirm, has_body)) = sequel.get().filter(|_| is_served) else {
+        return;
+    };
+    if *has_body && confirm.is_none() {
+        let mut sink = tokio::io::sink();
+        drop(timeout(LINGER, tokio::io::copy(&mut stream, &mut sink)).await);
+    } else if let Some(confirm) = confirm
+        && timeout(STALL, ends_in_order(stream)).await == Ok(true)
     {
-        download.confirm();
+        confirm();
     }
+}
+
+async fn answer(
+    token: &Token,
+    pages: &Arc<impl Pages>,
+    browser: IpAddr,
+    request: Request<Incoming>,
+) -> Answer {
+    let mut names = request.uri().path().split('/').filter(|it| !it.is_empty());
+    if !names.next().is_some_and(|first| token.is(first)) {
+        return (empty(StatusCode::NOT_FOUND), None);
+    }
+    let decode = |name| percent_decode_str(name).decode_utf8_lossy().into_owned();
+    let names = names.map(decode).collect();
+    let (mut response, confirm) = pages.answer(browser, names, request).await;
+    protect(&mut response);
+    (response, confirm)
 }
 
 /// Waits until the browser has closed `stream`, and its system has acknowledged all of it.

@@ -1,12 +1,13 @@
-//! The shares of a link as one tree, whose names are safe in a URL, a header and a ZIP.
+//! The shares of a link as one tree, whose names are safe in a URL and a header.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use peerglass_core::plain::is_obeyed;
 use peerglass_store::cid::RAW;
 use peerglass_store::export::{self, ExportError, Stat};
 use peerglass_store::{BlockSource, Cid, DiskStore, Local, ReadError};
+
+use super::names::{first_free, inert};
 
 /// The name of the root if there are several shares, or one file.
 const SEVERAL: &str = "files";
@@ -102,19 +103,11 @@ impl Blocks {
     }
 }
 
-/// Replaces what an unpacker takes for a path or a terminal obeys, and numbers equal names.
+/// Makes the names [inert], and numbers equal ones.
 fn distinct(entries: impl Iterator<Item = (String, Cid, u64)>) -> Vec<Entry> {
-    let is_unsafe = |c: char| matches!(c, '/' | '\\' | ':') || c.is_control() || is_obeyed(c);
     let mut taken = BTreeSet::new();
     let entry = |(name, cid, size): (String, Cid, u64)| {
-        let safe = name.replace(is_unsafe, "_");
-        let dot = safe.rfind('.').filter(|at| *at > 0);
-        let (stem, extension) = safe.split_at(dot.unwrap_or(safe.len()));
-        let (mut name, mut number) = (safe.clone(), 1);
-        while !taken.insert(name.clone()) {
-            number += 1;
-            name = format!("{stem} ({number}){extension}");
-        }
+        let name = first_free(&inert(&name), |it| taken.insert(it.clone()));
         Entry { name, cid, size }
     };
     entries.map(entry).collect()

@@ -1,0 +1,49 @@
+//! File names that every system can store, for ZIPs and uploads. Windows is the strictest: see
+//! Microsoft's "Naming Files, Paths, and Namespaces".
+
+use peerglass_core::plain::is_obeyed;
+
+/// An ending of more bytes is not kept when a name is shortened.
+const LONGEST_EXTENSION: usize = 32;
+const DEVICES: [&str; 6] = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
+
+/// Replaces what an unpacker takes for a path or a terminal obeys.
+pub(super) fn inert(name: &str) -> String {
+    let is_unsafe = |c: char| matches!(c, '/' | '\\' | ':') || c.is_control() || is_obeyed(c);
+    name.replace(is_unsafe, "_")
+}
+
+/// Also replaces what Windows refuses, drops, or takes for a device.
+pub(super) fn portable(name: &str) -> String {
+    let name = inert(name).replace(['<', '>', '"', '|', '?', '*'], "_");
+    let base = name.split('.').next().unwrap_or_default();
+    let base = base.trim_end().to_uppercase();
+    let port = base.strip_suffix(|c: char| c.is_ascii_digit() || "¹²³".contains(c));
+    let is_device = DEVICES.contains(&&*base) || matches!(port, Some("COM" | "LPT"));
+    let prefix = if is_device { "_" } else { "" };
+    match name.strip_suffix(['.', ' ']) {
+        Some(rest) => format!("{prefix}{rest}_"),
+        None => format!("{prefix}{name}"),
+    }
+}
+
+/// Returns `a.txt`, `a (2).txt`, `a (3).txt` and so on, each cut to the `longest` in bytes.
+pub(super) fn numbered(name: &str, longest: usize) -> impl Iterator<Item = String> {
+    let is_extension = |at: &usize| *at > 0 && name.len() - at <= LONGEST_EXTENSION;
+    let dot = name.rfind('.').filter(is_extension);
+    let (stem, extension) = name.split_at(dot.unwrap_or(name.len()));
+    (1_u64..).map(move |number| {
+        let end = match number {
+            1 => extension.to_owned(),
+            _ => format!(" ({number}){extension}"),
+        };
+        let stem = &stem[..stem.floor_char_boundary(longest - end.len())];
+        format!("{stem}{end}")
+    })
+}
+
+/// Returns the first [numbered] form of `name` that `claim` accepts.
+pub(super) fn first_free(name: &str, claim: impl FnMut(&String) -> bool) -> String {
+    // The numbers do not end.
+    numbered(name, usize::MAX).find(claim).unwrap_or_default()
+}
