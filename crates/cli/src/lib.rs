@@ -36,6 +36,7 @@ pub mod protocol;
 pub mod entry;
 
 mod args;
+mod board;
 mod commands;
 mod destination;
 mod failure;

@@ -15,7 +15,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, StdoutLock, Write};
 use std::path::Path;
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
@@ -25,6 +25,7 @@ use peerglass_files::internal::Reporter;
 pub(crate) use peerglass_files::internal::{count, name};
 use peerglass_files::{Files, Message, Stage};
 use serde::Serialize;
+use terminal_size::{Width, terminal_size_of};
 
 use crate::failure::{Code, Failure};
 use crate::hint::complete;
@@ -36,6 +37,8 @@ const REDRAW: Duration = Duration::from_millis(100);
 
 /// All progress bars. A process has one standard error, and any thread may print a line to it.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
+/// The rows of the terminal that the lines above the bars have taken.
+static ROWS: AtomicUsize = AtomicUsize::new(0);
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug)]
@@ -212,11 +215,28 @@ fn report(level: &str, text: impl Display) {
 fn print_above_bars(mut out: impl Write + IsTerminal, line: &str) -> io::Result<()> {
     // A full pipe must not block the bars, and `suspend` panics if their terminal has hung up.
     let shares_terminal = out.is_terminal() && io::stderr().is_terminal();
+    if shares_terminal {
+        ROWS.fetch_add(rows_of(line), Ordering::Relaxed);
+    }
     let mut print = || writeln!(out, "{line}").and_then(|()| out.flush());
     match shares_terminal {
         true => BARS.suspend(print),
         false => print(),
     }
+}
+
+/// Returns the number of rows that this process has printed to its terminal.
+pub(crate) fn rows_printed() -> usize {
+    ROWS.load(Ordering::Relaxed)
+}
+
+/// Returns the rows that `text` takes in the terminal, at most: a character that is not ASCII may
+/// have two columns.
+pub(crate) fn rows_of(text: &str) -> usize {
+    let width = terminal_size_of(io::stderr()).map_or(80, |(Width(it), _)| it.into());
+    let columns = |line: &str| line.chars().map(|c| 2 - usize::from(c.is_ascii())).sum();
+    let rows = |line| usize::div_ceil(columns(line), width).max(1);
+    text.split('\n').map(rows).sum()
 }
 
 /// What it means that results could or could not be written.

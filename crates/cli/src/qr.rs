@@ -10,40 +10,56 @@ use crate::output::Output;
 
 /// Lines of the terminal that stay for what is said with a ticket, and with a link.
 const SPARE: [u16; 2] = [16, 2];
+/// It stands beside the QR code of a link.
+const CAPTION: [&str; 2] = [
+    "the link works on this network only,",
+    "and is not encrypted",
+];
 
 /// Shows the ticket if there is a terminal in which it fits.
 pub(crate) fn show_ticket(ticket: &str, output: Output) {
     // Capitals and digits take 5.5 bits each, other letters 8.
-    show(&ticket.to_ascii_uppercase(), &[], SPARE[0], output);
+    let rows = rows(&ticket.to_ascii_uppercase(), &[], SPARE[0], output);
+    print(&rows.unwrap_or_default());
 }
 
-/// The same for a link, with a `caption` beside it. Returns whether it fits.
-pub(crate) fn show_link(link: &str, caption: &[&str], output: Output) -> bool {
+/// Shows a link with its caption, or only the caption. Returns the rows of the QR code.
+pub(crate) fn show_link(link: &str, output: Output) -> usize {
+    let rows = link_rows(link, SPARE[1], output).unwrap_or_default();
+    print(&rows);
+    if rows.is_empty() {
+        output.say(CAPTION.join(" "));
+    }
+    rows.len()
+}
+
+/// Returns the QR code of a link with its caption, if `spare` lines of the terminal stay.
+pub(crate) fn link_rows(link: &str, spare: u16, output: Output) -> Option<Vec<String>> {
     // Some cameras recognise only a scheme in small letters.
     let link = link.to_ascii_uppercase().replacen("HTTP", "http", 1);
-    show(&link, caption, SPARE[1], output)
+    rows(&link, &CAPTION, spare, output)
 }
 
-fn show(text: &str, caption: &[&str], spare: u16, output: Output) -> bool {
-    let beside = caption.iter().map(|line| line.len() as u16 + 2).max();
-    if let Some((Width(columns), Height(lines))) = terminal_size_of(stderr())
-        && !output.json
-        && let columns = columns.saturating_sub(beside.unwrap_or(0))
-        && let Some(picture) = draw(text, columns, lines.saturating_sub(spare))
-        && crate::platform::enable_escape_sequences()
-    {
-        let mut caption = [""].iter().chain(caption);
-        for line in picture {
-            let beside = caption
-                .next()
-                .map(|it| format!("  {it}"))
-                .unwrap_or_default();
-            // Black on white, whatever the terminal's colours are. The text is printed besides.
-            let _ = writeln!(stderr(), "\x1b[30;107m{line}\x1b[0m{}", beside.trim_end());
-        }
-        return true;
+fn print(rows: &[String]) {
+    for row in rows {
+        // The text is printed besides.
+        let _ = writeln!(stderr(), "{row}");
     }
-    false
+}
+
+fn rows(text: &str, caption: &[&str], spare: u16, output: Output) -> Option<Vec<String>> {
+    let beside = caption.iter().map(|line| line.len() as u16 + 2).max();
+    let (Width(columns), Height(lines)) = terminal_size_of(stderr()).filter(|_| !output.json)?;
+    let columns = columns.saturating_sub(beside.unwrap_or(0));
+    let picture = draw(text, columns, lines.saturating_sub(spare))?;
+    let mut caption = [""].iter().chain(caption);
+    let row = |line: String| {
+        let beside = caption.next().map(|it| format!("  {it}"));
+        // Black on white, whatever the terminal's colours are.
+        let beside = beside.unwrap_or_default();
+        format!("\x1b[30;107m{line}\x1b[0m{}", beside.trim_end())
+    };
+    crate::platform::enable_escape_sequences().then(|| picture.into_iter().map(row).collect())
 }
 
 /// The margin above and below is two modules instead of four, so that a link fits 24 lines.

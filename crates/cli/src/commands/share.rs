@@ -3,6 +3,7 @@
 mod once;
 mod receivers;
 mod screen;
+mod tally;
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use self::receivers::Receivers;
 pub(crate) use self::receivers::describe;
 use self::screen::Screen;
 use crate::args::ShareArgs;
+use crate::board::Board;
 use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
 use crate::hint::Hint;
@@ -73,8 +75,9 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         let _ = server.files.close().await;
         return Err(why);
     }
-    let (mut screen, mut protected) = (Screen::new(args, &nodes, paths.len(), false), 0);
-    let issued = SetOnce::new();
+    let board = Board::new(output);
+    let mut screen = Screen::new(args, &nodes, &board, paths.len(), false);
+    let (issued, mut protected) = (SetOnce::new(), 0);
     let first = async {
         let on_step = &mut |step: Step<'_>| {
             screen.show(&step)?;
@@ -100,7 +103,8 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         }
         Ok(())
     };
-    let served = serve_receivers(&server, first, &issued, args.once, output).await;
+    let receivers = Receivers::new(output, board.clone(), args.people);
+    let served = serve_receivers(&server, first, &issued, receivers, args.once, output).await;
     if served.is_ok() && args.parity.is_some() && protected < paths.len() {
         output.warn("the parity was not finished: the same command makes it");
     }
@@ -121,10 +125,10 @@ async fn serve_receivers(
     server: &Server,
     first: impl Future<Output = Result<(), Failure>>,
     issued: &SetOnce<Watch>,
+    receivers: Receivers,
     once: bool,
     output: Output,
 ) -> Result<Option<Snapshot>, Failure> {
-    let receivers = Receivers::new(output);
     let following = async {
         let is_last = |snapshot: &Snapshot| once && snapshot.outcome().is_some();
         let watch = issued.wait().await;
@@ -178,7 +182,8 @@ async fn hand_over(
     };
     let (output, mut awaited) = (nodes.output, None);
     limits::hand_over(args.node.limits, files, output)?;
-    let mut screen = Screen::new(args, nodes, paths, true);
+    let board = Board::new(output);
+    let mut screen = Screen::new(args, nodes, &board, paths, true);
     let shares = files.submit(plan, daemon, &mut |step| {
         screen.show(&step)?;
         match step {
@@ -191,7 +196,10 @@ async fn hand_over(
         Ok(())
     })?;
     match awaited {
-        Some(share) => share.wait(args.web, output).await?,
+        Some(share) => {
+            let receivers = Receivers::new(output, board.clone(), args.people);
+            share.wait(receivers, args.web, output).await?;
+        }
         None => output.say("the daemon serves it: `peerglass status` shows its receivers"),
     }
     are_all_shared(&shares).map(|()| true)

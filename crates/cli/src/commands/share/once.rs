@@ -45,8 +45,12 @@ impl InDaemon {
     }
 
     /// Shows the receivers until they are done.
-    pub(super) async fn wait(self, has_link: bool, output: Output) -> Result<(), Failure> {
-        let receivers = Receivers::new(output);
+    pub(super) async fn wait(
+        self,
+        receivers: Receivers,
+        has_link: bool,
+        output: Output,
+    ) -> Result<(), Failure> {
         receivers.skip(&self.watch.now().await?);
         output.say(waiting(has_link));
         let last = receivers.follow(&self.watch, |now| now.outcome().is_some());

@@ -1,4 +1,5 @@
-//! Shows the receivers of a share: a line for each change of state, and a bar for each download.
+//! Shows the receivers of a share: a line for each change of state, and in a terminal their count
+//! and a bar for each download that has room.
 //!
 //! Lines go to standard error, or with `--json` to standard output as `{"transfer": …}`.
 
@@ -12,6 +13,8 @@ use peerglass_files::internal::{self, Snapshot, Watch};
 use peerglass_files::{Transfer, TransferState};
 use serde_json::json;
 
+use super::tally::tally;
+use crate::board::Board;
 use crate::failure::Failure;
 use crate::output::{Output, count, pace};
 
@@ -28,6 +31,9 @@ pub(super) struct Receivers(Arc<Mutex<Rows>>);
 
 struct Rows {
     output: Output,
+    board: Board,
+    /// The number of receivers that the code is for.
+    people: u32,
     rows: BTreeMap<Key, Row>,
 }
 
@@ -40,13 +46,25 @@ struct Row {
     progress: (u64, Instant),
     /// The state and bytes in the last line, and its time.
     printed: Option<(TransferState, u64, Instant)>,
-    bar: Option<ProgressBar>,
+    bar: Option<Bar>,
+}
+
+/// A bar that leaves its set when it is dropped. Otherwise it would stay there below the board.
+struct Bar(ProgressBar, &'static MultiProgress);
+
+impl Drop for Bar {
+    fn drop(&mut self) {
+        self.0.finish_and_clear();
+        self.1.remove(&self.0);
+    }
 }
 
 impl Receivers {
-    pub(super) fn new(output: Output) -> Self {
+    pub(super) fn new(output: Output, board: Board, people: u32) -> Self {
         Self(Arc::new(Mutex::new(Rows {
             output,
+            board,
+            people,
             rows: BTreeMap::new(),
         })))
     }
@@ -98,6 +116,10 @@ impl Rows {
             true => Some(JSON_INTERVAL),
             false => bars.is_none().then_some(LOG_INTERVAL),
         };
+        let may_move = [TransferState::Fetching, TransferState::Unconfirmed];
+        let moving = transfers.iter().filter(|it| may_move.contains(&it.state));
+        let status = tally(transfers, self.people);
+        let mut room = self.board.set_status(status, moving.count());
         for transfer in transfers {
             let row = earlier.remove(&key(transfer));
             let mut row = row.unwrap_or_else(|| Row::new(transfer, now));
@@ -122,8 +144,13 @@ impl Rows {
                 print(transfer, self.output)?;
                 row.printed = Some((transfer.state, transfer.done, now));
             }
-            row.draw(transfer, bars.filter(|_| is_moving && !is_held_back));
+            let has_bar = is_moving && !is_held_back && room > 0;
+            room -= usize::from(has_bar);
+            row.draw(transfer, bars.filter(|_| has_bar));
             self.rows.insert(key(transfer), row);
+        }
+        if is_last {
+            self.board.close();
         }
         Ok(())
     }
@@ -140,7 +167,7 @@ impl Row {
     }
 
     /// Draws the bar among `bars`, or removes it.
-    fn draw(&mut self, transfer: &Transfer, bars: Option<&MultiProgress>) {
+    fn draw(&mut self, transfer: &Transfer, bars: Option<&'static MultiProgress>) {
         let Some(bars) = bars else {
             self.bar = None;
             return;
@@ -150,13 +177,12 @@ impl Row {
                 TransferState::Unconfirmed => "{msg}: sent {bytes} {pace}",
                 _ => "{msg} [{bar:20}] {bytes}/{total_bytes} {pace}",
             };
-            // By default a bar clears itself when it is dropped.
             let bar = bars.add(ProgressBar::new(transfer.total));
             bar.set_style(pace::style(template));
             let name = transfer.address.as_deref().unwrap_or(short_id(transfer));
-            bar.with_message(one_line(name).to_string())
+            Bar(bar.with_message(one_line(name).to_string()), bars)
         });
-        bar.set_position(transfer.done);
+        bar.0.set_position(transfer.done);
     }
 }
 

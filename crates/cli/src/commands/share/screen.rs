@@ -11,6 +11,7 @@ use peerglass_files::internal::Step;
 use peerglass_files::{LeftOut, Share, Suspect};
 
 use crate::args::ShareArgs;
+use crate::board::Board;
 use crate::commands::parity;
 use crate::failure::Failure;
 use crate::hint::{self, Hint, local_name};
@@ -18,15 +19,10 @@ use crate::output::{MAX_NAMED, Output, count};
 use crate::running::Nodes;
 use crate::{qr, reach};
 
-/// It stands beside the link's QR code.
-const CAPTION: [&str; 2] = [
-    "the link works on this network only,",
-    "and is not encrypted",
-];
-
 pub(super) struct Screen<'a> {
     args: &'a ShareArgs,
     nodes: &'a Nodes,
+    board: &'a Board,
     /// The number of paths.
     paths: usize,
     /// Whether a daemon serves them. Its messages go to its log.
@@ -41,6 +37,7 @@ impl<'a> Screen<'a> {
     pub(super) fn new(
         args: &'a ShareArgs,
         nodes: &'a Nodes,
+        board: &'a Board,
         paths: usize,
         is_handed_over: bool,
     ) -> Self {
@@ -48,6 +45,7 @@ impl<'a> Screen<'a> {
         Self {
             args,
             nodes,
+            board,
             paths,
             is_handed_over,
             is_brief: is_terminal && !nodes.output.json && !args.tickets,
@@ -118,12 +116,9 @@ impl<'a> Screen<'a> {
     }
 
     fn invite(&mut self, command: &Hint, link: Option<&str>) {
-        let output = self.nodes.output;
-        output.say(format_args!("on the other side: {command}"));
-        if let Some(link) = link {
-            output.say(format_args!("or in a browser:   {link}"));
-            show_link(link, output);
-        }
+        let mut text = format!("on the other side: {command}");
+        text.extend(link.map(|link| format!("\nor in a browser:   {link}")));
+        self.board.invite(&text, link);
         self.has_command = true;
     }
 
@@ -183,7 +178,7 @@ impl<'a> Screen<'a> {
             ),
         )?;
         if let Some(link) = share.link.filter(|_| self.shares.len() + 1 == self.paths) {
-            show_link(&link, output);
+            qr::show_link(&link, output);
         }
         Ok(())
     }
@@ -199,12 +194,6 @@ impl<'a> Screen<'a> {
             Some(_) => Hint::new("get").arg(&share.ticket).switch("-o -"),
             None => hint::get(&share.ticket, name.as_ref()),
         })
-    }
-}
-
-fn show_link(link: &str, output: Output) {
-    if !qr::show_link(link, &CAPTION, output) {
-        output.say(CAPTION.join(" "));
     }
 }
 

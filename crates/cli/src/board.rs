@@ -1,0 +1,168 @@
+//! [`Board`]: what stays at the bottom of a terminal while lines scroll above it.
+//!
+//! ```text
+//!   192.168.1.7 (peer …eDnFHd): received and verified (slides.pdf, 2.10 MiB)
+//!
+//!   on the other side: peerglass get 417-ocean-violin     the invitation, with its QR code
+//!   12 of 30 done, 1 fetching                             the status
+//!   192.168.1.8 [████░░░░] 1.00 MiB/2.10 MiB              as many bars as have room
+//! ```
+//!
+//! The invitation is first printed as ordinary lines, which can be selected and copied. It joins
+//! the board only when those would scroll out of sight. Without a terminal there is no board.
+
+use std::io::stderr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use indicatif::ProgressBar;
+use peerglass_core::plain::lines;
+use terminal_size::{Height, terminal_size_of};
+
+use crate::output::{Output, pace, rows_of, rows_printed};
+use crate::qr;
+
+/// The interval between checks of the terminal. Any thread may print to it, and it may be resized.
+const CHECK: Duration = Duration::from_millis(100);
+/// The maximum number of bars below the board.
+const BARS: usize = 8;
+
+/// The board of a command. Clones share it, and the last one erases it.
+#[derive(Clone)]
+pub(crate) struct Board(Arc<Mutex<State>>);
+
+struct State {
+    output: Output,
+    invitation: Option<Invitation>,
+    status: Option<String>,
+    /// The number of bars that the command would draw.
+    bars: usize,
+    /// A bar whose message is the board, while that is not empty.
+    drawn: Option<ProgressBar>,
+    is_closed: bool,
+}
+
+struct Invitation {
+    text: String,
+    link: Option<String>,
+    /// The rows that were printed before it, and the rows of its QR code, which those leave out.
+    printed_at: usize,
+    picture: usize,
+    is_pinned: bool,
+}
+
+impl Board {
+    pub(crate) fn new(output: Output) -> Self {
+        Self(Arc::new(Mutex::new(State {
+            output,
+            invitation: None,
+            status: None,
+            bars: 0,
+            drawn: None,
+            is_closed: output.bars().is_none(),
+        })))
+    }
+
+    /// Prints `text` and the QR code of `link`, and keeps them in sight from then on.
+    pub(crate) fn invite(&self, text: &str, link: Option<&str>) {
+        let (mut state, printed_at) = (self.state(), rows_printed());
+        state.output.say(text);
+        state.invitation = Some(Invitation {
+            text: lines(text).to_string(),
+            link: link.map(str::to_owned),
+            printed_at,
+            picture: link.map_or(0, |link| qr::show_link(link, state.output)),
+            is_pinned: false,
+        });
+        let board = Arc::downgrade(&self.0);
+        std::thread::spawn(move || {
+            while board.upgrade().is_some_and(|it| Self(it).redraw()) {
+                std::thread::sleep(CHECK);
+            }
+        });
+    }
+
+    /// Sets the line below the invitation. Returns how many of the `bars` have room below it.
+    pub(crate) fn set_status(&self, status: Option<String>, bars: usize) -> usize {
+        let mut state = self.state();
+        // The earlier bars may have pushed the invitation out of sight.
+        state.draw();
+        (state.status, state.bars) = (status, bars.min(BARS));
+        state.draw()
+    }
+
+    /// Erases the board for good, and prints its status as an ordinary line.
+    pub(crate) fn close(&self) {
+        let mut state = self.state();
+        let was_open = !std::mem::replace(&mut state.is_closed, true);
+        // By default a bar clears itself when it is dropped.
+        state.drawn = None;
+        if let Some(status) = state.status.as_ref().filter(|_| was_open) {
+            state.output.say(status);
+        }
+    }
+
+    /// Returns whether the board is still open.
+    fn redraw(&self) -> bool {
+        let mut state = self.state();
+        state.draw();
+        !state.is_closed
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Draws the board if it has changed. Returns the number of bars that have room below it.
+    fn draw(&mut self) -> usize {
+        let Some(bars) = self.output.bars().filter(|_| !self.is_closed) else {
+            return 0;
+        };
+        let height = terminal_size_of(stderr()).map_or(24, |(_, Height(it))| it.into());
+        let status = self.status.as_deref().map_or(0, rows_of);
+        // The cursor takes a row if nothing else is there.
+        let free = usize::saturating_sub(height, (status + self.bars).max(1));
+        let (mut rows, taken) = match &mut self.invitation {
+            Some(invitation) => invitation.rows(free, self.output),
+            None => (Vec::new(), 0),
+        };
+        rows.extend(self.status.clone());
+        let text = rows.join("\n");
+        if text.is_empty() {
+            self.drawn = None;
+        } else {
+            let new = || bars.insert(0, ProgressBar::new(0).with_style(pace::style("{msg}")));
+            let drawn = self.drawn.get_or_insert_with(new);
+            if drawn.message() != text {
+                drawn.set_message(text);
+                drawn.force_draw();
+            }
+        }
+        height.saturating_sub(status + taken).min(self.bars)
+    }
+}
+
+impl Invitation {
+    /// Joins the board if it has left the terminal's `free` rows. Returns its rows of the board,
+    /// and the number of rows that must stay in sight.
+    fn rows(&mut self, free: usize, output: Output) -> (Vec<String>, usize) {
+        let since = rows_printed() - self.printed_at + self.picture;
+        self.is_pinned |= since > free;
+        if !self.is_pinned {
+            return (Vec::new(), since);
+        }
+        // An empty row is above it, and above that the latest line.
+        let text = rows_of(&self.text) + 2;
+        let spare = u16::try_from(text).unwrap_or(u16::MAX);
+        let link = self.link.as_ref();
+        let picture = link.and_then(|link| qr::link_rows(link, spare, output));
+        let picture = picture.unwrap_or_default();
+        let taken = text + picture.len();
+        (
+            [vec![" ".to_owned(), self.text.clone()], picture].concat(),
+            taken,
+        )
+    }
+}
