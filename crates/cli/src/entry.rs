@@ -211,6 +211,7 @@ fn run_nodes(cli: &Cli, output: Output) -> Result<(), Failure> {
             Command::Demo(args) => commands::demo::run(args, output).await,
             Command::Share(args) => commands::share::run(args, output).await,
             Command::Get(args) => commands::get::run(args, output).await,
+            Command::Collect(args) => commands::collect::run(args, output).await,
             Command::List(args) => commands::nearby::run(args, output).await,
             Command::Node(args) => commands::node::run(args, output).await,
             Command::Repair(args) => commands::repair::run(args, output).await,

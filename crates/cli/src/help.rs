@@ -9,7 +9,7 @@ const PRODUCTS: [(&str, &[&str]); 8] = [
     (
         "Share files",
         &[
-            "share", "get", "list", "unshare", "search", "follow", "unfollow", "invite",
+            "share", "get", "collect", "list", "unshare", "search", "follow", "unfollow", "invite",
         ],
     ),
     (

@@ -7,6 +7,7 @@ use crate::args::{
     MergeArgs, NodeCommandArgs, ShareArgs, SimArgs, TopologyArgs, TraceArgs, UnshareArgs,
 };
 use crate::commands::check::CheckArgs;
+use crate::commands::collect::CollectArgs;
 use crate::commands::config::ConfigArgs;
 use crate::commands::content::{RetrieveArgs, StoreArgs};
 use crate::commands::doctor::DoctorArgs;
@@ -71,6 +72,14 @@ pub(crate) enum Command {
                       Example: peerglass share --once holiday"
     )]
     Share(ShareArgs),
+    /// Take files from phones and browsers on the LAN, by a link
+    #[command(
+        after_help = "Prints a link and its QR code, whose page uploads into the folder until \
+                      Ctrl-C. An upload never replaces a file, and the page shows nothing of the \
+                      folder. The link is not encrypted.\n\n\
+                      Example: peerglass collect homework"
+    )]
+    Collect(CollectArgs),
     /// Follow a publisher, and include their files in searches
     #[command(after_help = "Example: peerglass follow pg1… anna")]
     Follow(FollowArgs),

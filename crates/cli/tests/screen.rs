@@ -1,4 +1,4 @@
-//! The sender's screen in a terminal, and its link for browsers.
+//! The sender's screen in a terminal, and its links for browsers.
 
 #![cfg(unix)]
 
@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use crate::sender::on_terminal;
-use crate::support::{ALONE, Home, field};
+use crate::support::{ALONE, Home, field, in_a_namespace};
 
 /// Returns the body of the response to a GET.
 fn download(url: &str) -> Vec<u8> {
@@ -108,4 +108,28 @@ fn a_closed_group_has_no_link() {
     daemon.err("serving");
     here.run(&["share", "--web", "--keep", "--network=private", "a"])
         .fails(2, &["group"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_projector_keeps_the_code_and_counts_a_hundred_receivers() {
+    in_a_namespace("browsers.py", &["projector"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn collect_keeps_its_link_in_sight_and_counts_the_files() {
+    in_a_namespace("browsers.py", &["collect_screen"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn collect_keeps_the_free_space_and_survives_a_kill() {
+    in_a_namespace("browsers.py", &["collect_disk"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_zip_has_local_times_and_ctrl_c_after_the_last_download_is_no_failure() {
+    in_a_namespace("browsers.py", &["zip_times"]);
 }

@@ -2,7 +2,7 @@
 
 pub(crate) mod chat;
 pub(crate) mod check;
-
+pub(crate) mod collect;
 pub(crate) mod compare;
 pub(crate) mod config;
 pub(crate) mod content;
