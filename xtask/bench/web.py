@@ -1,4 +1,4 @@
-"""The link of `share --web` beside a plain TCP copy, and its memory for 10 GB.
+"""The links of `share --web` and `collect` beside a plain TCP copy, and their memory for 10 GB.
 
 Needs Linux, root, `ip`, `cc`, `curl` and 20 GB in the temporary directory.
 """
@@ -21,9 +21,12 @@ from star import compiled_emulator, line_with
 GIGABIT = Link(rtt_ms=1, mbit=1000, loss=0, mib=512)
 # In MiB. The first needs ZIP64 by itself.
 FOLDERS = {"100 MB": [1] * 100, "10 GB": [4500, *[50] * 101]}
+UPLOADS = {"100 MB": 100, "10 GB": 9550}
 
 
 def seconds(program: str, case: str, emulator: Path) -> float:
+    if case == "upload":
+        return upload_seconds(program, emulator)
     with hosts(GIGABIT, emulator) as (sender, receiver):
         send = [program, "share", "--json", "--web", "data"]
         if case == "plain":
@@ -47,28 +50,69 @@ def seconds(program: str, case: str, emulator: Path) -> float:
         return took
 
 
+def upload_seconds(program: str, emulator: Path) -> float:
+    """The time until the file is flushed and confirmed. The plain copy does not flush."""
+    with (
+        hosts(GIGABIT, emulator) as (sender, receiver),
+        receiver.running(program, "collect", "--json", "in") as process,
+    ):
+        link = json.loads(line_with('"link"', process))["link"]
+        began = time.perf_counter()
+        sender.run("curl", "-fs", "-F", "file=@data", link)
+        took = time.perf_counter() - began
+        if not filecmp.cmp(sender.home / "data", receiver.home / "in/data", shallow=False):
+            sys.exit("the upload differs")
+        return took
+
+
+def upload_memory(program: str, mib: int) -> tuple[int, int]:
+    """The MiB of `collect` before it takes a file of this size, and at most meanwhile."""
+    with tempfile.TemporaryDirectory() as name:
+        home = Path(name)
+        write_noise(home / "data", mib)
+        collect = [program, "collect", "--json", "--address=127.0.0.1", "--max-size=10G", "in"]
+        with subprocess.Popen(collect, cwd=home, stdout=subprocess.PIPE, text=True) as receiver:
+            link = json.loads(line_with('"link"', receiver))["link"]
+            used = watch(receiver.pid, "-o", os.devnull, "-F", f"file=@{home / 'data'}", link)
+            receiver.terminate()
+        if not filecmp.cmp(home / "data", home / "in/data", shallow=False):
+            sys.exit("the upload differs")
+        return used
+
+
 def memory(program: str, sizes: list[int]) -> tuple[int, int]:
     """The sender's MiB before it serves a folder of such files as a ZIP, and at most meanwhile."""
     with tempfile.TemporaryDirectory() as name:
-        home, noise = Path(name), os.urandom((1 << 20) - 16)
+        home = Path(name)
         (home / "folder").mkdir()
         for number, size in enumerate(sizes):
-            with open(home / f"folder/{number}", "wb") as file:
-                file.writelines(os.urandom(16) + noise for _ in range(size))
+            write_noise(home / f"folder/{number}", size)
         alone = ["--network=private", "--listen=/ip4/127.0.0.1/tcp/0", "--data-dir=data"]
         share = [program, "share", "--json", "--web", "--once", *alone, "folder"]
         with subprocess.Popen(share, cwd=home, stdout=subprocess.PIPE, text=True) as sender:
             link = json.loads(line_with('"link"', sender))["link"]
-            samples = [resident(sender.pid)]
-            with subprocess.Popen(["curl", "-fso", home / "all.zip", f"{link}?zip"]) as curl:
-                while curl.poll() is None:
-                    samples.append(resident(sender.pid))
-                    time.sleep(0.01)
+            used = watch(sender.pid, "-o", str(home / "all.zip"), f"{link}?zip")
             sender.communicate()
         archive = zipfile.ZipFile(home / "all.zip")
         if archive.testzip() or sum(it.file_size for it in archive.infolist()) != sum(sizes) << 20:
             sys.exit("the ZIP is damaged")
-        return samples[0], max(samples)
+        return used
+
+
+def write_noise(path: Path, mib: int) -> None:
+    noise = os.urandom((1 << 20) - 16)
+    with open(path, "wb") as file:
+        file.writelines(os.urandom(16) + noise for _ in range(mib))
+
+
+def watch(process: int, *arguments: str) -> tuple[int, int]:
+    """The MiB of `process` before curl runs with these arguments, and at most meanwhile."""
+    samples = [resident(process)]
+    with subprocess.Popen(["curl", "-fs", *arguments]) as curl:
+        while curl.poll() is None:
+            samples.append(resident(process))
+            time.sleep(0.01)
+    return samples[0], max(samples)
 
 
 def resident(process: int) -> int:
@@ -77,7 +121,7 @@ def resident(process: int) -> int:
 
 
 def speed(program: str, count: int) -> None:
-    cases = ["plain", "file", "ZIP"]
+    cases = ["plain", "file", "ZIP", "upload"]
     with compiled_emulator() as emulator:
         rounds = [[seconds(program, case, emulator) for case in cases] for _ in range(count)]
     for case, times in zip(cases, zip(*rounds, strict=True), strict=True):
@@ -96,6 +140,9 @@ def main() -> None:
     if options.only != "speed":
         for name, sizes in FOLDERS.items():
             row(name, "{} MiB before, {} at most".format(*memory(options.program, sizes)))
+        for name, mib in UPLOADS.items():
+            before, most = upload_memory(options.program, mib)
+            row(f"an upload of {name}", f"{before} MiB before, {most} at most")
 
 
 if __name__ == "__main__":
