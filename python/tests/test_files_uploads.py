@@ -249,7 +249,7 @@ def test_mistakes_name_their_cause(node: files.BlockingFiles) -> None:
         ("in", {"address": "phone"}, "IP address"),
     ]:
         with pytest.raises(files.InvalidInputError, match=why):
-            node.collect(folder, **options)  # pyright: ignore[reportArgumentType]
+            node.collect(folder, **options)
     with pytest.raises(files.NotFoundError, match="no such link"):
         node.next_upload("other")
 
