@@ -177,7 +177,10 @@ impl Node {
 
     /// As [`Node::published_by`], with the version. A lookup may return an outdated one.
     #[doc(hidden)]
-    pub async fn publication_of(&self, peer: PeerId) -> Result<Option<Publication>, FindValueError> {
+    pub async fn publication_of(
+        &self,
+        peer: PeerId,
+    ) -> Result<Option<Publication>, FindValueError> {
         let key = ipns::key(&peer);
         let record = self.find_value(key.clone()).await?;
         let record = record.and_then(|record| Record::read(&key, &record).ok());

@@ -27,6 +27,7 @@ from peerglass.files._results import (
     DamagedFile,
     Entry,
     Fetched,
+    Inbox,
     Kept,
     LeftOut,
     Match,
@@ -44,6 +45,7 @@ from peerglass.files._results import (
     Stored,
     Suspect,
     Transfer,
+    Upload,
     Verified,
 )
 from peerglass.files._settings import Setting, Settings, forget_relay
@@ -60,6 +62,7 @@ __all__ = [
     "Entry",
     "Fetched",
     "Files",
+    "Inbox",
     "InvalidInputError",
     "Kept",
     "LeftOut",
@@ -82,6 +85,7 @@ __all__ = [
     "Stored",
     "Suspect",
     "Transfer",
+    "Upload",
     "Verified",
     "forget_relay",
     "open",
