@@ -14,13 +14,14 @@ other requests when one arrives.
 `Got` and `Want` are packets, because on a stream they would wait behind the sender's own uploads.
 """
 
+import json
 import math
 from collections import defaultdict, deque
 from typing import Any
 
 from peerglass._native import Context, Peer
 from peerglass._torrent import Part, Torrent, Wire
-from peerglass.kademlia import are_numbers, decided
+from peerglass.kademlia import Kademlia, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.swarm import Block, File, Have, Swarm
 
@@ -64,11 +65,14 @@ class PeerWire(Swarm):
     part_size = 16 << 10
     """The bytes that one request asks for."""
 
+    survives = (*Kademlia.survives, "_saved_blocks")
+
     # The handlers. They ignore a message whose fields packet corruption has given other types.
 
     def start(self, cx: Context) -> None:
         super().start(cx)
         self._torrents: defaultdict[int, Torrent] = defaultdict(Torrent)
+        self._last_saved: tuple[object, str] = (None, "")
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         if not isinstance(message, MESSAGES):
@@ -133,6 +137,22 @@ class PeerWire(Swarm):
         rest = self._size_of_block(file, block) - position * self.part_size
         return max(0, min(self.part_size, rest))
 
+    # What a crash keeps. It is read after every handler, where copying `files` would be slow.
+
+    @property
+    def _saved_blocks(self) -> str:
+        files = self.files.values()
+        version = [(it.key, len(it.have)) for it in files]
+        if version != self._last_saved[0]:
+            rows = [(it.key, it.size, it.count, sorted(it.have)) for it in files]
+            self._last_saved = version, json.dumps(rows, default=int)
+        return self._last_saved[1]
+
+    @_saved_blocks.setter
+    def _saved_blocks(self, saved: str) -> None:
+        for key, size, count, have in json.loads(saved):
+            self.files[key] = File(key, size, count, set(have))
+
     # Rounds.
 
     def _begin_round(self, file: File, rates: dict[Peer, float], cx: Context) -> None:
@@ -190,7 +210,7 @@ class PeerWire(Swarm):
                         wire.sent += size
                         if position == 0:
                             file.sent[block] += 1
-                        cx.send(wire.peer, Block(file.key, block, position), size=size)
+                        cx.send(wire.peer, Block(file.key, block, part=position), size=size)
                 case _:
                     pass
 

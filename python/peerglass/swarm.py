@@ -16,7 +16,6 @@ uploader sends a `Have` that confirms them.
 The command `("fetch", key, size)` ends with `True`, or with the reason for its failure.
 """
 
-import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -37,7 +36,7 @@ class Have:
     blocks: frozenset[int]
     greeting: bool = False
     others: tuple[Peer, ...] = ()
-    sending: tuple[int, ...] | None = None
+    sending: tuple[int, ...] | None = field(default=None, kw_only=True)
     """The blocks on their way to the receiver, or `None` if the sender uploads to no peer."""
 
 
@@ -59,7 +58,7 @@ class Block:
 
     file: int
     block: int | None
-    part: int = 0
+    part: int = field(default=0, kw_only=True)
     """Its position in the block, if blocks travel in parts, as in `BitTorrent`."""
 
 
@@ -119,7 +118,7 @@ class File:
 def _is_well_formed(message: _Message) -> bool:
     """Returns whether the fields still have their types, which packet corruption can change."""
     match message:
-        case Have(int(), frozenset() | set() as blocks, _, others, sending):
+        case Have(int(), frozenset() | set() as blocks, _, others, sending=sending):
             return are_numbers(blocks) and are_numbers(others) and are_numbers(sending or ())
         case Offer(int(), blocks) | _Sent(int(), blocks) | _Lost(int(), blocks):
             return are_numbers(blocks)
@@ -142,7 +141,7 @@ class Swarm(Kademlia):
     patience = 120.0
     """The seconds without progress after which a download fails."""
 
-    survives = (*Kademlia.survives, "_saved_files")
+    survives = (*Kademlia.survives, "files")
 
     # The decisions.
 
@@ -167,7 +166,6 @@ class Swarm(Kademlia):
         self.files: dict[int, File] = {}
         self._requests_of: defaultdict[int, Requests] = defaultdict(Requests)
         self._uploads_of: defaultdict[int, Uploads] = defaultdict(Uploads)
-        self._last_saved: tuple[object, str] = (None, "")
 
     def restart(self, cx: Context) -> None:
         """Keeps the blocks, and forgets the neighbours and downloads.
@@ -222,10 +220,10 @@ class Swarm(Kademlia):
                 self._note_block(file, sender, block, cx)
                 self.on_block(file, sender, block, cx)
             case Block() | Offer():  # The oldest block is corrupt, or withheld: decline for now.
-                self._give_up(file, sender, self._requests_of[file.key].blocks(sender)[:1])
+                self._drop_requests(file, sender, self._requests_of[file.key].blocks(sender)[:1])
                 self.on_offer(file, sender, (), cx)
             case _Sent(_, blocks) if lost := [it for it in blocks if it not in file.have]:
-                self._give_up(file, sender, lost)
+                self._drop_requests(file, sender, lost)
                 cx.send(sender, _Lost(file.key, tuple(lost)))
             case _Lost(_, blocks):
                 self._end_uploads(file, sender, blocks)
@@ -245,9 +243,10 @@ class Swarm(Kademlia):
                 super().on_timer(timer, cx)
 
     def on_unreachable(self, peer: Peer, cx: Context) -> None:
+        super().on_unreachable(peer, cx)
         for file in self.files.values():
             file.neighbours.pop(peer, None)
-            self._give_up(file, peer, self._requests_of[file.key].blocks(peer))
+            self._drop_requests(file, peer, self._requests_of[file.key].blocks(peer))
             del self._requests_of[file.key].failures[peer]
             uploads = self._uploads_of[file.key]
             uploads.withdraw([peer])
@@ -298,7 +297,7 @@ class Swarm(Kademlia):
             others = () if sender in file.neighbours else tuple(file.neighbours)
             others = others[-self.introductions :]
             sending = self._in_flight_to(file, sender)
-            cx.send(sender, Have(file.key, frozenset(file.have), False, others, sending))
+            cx.send(sender, Have(file.key, frozenset(file.have), others=others, sending=sending))
         file.neighbours[sender] = have.blocks
         file.declined.discard(sender)
         if file.asks:
@@ -438,12 +437,12 @@ class Swarm(Kademlia):
     def _repeat_requests(self, file: File, cx: Context) -> None:
         requests = self._requests_of[file.key]
         for peer, block in requests.unconfirmed(cx.now - self.patience / 4):
-            self._give_up(file, peer, [block])
+            self._drop_requests(file, peer, [block])
         for peer, block in requests.unconfirmed(cx.now - self.period):
             if block not in file.have:
                 cx.send(peer, Request(file.key, block))
 
-    def _give_up(self, file: File, source: Peer, blocks: Iterable[int]) -> None:
+    def _drop_requests(self, file: File, source: Peer, blocks: Iterable[int]) -> None:
         requests = self._requests_of[file.key]
         for block in blocks:
             if requests.pop((source, block), None):
@@ -484,27 +483,6 @@ class Swarm(Kademlia):
             cx.trace(file.operation, "failed", why=result)
         while file.asks:
             cx.done(file.asks.pop(), result)
-
-    # What a crash keeps.
-
-    @property
-    def _saved_files(self) -> str:
-        """The files without their neighbours. It is read after every handler, so it is cached."""
-        files = self.files.values()
-        version = [(it.key, len(it.have), len(it.asks)) for it in files]
-        if version != self._last_saved[0]:
-            rows = [
-                (it.key, it.size, it.count, sorted(it.have), it.asks, [*it.received.items()])
-                for it in files
-            ]
-            self._last_saved = version, json.dumps(rows, default=int)
-        return self._last_saved[1]
-
-    @_saved_files.setter
-    def _saved_files(self, saved: str) -> None:
-        for key, size, count, have, asks, received in json.loads(saved):
-            counts = Counter({Peer(peer): blocks for peer, blocks in received})
-            self.files[key] = File(key, size, count, set(have), received=counts, asks=asks)
 
     def show(self, show: Show) -> None:
         if self.files:

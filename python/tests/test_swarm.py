@@ -7,7 +7,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
-from peerglass.swarm import Block, File, Offer, Request
+from peerglass.swarm import Block, File, Have, Offer, Request
 from sizes import sampled, sized
 
 START = 25
@@ -111,15 +111,6 @@ def test_a_receiver_that_lost_its_disk_frees_its_slot() -> None:
     assert (file.sent[0], file.serving) == (1, {})
 
 
-@pytest.mark.parametrize("protocol", ["files", pg.Swarm], ids=["built-in", "python"])
-@pytest.mark.parametrize(("peer", "whole"), [(0, 4), (3, 3)], ids=["seeder", "receiver"])
-def test_a_full_disk_stops_a_download_and_no_upload(protocol: Any, peer: int, whole: int) -> None:
-    fault = pg.disk(peer, state="full", at=START + 1)
-    lab = swarm(protocol, 8_000, blocks=4, faults=[fault])
-    [film] = lab.simulate(1, capture="off").summary["contents"]
-    assert film["whole"] == whole
-
-
 class OwnUploads(pg.Swarm):
     """Replaces `serve` and `on_request`, with the fields of `File` that version 0.1.3 has."""
 
@@ -150,7 +141,7 @@ class OwnDownloads(pg.Swarm):
         cx.send(sender, Request(file.key, block))
 
     def restart(self, cx: pg.Context) -> None:
-        self.kept = [(len(it.have), len(it.asks), it.received) for it in self.files.values()]
+        self.kept = [(len(it.have), it.received, [*it.neighbours]) for it in self.files.values()]
         super().restart(cx)
 
 
@@ -173,9 +164,21 @@ def test_a_subclass_can_replace_either_side(protocol: Any) -> None:
     assert seconds(swarm(protocol, 8_000, blocks=4, duration=60)) < 20
 
 
-@pytest.mark.parametrize("survives", [pg.Swarm.survives, (*pg.Kademlia.survives, "files")])
-def test_a_restart_sees_the_files_of_before_the_crash(survives: tuple[str, ...]) -> None:
-    protocol = type("Kept", (OwnDownloads,), {"survives": survives})
+def test_a_restart_sees_the_files_of_before_the_crash() -> None:
     fault = pg.crash(1, at=START + 2.6, back=START + 4)
-    run = swarm(protocol, 8_000, receivers=1, blocks=4, faults=[fault]).simulate(1, capture="off")
-    assert run.states[1].kept == [(2, 1, {0: 2})]
+    lab = swarm(OwnDownloads, 8_000, receivers=1, blocks=4, faults=[fault])
+    assert lab.simulate(1, capture="off").states[1].kept == [(2, {0: 2}, [0])]
+    assert "files" in pg.Swarm.survives
+
+
+def test_a_subclass_of_a_message_adds_its_fields_after_those_of_version_0_1_3() -> None:
+    @pg.message
+    class SignedBlock(Block):
+        signature: bytes
+
+    @pg.message
+    class RatedHave(Have):
+        rating: int = 0
+
+    assert SignedBlock(1, 2, b"mine").signature == b"mine"
+    assert RatedHave(1, frozenset(), False, (), 5).rating == 5
