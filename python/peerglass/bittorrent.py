@@ -12,11 +12,12 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import chain
-from numbers import Real
+from numbers import Integral, Real
 
 from peerglass._native import Context, Peer, PeerglassError
 from peerglass._peer_wire import PeerWire
 from peerglass._torrent import Wire
+from peerglass._warn import warn
 from peerglass.kademlia import decided
 from peerglass.swarm import File
 
@@ -78,6 +79,12 @@ class BitTorrent(PeerWire):
         new = [peer for peer in waiting if self._wire(file, peer, cx).met > recently]
         return cx.choose(waiting + 2 * new)
 
+    # The handlers.
+
+    def start(self, cx: Context) -> None:
+        _check_parameters(self)
+        super().start(cx)
+
     # A round.
 
     def _on_period(self, file: File, cx: Context) -> None:
@@ -116,6 +123,29 @@ class BitTorrent(PeerWire):
         return torrent.optimistic
 
 
+def _check_parameters(peer: BitTorrent) -> None:
+    for name, least in {
+        "block_size": 1,
+        "part_size": 1,
+        "slots": 0,
+        "optimistic_rounds": 1,
+    }.items():
+        if not isinstance(value := getattr(peer, name), Integral) or int(value) < least:
+            raise PeerglassError(
+                f"the parameter `{name}` is {value!r}: give a whole number of at least {least}"
+            )
+    for name in ("period", "patience"):
+        if not isinstance(value := getattr(peer, name), Real) or not float(value) > 0:
+            raise PeerglassError(
+                f"the parameter `{name}` is {value!r}: give a positive number of seconds"
+            )
+    if peer.patience < 2 * peer.period:
+        raise PeerglassError(
+            f"the parameter `patience` is {peer.patience!r}, so downloads would fail while they "
+            f"wait for a round: raise it to at least two periods, {2 * peer.period!r}"
+        )
+
+
 def _validated(rates: object, interested: list[Neighbour]) -> dict[Peer, float]:
     """Returns the positive rates of a result of `unchoke`."""
     peers = sorted(it.peer for it in interested)
@@ -135,4 +165,10 @@ def _validated(rates: object, interested: list[Neighbour]) -> dict[Peer, float]:
                 f"`unchoke` returned the rate {rate!r} for {peer}: give it in bytes a second, or "
                 "math.inf for no limit"
             )
-    return {peer: float(rates[peer]) for peer in peers if rates.get(peer)}
+    positive = {peer: float(rates[peer]) for peer in peers if rates.get(peer)}
+    if positive and max(positive.values()) <= 1:
+        warn(
+            "`unchoke` returned no rate above 1 byte a second: if these are shares, multiply them "
+            "by the rate of the uplink"
+        )
+    return positive

@@ -236,6 +236,41 @@ def test_a_wrong_result_of_unchoke_names_the_remedy(result: object, remedy: str)
         outcome(torrent(wrong, 1, 1))
 
 
+def test_shares_in_the_place_of_rates_get_a_warning() -> None:
+    shares = type("Shares", (pg.BitTorrent,), {"unchoke": lambda *_: {1: 0.5}})
+    with pytest.warns(UserWarning, match="if these are shares, multiply them"):
+        outcome(torrent(pg.BitTorrent, 1, 1, classes={0: shares}, duration=13))
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "remedy"),
+    [
+        ("period", 0, "`period` is 0: give a positive number of seconds"),
+        ("period", "10 s", "`period` is '10 s': give a positive number of seconds"),
+        ("period", 61, "`patience` is 120.0, .* at least two periods, 122"),
+        ("part_size", 0, "`part_size` is 0: give a whole number of at least 1"),
+        ("block_size", "1 MiB", "`block_size` is '1 MiB': give a whole number"),
+        ("slots", -1, "`slots` is -1: give a whole number of at least 0"),
+        ("optimistic_rounds", 0, "`optimistic_rounds` is 0"),
+    ],
+)
+def test_a_wrong_parameter_names_the_remedy(name: str, value: object, remedy: str) -> None:
+    with pytest.raises(pg.PeerglassError, match=remedy):
+        outcome(torrent(pg.BitTorrent, 1, 1, parameters={name: value}))
+
+
+def test_downloads_finish_with_the_longest_period() -> None:
+    assert outcome(torrent(pg.BitTorrent, 1 << 20, 6, parameters={"period": 60}))["whole"] == 6
+
+
+def test_a_restart_keeps_the_blocks_and_a_seeder_serves_from_a_full_disk() -> None:
+    faults = [pg.disk(0, state="full", at=START), pg.crash(1, at=18, back=19)]
+    run = torrent(pg.BitTorrent, 1 << 20, 1, faults=faults).simulate(1, capture="off")
+    assert run.summary["contents"][0]["whole"] == 1
+    [file] = run.states[1].files.values()
+    assert file.received == {0: 2}, "two of the four blocks arrived before the crash"
+
+
 def test_a_misspelt_decision_and_a_mixture_with_a_plain_swarm_are_refused() -> None:
     with pytest.raises(pg.PeerglassError, match="did you mean `unchoke`"):
         torrent(type("Wrong", (pg.BitTorrent,), {"un_choke": lambda *_: {}}), 1, 1)
