@@ -114,6 +114,8 @@ def test_nothing_is_replaced_and_no_path_is_taken(node: files.BlockingFiles) -> 
     for wanted, name in [
         ("mine.txt", "mine (2).txt"),
         ("mine.txt", "mine (3).txt"),
+        ("lab.tar.gz", "lab.tar.gz"),
+        ("lab.tar.gz", "lab (2).tar.gz"),
         ("folder", "folder (2)"),
         ("link", "link (2)"),
         ("../up", "up"),
@@ -192,6 +194,16 @@ def test_an_upload_past_a_limit_is_refused_before_its_content(
             assert status(phone) == expected
         assert remedy in caplog.text
     assert sorted(saved()) == ["a", "b"]
+
+
+def test_a_moved_folder_is_explained_and_can_be_put_back(
+    node: files.BlockingFiles, caplog: pytest.LogCaptureFixture
+) -> None:
+    link, body = node.collect(FOLDER).link, form(("a", b"a"))
+    moved = FOLDER.rename("moved")
+    assert post(link, body)[0] == 500 and "moved or deleted: put it back" in caplog.text
+    moved.rename(FOLDER)
+    assert post(link, body)[0] == 200 and saved() == {"a": b"a"}
 
 
 def test_many_phones_share_the_places_while_one_is_stalled(node: files.BlockingFiles) -> None:

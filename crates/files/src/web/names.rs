@@ -31,6 +31,9 @@ pub(super) fn portable(name: &str) -> String {
 pub(super) fn numbered(name: &str, longest: usize) -> impl Iterator<Item = String> {
     let is_extension = |at: &usize| *at > 0 && name.len() - at <= LONGEST_EXTENSION;
     let dot = name.rfind('.').filter(is_extension);
+    // Unpackers recognise `.tar.gz` only as a whole.
+    let tar = dot.and_then(|at| name[..at].strip_suffix(".tar"));
+    let dot = tar.map(str::len).filter(is_extension).or(dot);
     let (stem, extension) = name.split_at(dot.unwrap_or(name.len()));
     (1_u64..).map(move |number| {
         let end = match number {

@@ -49,7 +49,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// A response, and what to call once the browser has read all of it.
 pub(super) type Answer = (Response, Option<Box<dyn Fn() + Send + Sync>>);
 
-/// What a link serves.
+/// The pages that a link serves.
 pub(super) trait Pages: Send + Sync + 'static {
     /// Answers a request that has the token. `names` are the rest of its path, decoded.
     fn answer(

@@ -21,7 +21,7 @@ use super::options::{CollectOptions, Upload};
 use super::refusal::Refusal;
 use crate::web::names::{numbered, portable};
 
-/// What the name of an unfinished file begins with. No finished one begins with a dot.
+/// The prefix of an unfinished file's name. No finished one begins with a dot.
 const UNFINISHED: &str = ".peerglass-upload-";
 /// The maximum length of a name in bytes, on most disks.
 const LONGEST_NAME: usize = 255;
@@ -103,7 +103,13 @@ impl Folder {
     }
 
     /// Gives a whole file its name, and reports it.
-    fn enter(&self, file: TempPath, wanted: &str, sent: (IpAddr, u64)) -> Result<Upload, Refusal> {
+    fn enter(
+        &self,
+        file: TempPath,
+        wanted: &str,
+        from: IpAddr,
+        bytes: u64,
+    ) -> Result<Upload, Refusal> {
         let finished = self.finished();
         let finished = finished.as_ref().ok_or(Refusal::Closed)?;
         self.check_number()?;
@@ -112,8 +118,8 @@ impl Folder {
         let upload = Upload {
             path: self.path.join(&name).to_string_lossy().into_owned(),
             name,
-            bytes: sent.1,
-            address: sent.0.to_string(),
+            bytes,
+            address: from.to_string(),
         };
         let flushed = flush_path(&self.path);
         // The file stays, also if the handle has been dropped.
@@ -169,7 +175,7 @@ impl Unfinished {
     pub(super) async fn finish(mut self, wanted: String, from: IpAddr) -> Result<Upload, Refusal> {
         self.begin_flush().await?;
         self.end_flush().await?;
-        blocking(move || self.folder.enter(self.path, &wanted, (from, self.bytes))).await
+        blocking(move || self.folder.enter(self.path, &wanted, from, self.bytes)).await
     }
 
     async fn begin_flush(&mut self) -> io::Result<()> {

@@ -43,7 +43,7 @@ form.onsubmit = (event) => {
   if (files.reduce((sum, file) => sum + file.size, 0) > Number(form.dataset.size)) {
     refuse("This is too large to send at once. Choose fewer or smaller files.");
   } else if (files.length > places) {
-    refuse(`These are too many files: this link takes ${places || "no"} more.`);
+    refuse(`Too many files: this link takes ${places || "no"} more.`);
   } else {
     send();
   }

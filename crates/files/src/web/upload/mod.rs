@@ -59,7 +59,8 @@ impl Collector {
         }
         let addresses = expand(options.address.map_or(listened, |ip| vec![ip]));
         let listener = Listener::bind(addresses.into_iter(), options.port).await?;
-        let ((sender, finished), path) = (mpsc::unbounded_channel(), path.to_owned());
+        let (sender, finished) = mpsc::unbounded_channel();
+        let path = path.to_owned();
         let open = move || Folder::open(&path, options, sender).blaming_input(|| doing);
         let receiver = Arc::new(Receiver {
             folder: Arc::new(blocking(open).await?),

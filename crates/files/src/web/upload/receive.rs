@@ -28,7 +28,7 @@ use crate::report::Reporter;
 use crate::web::response::{Response, empty, not_allowed};
 use crate::web::server::{Answer, Pages, STALL};
 
-/// What the connections of one link share.
+/// The state that the connections of one link share.
 pub(super) struct Receiver {
     pub(super) folder: Arc<Folder>,
     /// The limit of the download rate.
@@ -60,7 +60,8 @@ impl Pages for Receiver {
 
 impl Receiver {
     async fn post(&self, browser: IpAddr, request: Request<Incoming>) -> Response {
-        let (_running, mut saved) = (Running::begin(&self.running), Vec::new());
+        let _running = Running::begin(&self.running);
+        let mut saved = Vec::new();
         let refusal = self.save_all(browser, request, &mut saved).await.err();
         if let Some(why) = refusal.as_ref().and_then(Refusal::for_owner) {
             let reporter = &self.reporter;
@@ -77,7 +78,8 @@ impl Receiver {
         request: Request<Incoming>,
         saved: &mut Vec<Upload>,
     ) -> Result<(), Refusal> {
-        let (mut form, most) = (self.open(request).await?, self.folder.limits.max_size);
+        let mut form = self.open(request).await?;
+        let most = self.folder.limits.max_size;
         let mut left = most;
         while let Some(mut field) = form.next_field().await? {
             let Some(name) = file_name(&field) else {

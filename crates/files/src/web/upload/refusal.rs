@@ -74,6 +74,9 @@ impl Refusal {
                 size(*least)
             ),
             Self::Interrupted => "it was interrupted, and must be sent again".to_owned(),
+            Self::Disk(why) if why.kind() == ErrorKind::NotFound => {
+                "the folder was moved or deleted: put it back, or collect again".to_owned()
+            }
             Self::Disk(why) => format!("the folder cannot be written: {}", one_line(why)),
             Self::NoFile | Self::Malformed | Self::Closed => return None,
         })
