@@ -48,7 +48,7 @@ def test_the_pause_between_failed_joins_doubles_up_to_two_minutes(lab: pg.Scenar
     assert [contacts for _, contacts in ended[len(failed) :]] == [2]
 
 
-@pytest.mark.parametrize("lab", [BUILT_IN, BUILT_IN.but(protocol=pg.Kademlia)])
+@pytest.mark.parametrize("lab", [BUILT_IN, BUILT_IN.but(protocol=pg.Kademlia), PYTHON])
 def test_calls_do_not_wait_for_the_timeout_of_peers_that_are_unreachable(lab: pg.Scenario) -> None:
     sim = started(lab)
     sim.inject(pg.crash(range(6, 12)))

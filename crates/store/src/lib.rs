@@ -57,7 +57,9 @@ pub use crate::metadata::Metadata;
 pub use crate::own::INVITATION;
 pub use crate::parity::ParityError;
 #[doc(hidden)]
-pub use crate::platform::{Lock, flush_path, names::storable_name, sync_all};
+pub use crate::platform::names::{for_windows, storable_name};
+#[doc(hidden)]
+pub use crate::platform::{Lock, flush_path, free_space, sync_all};
 pub use crate::saved::{SavedError, SavedFile};
 pub use crate::sink::{BlockSink, Leaf, NodeBlock, SourceFile, Stamp};
 pub use crate::source::{BlockSource, Local, ReadError};

@@ -324,7 +324,8 @@ pub(crate) fn longest_name(directory: &Path) -> usize {
 }
 
 /// Bytes that may still be written below `path`, as far as the system tells.
-pub(crate) fn free_space(path: &Path) -> Option<u64> {
+#[must_use]
+pub fn free_space(path: &Path) -> Option<u64> {
     #[cfg(unix)]
     return rustix::fs::statvfs(path)
         .ok()

@@ -2,10 +2,10 @@
 //! Microsoft's "Naming Files, Paths, and Namespaces".
 
 use peerglass_core::plain::is_obeyed;
+use peerglass_store::for_windows;
 
 /// An ending of more bytes is not kept when a name is shortened.
 const LONGEST_EXTENSION: usize = 32;
-const DEVICES: [&str; 6] = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
 
 /// Replaces what an unpacker takes for a path or a terminal obeys.
 pub(super) fn inert(name: &str) -> String {
@@ -15,16 +15,7 @@ pub(super) fn inert(name: &str) -> String {
 
 /// Also replaces what Windows refuses, drops, or takes for a device.
 pub(super) fn portable(name: &str) -> String {
-    let name = inert(name).replace(['<', '>', '"', '|', '?', '*'], "_");
-    let base = name.split('.').next().unwrap_or_default();
-    let base = base.trim_end().to_uppercase();
-    let port = base.strip_suffix(|c: char| c.is_ascii_digit() || "¹²³".contains(c));
-    let is_device = DEVICES.contains(&&*base) || matches!(port, Some("COM" | "LPT"));
-    let prefix = if is_device { "_" } else { "" };
-    match name.strip_suffix(['.', ' ']) {
-        Some(rest) => format!("{prefix}{rest}_"),
-        None => format!("{prefix}{name}"),
-    }
+    for_windows(&inert(name))
 }
 
 /// Returns `a.txt`, `a (2).txt`, `a (3).txt` and so on, each cut to the `longest` in bytes.

@@ -47,7 +47,10 @@ fn suits_windows(name: &str) -> bool {
     for_windows(name) == name
 }
 
-fn for_windows(name: &str) -> String {
+/// Returns `name` with `_` for what Windows refuses, drops, or takes for a device.
+#[doc(hidden)]
+#[must_use]
+pub fn for_windows(name: &str) -> String {
     let mut name = name.replace(|it| it < ' ' || r#"<>:"/\|?*"#.contains(it), "_");
     if name.ends_with(['.', ' ']) {
         name.pop();

@@ -38,10 +38,16 @@ pub enum UpdateError {
     Cancelled,
     /// The staging directory cannot be used.
     #[error(transparent)]
-    Download(#[from] DownloadError),
+    Download(Box<DownloadError>),
     /// The system refused.
     #[error(transparent)]
     Storage(#[from] StorageError),
+}
+
+impl From<DownloadError> for UpdateError {
+    fn from(error: DownloadError) -> Self {
+        Self::Download(Box::new(error))
+    }
 }
 
 /// A planned update. Fetch its [download](Update::download), then [apply](Update::apply) it.

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use peerglass_node::blocking;
-use peerglass_store::{flush_path, sync_all};
+use peerglass_store::{flush_path, free_space, sync_all};
 use tempfile::TempPath;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -87,7 +87,9 @@ impl Folder {
 
     fn check_space(&self, bytes: u64) -> Result<(), Refusal> {
         let least = self.limits.min_free;
-        match fs4::available_space(&self.path)? >= least.saturating_add(bytes) {
+        // A folder that is gone has an error of its own.
+        self.path.metadata()?;
+        match free_space(&self.path).is_some_and(|free| free >= least.saturating_add(bytes)) {
             true => Ok(()),
             false => Err(Refusal::NoSpace(least)),
         }
