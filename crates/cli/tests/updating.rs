@@ -98,6 +98,7 @@ fn one_file_is_updated_and_an_overwrite_names_only_what_differed() {
     let fetched = pupil.json(&get(&shared, &["sheet.txt", "--update", "--json"]));
     assert_eq!(fetched["changes"], replaced("sheet.txt"));
     assert_eq!(pupil.text("sheet.txt"), "week 2");
+    assert_eq!(fetched["bytes"], 6);
     let fetched = pupil.json(&get(&shared, &["-o", "course", "--overwrite", "--json"]));
     assert_eq!(fetched["changes"], replaced("course/sheet.txt"));
     assert!(fetched["bytes_received"].as_u64().unwrap() < 1000);
@@ -297,4 +298,15 @@ fn files_are_excluded_listed_and_chosen_in_any_normal_form() {
     assert!(!pupil.has("none"));
     pupil.out(&get(&share, &["--update", "-o", "0"]));
     assert_eq!(names(&pupil.path("0")), shared);
+}
+
+#[test]
+fn a_shared_file_is_listed_with_its_size() {
+    for size in [0, 6, 2 * MIB] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.file("sheet", size);
+        let (_sharer, shared) = teacher.share(&["sheet"]);
+        let listed = pupil.json(&get(&shared, &["--list", "--json"]));
+        assert_eq!(listed["bytes"], size);
+    }
 }

@@ -105,8 +105,13 @@ impl Update {
             .tree
             .entries()
             .filter(|(at, _)| !is_skipped(at) && !is_left_out(at));
+        // The tree lacks the size of content that is one raw block.
+        let bytes = match self.out.symlink_metadata() {
+            Ok(file) if file.is_file() => file.len(),
+            _ => there.map(|(_, it)| it.bytes()).fold(0, u64::saturating_add),
+        };
         Ok(Outcome {
-            bytes: there.map(|(_, it)| it.bytes()).fold(0, u64::saturating_add),
+            bytes,
             left_out: left_out.collect(),
             changes: std::mem::take(&mut self.changes),
         })

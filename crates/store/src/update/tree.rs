@@ -216,7 +216,9 @@ impl Walk {
         let Chunk { cid, size } = step.link;
         let is_chosen = |filter: &Arc<dyn Filter>| filter.matches(&step.path, false);
         let is_chosen = self.tree.filter.as_ref().is_none_or(is_chosen);
-        if cid.codec() == RAW && step.level == 0 {
+        // No directory states the size of the root, which a listing shows.
+        let needs_size = !self.has_pieces && step.path.as_os_str().is_empty();
+        if cid.codec() == RAW && step.level == 0 && !needs_size {
             let pieces = Arc::from([Piece { cid, size }]);
             return self.add(step, Kind::File { size, pieces });
         }
