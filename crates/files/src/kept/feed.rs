@@ -23,6 +23,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const INTERVAL: Duration = Duration::from_secs(15);
 /// The interval between polls of the public DHT, where a lookup dials dozens of volunteers.
 const PUBLIC_INTERVAL: Duration = Duration::from_secs(300);
+/// The longest pause between dials of a peer that does not answer. Each tries all its addresses.
+const ABSENT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The feeds of a node.
 #[derive(Clone, Default)]
@@ -98,13 +100,18 @@ async fn poll(
 /// Connects to `peer`, and again whenever the connection is lost. Without mDNS, a peer that returns
 /// does not know who waits for it.
 pub(crate) async fn keep_dialling(node: &Node, peer: Option<PeerInfo>) -> Infallible {
-    let (Some(peer), mut dials) = (peer, 0) else {
+    let Some(peer) = peer else {
         return std::future::pending().await;
     };
+    let mut pause = FIRST_PAUSE;
     loop {
-        node.connect(peer.clone()).await;
-        sleep(backoff::delay(FIRST_PAUSE, dials, INTERVAL)).await;
-        dials = dials.saturating_add(1);
+        let longest = match node.connect(peer.clone()).await {
+            true => INTERVAL,
+            false => ABSENT_INTERVAL,
+        };
+        pause = pause.min(longest);
+        sleep(pause).await;
+        pause *= 2;
     }
 }
 
