@@ -13,8 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::codes::Offer;
 use crate::error::{Code, Error, While};
-use crate::kept::{Record, is_same_place};
+use crate::kept::Record;
 use crate::limits::Ceiling;
+use crate::report::Reporter;
 use crate::tasks::blocking;
 use crate::text::name;
 
@@ -60,15 +61,18 @@ impl Contents {
         self.shares.contains_key(&root.to_string())
     }
 
-    /// Removes all downloads to `target` but the newest, and returns their ids.
-    pub(crate) fn keep_newest(&mut self, target: &Path) -> Vec<u64> {
-        let is_there =
-            |it: &Record| it.request.file_name.is_none() && is_same_place(&it.target(), target);
-        let there = self.downloads.iter().filter(|(_, it)| is_there(it));
-        let mut ids = Vec::from_iter(there.map(|(id, _)| *id));
-        ids.pop();
-        self.downloads.retain(|id, _| !ids.contains(id));
-        ids
+    /// Returns the one download that may write to `target`, because several would undo each other:
+    /// the newest that may change what is there, or else the oldest.
+    pub(crate) fn holder(&self, target: &Path) -> Option<u64> {
+        let all = Vec::from_iter(self.downloads.iter().filter(|(_, it)| it.is_at(target)));
+        let replacing = all.iter().rfind(|(_, it)| it.request.may_replace());
+        replacing.or(all.first()).map(|(id, _)| **id)
+    }
+
+    /// Removes the downloads to `target` that are older than `id`, and returns their ids.
+    pub(crate) fn remove_older(&mut self, id: u64, target: &Path) -> Vec<u64> {
+        let older = self.downloads.extract_if(..id, |_, it| it.is_at(target));
+        older.map(|(id, _)| id).collect()
     }
 }
 
@@ -116,6 +120,17 @@ impl Saved {
     }
 }
 
+/// Warns if the data directory `dir` has a file that cannot be read, because the kept downloads
+/// would seem to have ended. It blocks.
+pub(crate) fn warn_if_unreadable(dir: &Path, reporter: &Reporter) {
+    let path = dir.join(FILE);
+    if path.exists()
+        && let Err(why) = read(&path)
+    {
+        reporter.warn(why);
+    }
+}
+
 fn read(path: &Path) -> Result<Contents, Error> {
     #[derive(Deserialize)]
     struct Header {
@@ -135,7 +150,8 @@ fn read(path: &Path) -> Result<Contents, Error> {
     };
     contents.map_err(|why| {
         let why = format!(
-            "it is damaged ({why}): delete it, then repeat each `get --keep` and `share --keep`"
+            "it is damaged ({why}): stop the daemon, delete the file, and repeat each `get --keep` \
+             and `share --keep`"
         );
         Error::new(Code::Failed, doing(), why)
     })

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use peerglass_core::plain::one_line;
 use peerglass_files::Files;
 use peerglass_files::internal::Daemon;
 use peerglass_store::{DiskStore, OpenError, make_directory, private};
@@ -18,6 +19,8 @@ use crate::output::name;
 const STARTING: Duration = Duration::from_secs(20);
 /// The file with the daemon's output.
 const LOG: &str = "node.log";
+/// The maximum number of resumed shares that a message names.
+const NAMED: usize = 3;
 
 impl Nodes {
     /// Returns the daemon that takes a share or download, and starts one if that is to `keep`.
@@ -79,10 +82,12 @@ impl Nodes {
     /// Says that a new daemon serves more than this command has asked for.
     fn tell_of_resumed(&self, files: &Files) -> Result<(), Failure> {
         let served = files.status_if_served()?.and_then(|status| status.shares);
-        if let Some(served @ 1..) = served.map(|paths| paths.len()) {
+        if let Some(paths) = served.filter(|paths| !paths.is_empty()) {
+            let named = one_line(paths[..paths.len().min(NAMED)].join(", "));
             self.output.say(format_args!(
-                "the daemon also serves what it was handed earlier ({served}): `peerglass list` \
-                 names that"
+                "the daemon also serves what it was handed earlier ({}), such as {named}: \
+                 `peerglass list` names all, and `peerglass unshare PATH` ends one",
+                paths.len()
             ));
         }
         Ok(())

@@ -71,12 +71,9 @@ fn a_daemon_that_keep_starts_serves_what_earlier_ones_were_handed_in_its_scope()
     keep("handed", &["--listed"]).fine();
     here.run(&["stop"]).fine();
 
-    assert!(
-        keep("second", &[])
-            .fine()
-            .err
-            .contains("handed earlier (1)")
-    );
+    let said = keep("second", &[]).fine().err;
+    let words = ["handed earlier (1)", "/handed", "unshare"];
+    assert!(words.iter().all(|it| said.contains(it)), "{said}");
     assert_eq!(served(), [true, false, true]);
     wait_until_listed(&here, "handed");
     here.run(&["stop"]).fine();
@@ -128,6 +125,9 @@ fn a_state_file_that_cannot_be_read_is_named_and_left_alone_while_sharing_works(
             "--network=private",
         ];
         here.run(&keep).fails(1, &["daemon.json", words]);
+        for command in ["status", "list"] {
+            assert!(here.run(&[command]).fine().err.contains(words), "{command}");
+        }
         here.run(&["unshare", "file"]).fine();
         assert_eq!(here.text("data/peerglass/daemon.json"), text);
     }

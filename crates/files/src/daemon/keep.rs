@@ -19,6 +19,8 @@ use crate::tasks::blocking;
 /// How long a request waits for the publication of a followed peer, so that the reply can tell of
 /// a mistyped name.
 const FIRST_LOOK: Duration = Duration::from_secs(3);
+/// How long it waits for each finding about a target that exists.
+const TARGET_LOOK: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Records a download, and starts it. A repeated request makes it try again at once.
@@ -34,15 +36,24 @@ impl Service {
         let (id, record) = self.saved.edit(move |it| enter(it, repeated, new)).await?;
         let keeper = Keeper::new(self, id, record).await?;
         // The task reports every other outcome.
-        if let Err(why) = keeper.first_look(FIRST_LOOK).await
-            && why.code() == Code::NotFound
-            && repeated.is_none()
-        {
+        let unknown = keeper.first_look(FIRST_LOOK).await.err();
+        let unknown = unknown.filter(|why| why.code() == Code::NotFound);
+        let refusal = match (repeated, unknown) {
+            (Some(_), _) => None,
+            (None, Some(why)) => Some(why),
+            (None, None) => keeper.rival(TARGET_LOOK).await,
+        };
+        if let Some(why) = refusal {
             self.saved.edit(move |it| it.downloads.remove(&id)).await?;
             return Err(why);
         }
         let record = keeper.record();
+        let may_be_in_the_way = !record.request.may_replace() && record.target().exists();
         keeper.start();
+        if may_be_in_the_way {
+            // Without news in time, only the status tells.
+            let _ = tokio::time::timeout(TARGET_LOOK, self.downloads.first_news(id)).await;
+        }
         Ok(self.downloads.describe(id, &record))
     }
 
@@ -55,7 +66,10 @@ impl Service {
             && !matches!(self.node.serve_again(cid).await, Ok(true))
         {
             // The store has lost it, and indexes the copy again in an update.
-            (record.arrived, record.request.update) = (None, true);
+            record.request.update = true;
+            if let Some(arrived) = &mut record.arrived {
+                arrived.source.clear();
+            }
         }
         match Keeper::new(self, id, record).await {
             Ok(keeper) => keeper.start(),

@@ -11,6 +11,7 @@
 //! holds an old record nor a restart brings an earlier version back.
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -117,6 +118,15 @@ impl Keeper {
         outcome
     }
 
+    /// Returns the error if another kept download is known, within `time`, to have the target.
+    pub(super) async fn rival(&self, time: Duration) -> Option<Error> {
+        if let Ok(what) = Source::parse(&self.record().request.source) {
+            // The task tries again.
+            let _ = tokio::time::timeout(time, self.resolve_target(&what)).await;
+        }
+        self.check_holder().await.err()
+    }
+
     async fn follow(&self) -> Infallible {
         let (Some(feed), mut failures) = (&self.feed, 0) else {
             return std::future::pending().await;
@@ -175,10 +185,11 @@ impl Keeper {
             let request = &mut record.request;
             if let Some(source) = source {
                 // The permission to overwrite was for the version that the user asked for.
-                request.overwrite &= Source::parse(&request.source).is_err();
+                if request.overwrite && Source::parse(&request.source).is_ok() {
+                    (request.overwrite, request.update) = (false, true);
+                }
                 (request.source, request.claim) = (source, None);
             }
-            request.update = !request.overwrite;
         })
         .await;
         Ok(())
@@ -330,9 +341,54 @@ impl Keeper {
         Ok(())
     }
 
-    /// Decides whether the content goes into the target or becomes it. Of several kept downloads
-    /// to one path, which would undo each other, the newest then updates the others' copy.
+    /// Fails unless the target may be written, and ends the downloads that this one replaces.
     async fn claim_target(&self, what: &Source) -> Result<(), Error> {
+        self.resolve_target(what).await?;
+        self.check_holder().await?;
+        let (record, service, id) = (self.record(), &self.service, self.id);
+        let target = record.target();
+        let place = target.clone();
+        let is_vacant = blocking(move || Ok(is_vacant(&place))).await?;
+        // A new copy would fill the disk below a mount point, and its record would make the files
+        // of the real copy pass for the user's own.
+        if is_vacant && record.arrived.is_some_and(|it| it.bytes > 0) {
+            let why = "it was moved or deleted, or its disk is not mounted: put it back, repeat \
+                       `get --keep` for a new copy, or end it with `unshare`";
+            let doing = format!("update {}", name(&target));
+            return Err(Error::new(Code::Failed, doing, why));
+        }
+        // The next version has to take over whatever this one leaves. An update removes the files
+        // of any earlier download, so an occupied target needs the user's permission.
+        if is_vacant && record.publisher.is_some_and(|it| it.path.is_some()) {
+            self.save(|it| it.request.update = !it.request.overwrite)
+                .await;
+        }
+        let replaced = service.saved.edit(move |it| it.remove_older(id, &target));
+        for id in replaced.await? {
+            service.downloads.end(id).await;
+        }
+        Ok(())
+    }
+
+    /// Fails if another kept download has the target.
+    async fn check_holder(&self) -> Result<(), Error> {
+        let (record, saved, id) = (self.record(), self.service.saved.clone(), self.id);
+        blocking(move || {
+            let target = record.target();
+            let holder = saved.read()?.holder(&target);
+            if record.request.file_name.is_some() || holder.is_none_or(|it| it == id) {
+                return Ok(());
+            }
+            let why = "another download is kept there: give another path with -o, or add --update \
+                       to replace that one and its files";
+            let doing = format!("keep it in {}", name(&target));
+            Err(Error::new(Code::Usage, doing, why))
+        })
+        .await
+    }
+
+    /// Decides whether the content goes into the target or becomes it.
+    async fn resolve_target(&self, what: &Source) -> Result<(), Error> {
         let (request, service) = (self.record().request, &self.service);
         let mut target = request.target.path();
         if let Some(file_name) = request.file_name {
@@ -350,19 +406,6 @@ impl Keeper {
             let target = RawPath::of(&target);
             self.save(|it| (it.request.target, it.request.file_name) = (target, None))
                 .await;
-        }
-        let mut replaced = service
-            .saved
-            .edit(move |it| it.keep_newest(&target))
-            .await?;
-        if !replaced.is_empty() {
-            self.save(|it| it.request.update = !it.request.overwrite)
-                .await;
-        }
-        // If this task is among them, it ends there.
-        replaced.sort_by_key(|id| *id == self.id);
-        for id in replaced {
-            service.downloads.end(id).await;
         }
         Ok(())
     }
@@ -435,6 +478,12 @@ impl Keeper {
             () = arrival(&self.service.node, |peer| any_will_do || Some(peer) == sender) => {}
         }
     }
+}
+
+/// Returns whether `target` is missing or an empty directory.
+fn is_vacant(target: &Path) -> bool {
+    target.try_exists().is_ok_and(|exists| !exists)
+        || target.read_dir().is_ok_and(|mut it| it.next().is_none())
 }
 
 fn meter(activity: watch::Sender<Activity>) -> Meter {

@@ -11,6 +11,7 @@ use crate::repair::outcome::Repair;
 use crate::repair::passes::{OnRepair, repair};
 use crate::report::Emit;
 use crate::requests::{RawPath, Request};
+use crate::saved::warn_if_unreadable;
 use crate::stores::Stores;
 use crate::stores::entry::Entry;
 use crate::stores::remove::{Collection, remove};
@@ -136,6 +137,7 @@ impl Files {
 impl Files {
     /// As [`Files::list`], but keeps the entries of the other stores if one cannot be read.
     pub fn list_readable(&self) -> Result<(Vec<Entry>, Result<(), Error>), Error> {
+        warn_if_unreadable(self.dir.path(), &self.dir.reporter);
         Ok(Stores::open(&self.dir, Collection::Shares)?.list())
     }
 

@@ -12,6 +12,7 @@ use crate::error::{Code, Error, While};
 use crate::limits::{Ceiling, RateLimits};
 use crate::requests::Request;
 use crate::requests::client::{Answers, ask_all, none_runs};
+use crate::saved::warn_if_unreadable;
 use crate::status::Status;
 
 /// How long a daemon may take to stop.
@@ -90,6 +91,7 @@ impl Files {
 
     /// Returns the status of every process that serves from the directory, as it was sent.
     pub fn status_of_all(&self) -> Result<Answers, Error> {
+        warn_if_unreadable(self.dir.path(), &self.dir.reporter);
         ask_all(&self.dir, &Request::Status, "look at the node")
     }
 

@@ -101,16 +101,28 @@ pub(crate) struct Subscription {
 /// A version that has arrived whole.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub(crate) struct Arrived {
-    /// The source from which it came.
+    /// The source from which it came; empty if the store has to index it again.
     pub(crate) source: String,
     pub(crate) cid: String,
     pub(crate) bytes: u64,
     pub(crate) conflicts: Vec<String>,
 }
 
+impl KeepRequest {
+    /// Returns whether it may change what the target holds.
+    pub(crate) fn may_replace(&self) -> bool {
+        self.update || self.overwrite
+    }
+}
+
 impl Record {
     pub(crate) fn target(&self) -> PathBuf {
         self.request.target.path()
+    }
+
+    /// Returns whether the content is known to become `target`.
+    pub(crate) fn is_at(&self, target: &Path) -> bool {
+        self.request.file_name.is_none() && is_same_place(&self.target(), target)
     }
 
     /// Returns the latest version, if that has arrived.

@@ -52,6 +52,15 @@ impl Running {
         }
     }
 
+    /// Waits until a task receives blocks, has failed or has ended.
+    pub(crate) async fn first_news(&self, id: u64) {
+        let activity = self.tasks().get(&id).map(|it| it.activity.clone());
+        if let Some(mut activity) = activity {
+            let has_news = |it: &Activity| it.progress.is_some() || it.fetch_problem.is_some();
+            drop(activity.wait_for(has_news).await);
+        }
+    }
+
     pub(crate) fn describe(&self, id: u64, record: &Record) -> Kept {
         let kept = record.describe();
         let Some(activity) = self.tasks().get(&id).map(|it| it.activity.borrow().clone()) else {

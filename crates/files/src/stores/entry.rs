@@ -158,7 +158,7 @@ pub(crate) fn entries(
     running: &Running,
 ) -> Result<Vec<Entry>, Error> {
     let mut all = stored_entries(store)?;
-    // A daemon reports a file that it cannot read.
+    // The caller warns of a file that cannot be read.
     for (id, record) in saved.read().unwrap_or_default().downloads {
         let kept = running.describe(id, &record);
         // The state covers the download of an update.

@@ -142,3 +142,69 @@ async fn a_peer_with_an_old_publication_does_not_roll_a_restarted_daemon_back() 
     wait_until(&ben, |all| has(&all[0], &new)).await;
     assert_eq!(text(&world, "copy/plan"), "the new one");
 }
+
+#[tokio::test]
+async fn another_download_is_only_replaced_with_permission() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    let course = publish(&world, &anna, "one").await;
+    fs::create_dir(world.path("photos")).unwrap();
+    fs::write(world.path("photos/cat"), "cat").unwrap();
+    let photos = anna.share(world.path("photos")).await.unwrap();
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&course.ticket, Some("anna")).await.unwrap();
+    ben.get(&photos.ticket, world.path("got")).await.unwrap();
+    keep(&world, &ben, &photos.ticket, "kept").await;
+    wait_until(&ben, |all| has(&all[0], &photos)).await;
+
+    let options = || GetOptions::new().keep(true);
+    for (target, words) in [("kept", "another download"), ("got", "--update")] {
+        // On a slow machine, only the status has the refusal.
+        let handed = ben.get_with("anna/course", world.path(target), options());
+        if let Err(error) = handed.await {
+            assert!(error.to_string().contains(words), "{error}");
+        } else {
+            let is_refused = |it: &Kept| it.problem.iter().any(|why| why.contains(words));
+            wait_until(&ben, |all| all.last().is_some_and(is_refused)).await;
+        }
+        assert_eq!(text(&world, &format!("{target}/cat")), "cat");
+    }
+    assert!(has(&ben.status().await.unwrap().kept[0], &photos));
+
+    for target in ["kept", "got"] {
+        let handed = ben.get_with("anna/course", world.path(target), options().update(true));
+        handed.await.unwrap();
+    }
+    let is_replaced = |all: &[Kept]| all.len() == 2 && all.iter().all(|it| has(it, &course));
+    wait_until(&ben, is_replaced).await;
+    assert_eq!(text(&world, "kept/plan"), "one");
+    assert!(!world.path("kept/cat").exists());
+}
+
+#[tokio::test]
+async fn a_new_version_waits_for_a_copy_that_is_away() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    let first = publish(&world, &anna, "one").await;
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&first.ticket, Some("anna")).await.unwrap();
+    for target in ["mounted", "deleted"] {
+        keep(&world, &ben, "anna/course", target).await;
+    }
+    wait_until(&ben, |all| all.iter().all(|it| has(it, &first))).await;
+    fs::rename(world.path("mounted"), world.path("disk")).unwrap();
+    fs::create_dir(world.path("mounted")).unwrap();
+    fs::remove_dir_all(world.path("deleted")).unwrap();
+
+    let second = publish(&world, &anna, "second").await;
+    let is_away = |it: &Kept| it.problem.iter().any(|why| why.contains("not mounted"));
+    wait_until(&ben, |all| all.iter().all(is_away)).await;
+    assert!(!world.path("deleted").exists());
+    fs::remove_dir(world.path("mounted")).unwrap();
+    fs::rename(world.path("disk"), world.path("mounted")).unwrap();
+    keep(&world, &ben, "anna/course", "deleted").await;
+    wait_until(&ben, |all| all.iter().all(|it| has(it, &second))).await;
+    for path in ["mounted/plan", "deleted/plan"] {
+        assert_eq!(text(&world, path), "second");
+    }
+}
