@@ -279,14 +279,14 @@ fn links_in_place_of_the_destination_or_its_staging_are_refused() {
     let second = term.plan(root);
     assert!(matches!(
         second,
-        Err(UpdateError::Download(DownloadError::Busy(_)))
+        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::Busy(_))
     ));
     drop(running);
     symlink("sender", dir.join(".out.peerglass-update")).unwrap();
     let refused = term.plan(root);
     assert!(matches!(
         refused,
-        Err(UpdateError::Download(DownloadError::PartExists(_)))
+        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::PartExists(_))
     ));
     let file = term.world.import(b"a file");
     assert!(matches!(term.plan(file), Err(UpdateError::OtherKind(_))));
