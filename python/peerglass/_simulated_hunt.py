@@ -30,12 +30,21 @@ Table = Any
 _UNDECIDED_PART = 10
 """It is a gap if `at_rest` has no verdict in one of this many runs, as in the other hunt."""
 
+_SAMPLED = "a violation of a Python invariant lasts until the next of its 21 evaluations"
+_LASTING_CRASH = (
+    '. A crash of the hunt may not end: pass model={"permanent_crashes": True} if the invariants '
+    "allow for that, or leave `crash` out of `kinds`"
+)
+
 
 def hunt(scenario: Scenario, request: Request) -> dict[str, Any]:
     """Returns what `Found` reads. The first run has only the scenario's own faults."""
     # What the other hunts check without being told.
     keys = {"simulate_at_rest": True} if scenario._at_rest else {}
-    keys |= {"builtin_laws": True} if scenario.protocol is None else {}
+    if scenario.protocol is None:
+        keys["builtin_laws"] = True
+    elif scenario._laws and "every_event" not in scenario._keys:
+        keys["every_event"] = True
     scenario = scenario.but(keys)
     invariants = (*scenario._laws, *scenario._at_rest)
     with resetting(invariants) as reset:
@@ -44,16 +53,20 @@ def hunt(scenario: Scenario, request: Request) -> dict[str, Any]:
     names = [*map(name_of, invariants), *scenario._builtin_laws()]
     answer = {"runs": runs.count, "invariants": names, "case": None, "gaps": []}
     answer["rested"] = bool(scenario._at_rest) and runs.undecided.total() < runs.count
+    if scenario._laws and not scenario._keys.get("every_event"):
+        answer["assumed"] = f"{_native.assumptions(request)}; {_SAMPLED}"
     if found is None:
-        return answer | {"gaps": runs.gaps()}
+        return answer | {"gaps": runs.gaps(request)}
     lines = [f"     seed     {found.seed}", *fault_lines(found.faults)]
     if not isinstance(found.error, LawBroken):
-        raise _raised.after(found.error, lines)
+        error = _raised.after(found.error, lines)
+        error.add_note("to raise it again, `simulate` needs these faults too")
+        raise error
     case = scenario._for_one_run(found.faults).but(seed=found.seed)
     but = "".join(f"but({key}=True)." for key in keys)
     return answer | {
         "says": str(found.error),
-        "case": _as_text(case),
+        "case": _as_text(case, keys),
         "file": None if scenario.protocol else scenario._file,
         "path": found.faults,
         "lines": lines,
@@ -77,13 +90,14 @@ def recorded(case: Scenario) -> Run:
             return broken.run
 
 
-def _as_text(case: Scenario) -> str:
-    """Returns a scenario file. As that cannot name a class, it then has only what was drawn."""
+def _as_text(case: Scenario, added: dict[str, bool]) -> str:
+    """Returns a scenario file. As that cannot name a class, it then has only the hunt's keys."""
     if case.protocol is None:
         return case.to_toml()
     keys = tomllib.loads(case.to_toml())
     drawn = {key: value for key, value in keys.items() if key in ("seed", "fault")}
-    return _native.scenario_to_toml(json.dumps(drawn))
+    flags = "".join(f"{key} = true\n" for key in added)
+    return flags + _native.scenario_to_toml(json.dumps(drawn))
 
 
 @dataclass
@@ -117,11 +131,12 @@ class _Runs:
                     return self._shrink(failure)
         return None
 
-    def gaps(self) -> list[str]:
+    def gaps(self, request: Request) -> list[str]:
         if _UNDECIDED_PART * (count := self.undecided.total()) < self.count:
             return []
         ((why, _),) = self.undecided.most_common(1)
-        return [f"in {count} of {self.count} runs, the `at_rest` invariants {why}"]
+        remedy = _LASTING_CRASH * ("crash" in request.kinds and not request.permanent_crashes)
+        return [f"in {count} of {self.count} runs, the `at_rest` invariants {why}{remedy}"]
 
     def _shrink(self, failure: _Failure) -> _Failure:
         """Removes faults until the failure needs each."""

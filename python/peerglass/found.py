@@ -95,7 +95,7 @@ class Found:
         """Writes the counterexample as JSON, for `Scenario.recheck`, and returns the path.
 
         That of a built-in protocol is a scenario file, which `peerglass sim --check` replays.
-        That of a `Kademlia` or `Discovery` has only the keys `seed` and `fault` of such a file.
+        That of a `Kademlia` or `Discovery` has only the keys that the hunt has set.
         """
         if case := self._answer.get("case"):
             if file := self._answer["file"]:

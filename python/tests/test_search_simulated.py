@@ -78,16 +78,44 @@ def test_a_built_in_protocol_keeps_its_own_invariants_and_faults() -> None:
     assert "`log-matching` is violated" in str(found.broken)
 
 
-def test_at_rest_invariants_are_evaluated_or_a_gap() -> None:
+def test_at_rest_invariants_are_evaluated_or_a_gap(tmp_path: Path) -> None:
     def has_contacts(world: pg.World) -> bool:
         return all(peer.state.keys for peer in world.peers)
 
     lab = LABS["Kademlia"].but(at_rest=[has_contacts])
     kept = lab.hunt(runs=3, kinds=["copied"])
     assert not kept and kept.rested
-    assert lab.but(at_rest=[lambda world: False]).hunt(runs=1).broken
+    never = lab.but(at_rest=[lambda world: False])
+    text = never.hunt(runs=1).save(tmp_path / "case.toml").read_text("utf-8")
+    with pytest.raises(pg.InvariantViolated):
+        never.but(tomllib.loads(text)).simulate()
     (gap,) = lab.but(at_rest=[lambda world: True]).hunt(runs=4, kinds=["crash"]).gaps
     assert "of 4 runs, the `at_rest` invariants were not evaluated" in gap
+    assert "permanent_crashes" in gap
+
+
+def test_a_brief_violation_is_found_or_the_report_says_that_it_samples() -> None:
+    class Brief(pg.Kademlia):
+        is_bad = False
+
+        def start(self, cx: pg.Context) -> None:
+            super().start(cx)
+            cx.wake_in(3.01, "flip")
+            cx.wake_in(3.02, "flip")
+
+        def on_timer(self, timer: Any, cx: pg.Context) -> None:
+            if timer == "flip":
+                self.is_bad = not self.is_bad
+            else:
+                super().on_timer(timer, cx)
+
+    def is_good(world: pg.World) -> bool:
+        return not any(peer.up and peer.state.is_bad for peer in world.peers)
+
+    lab = LABS["Kademlia"].but(protocol=Brief, invariants=[is_good])
+    assert lab.hunt(runs=1).broken
+    for sampled in lab.but(every_event=False), LABS["raft"].but(invariants=[lambda world: True]):
+        assert "21 evaluations" in str(sampled.hunt(runs=1))
 
 
 FRAGILE = """

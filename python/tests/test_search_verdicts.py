@@ -159,6 +159,49 @@ def test_a_message_storm_never_passes_for_a_fix(tick: int, copies: int) -> None:
         assert again.gaps and again.broken is None
 
 
+class Rally(pg.Protocol):
+    """Pays after an exchange of `length` messages."""
+
+    length, paid = 0, 0
+
+    def on_command(self, command: None, cx: pg.Context) -> None:
+        cx.send(1, ("pay", 0))
+
+    def on_message(self, sender: pg.Peer, message: tuple[str, int], cx: pg.Context) -> None:
+        if message[1] < self.length:
+            cx.send(sender, ("ball", message[1] + 1))
+        else:
+            self.paid += 1
+
+
+def rally(length: int, most: int) -> pg.Scenario:
+    return pg.Scenario(
+        Rally,
+        peers=2,
+        duration=60,
+        asks=[pg.ask(0, None)],
+        invariants=[lambda world: world.peers[1].state.paid <= most],
+        parameters={"length": length},
+    )
+
+
+@pytest.mark.parametrize("length", [0, 100, 300, 900])
+def test_a_hunt_follows_a_long_exchange_of_a_protocol_without_timers(length: int) -> None:
+    assert rally(length, most=0).hunt(runs=1, kinds=[]).broken
+    assert not rally(length, most=1).hunt(runs=1, kinds=[])
+
+
+def test_a_hunt_does_not_accuse_an_endless_exchange_without_timers() -> None:
+    assert not rally(10**9, most=0).hunt(runs=1, kinds=[])
+
+
+@pytest.mark.parametrize("length", [2, 600, 1200, 10**9])
+def test_a_new_exchange_before_a_bug_never_passes_for_a_fix(length: int) -> None:
+    found = rally(0, most=1).hunt(runs=100, kinds=["copied"])
+    again = rally(length, most=1).recheck(found)
+    assert found.broken and (again.broken if length < 1000 else again)
+
+
 def test_shrinking_a_long_run_keeps_to_its_budget() -> None:
     invariants = [lambda world: world.peers[0].state.ticks < 15_000]
     found = pg.Scenario(Hoards, peers=1, duration=20_000, invariants=invariants).hunt(kinds=[])

@@ -94,9 +94,9 @@ impl fmt::Display for Gap {
                  for it",
             ),
             Gap::Panic => f.write_str("a handler panics, and that peer was not restarted"),
-            Gap::Livelock => f.write_str(
-                "a run never comes to rest, and the at-rest laws could not be decided for it",
-            ),
+            Gap::Livelock => {
+                f.write_str("a run never comes to rest, so its invariants could not be decided")
+            }
             Gap::Partitions => write!(
                 f,
                 "partitions of more than {MAX_PEERS} peers were not tried: use fewer peers, or hunt"

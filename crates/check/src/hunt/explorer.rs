@@ -49,6 +49,7 @@ impl Explorer {
         };
         runner.until = Duration::ZERO;
         let ended = run(runner, corpus, skips_ticks, rng);
+        runner.totals.has_unfinished |= ended.is_ok() && !runner.run.flights.is_empty();
         corpus.keep(&runner.run.cues, rng);
         ended
     }

@@ -30,7 +30,7 @@ use crate::system::{Law, Surprise, System};
 
 /// The events of the third attempt.
 const VARIED_STEPS: u64 = 10_000;
-/// The most new messages, and the most new timers, before one cue.
+/// The most new timers before one cue.
 const MAX_INSERTED: usize = 1000;
 
 /// A counterexample, with the texts of [`System::message_text`] and [`System::timer_text`].
@@ -230,23 +230,24 @@ impl<'r> Fit<'r> {
         Ok(())
     }
 
-    /// Delivers the messages of kinds that the recorded run does not have.
+    /// Delivers the messages of kinds that the recorded run does not have. The bug may lie behind
+    /// them, so a run in which they do not stop is undecided.
     fn deliver_new<S: System>(
         &mut self,
         runner: &mut Runner<'_, '_, S>,
     ) -> Result<(), Stop<S::Error>> {
-        for _ in 0..MAX_INSERTED {
+        for _ in 0..runner.max_messages() {
             let is_new = |(index, flight): &(usize, &Flight)| {
                 runner.can_arrive(*index) && !self.kinds.contains(kind(&text_of(runner, flight)))
             };
             let Some((_, flight)) = runner.run.flights.iter().enumerate().find(is_new) else {
-                break;
+                return Ok(());
             };
             self.differs = true;
             self.has_new_kind = true;
             runner.perform(Cue::new(flight.to, Act::Deliver(flight.origin), 0, 0))?;
         }
-        Ok(())
+        Err(Stop::Cut(Some(Gap::Livelock)))
     }
 
     /// Makes `origin` that of the message on `link` that is most like `text`.

@@ -104,6 +104,8 @@ pub(super) struct Totals {
     pub(super) has_rested: bool,
     pub(super) has_timers: bool,
     pub(super) has_ticks: bool,
+    /// Whether a short run has ended with messages in flight.
+    pub(super) has_unfinished: bool,
     pub(super) long_runs: LongRuns,
     /// The runs that were cut, by their reason.
     pub(super) cut: BTreeMap<Gap, u64>,

@@ -1,8 +1,9 @@
 //! Runs that last as long as the scenario, with time passing equally at all peers.
 //!
 //! The other runs have a few dozen events. They miss what takes long: a sequence number that wraps,
-//! a lease that expires, a sender that gives up during a long partition. Here asks come at their
-//! times, timers fire on time, messages arrive at once, and faults have a time and a length.
+//! a lease that expires, a sender that gives up during a long partition, the end of a long exchange.
+//! Here asks come at their times, timers fire on time, messages arrive at once, and faults have a
+//! time and a length.
 
 use core::time::Duration;
 
@@ -36,8 +37,8 @@ impl Timelines {
     ) -> Result<(), Stop<S::Error>> {
         let (options, before) = (runner.options, runner.totals.steps);
         let does_time_matter = runner.totals.has_timers || runner.world.system.reads_clock();
-        if options.duration.is_zero() || !does_time_matter || before < self.steps * (SHORT_PART + 1)
-        {
+        let can_go_further = does_time_matter || runner.totals.has_unfinished;
+        if options.duration.is_zero() || !can_go_further || before < self.steps * (SHORT_PART + 1) {
             return Ok(());
         }
         runner.is_limited = true;
@@ -46,6 +47,10 @@ impl Timelines {
         runner.is_limited = false;
         self.steps += runner.totals.steps - before;
         runner.totals.injected.add(runner.run.faults);
+        // Without timers or clocks a run has no duration, and a token may circulate for ever.
+        if !does_time_matter {
+            return ended.or_else(Stop::unless_cut);
+        }
         let lasted = match ended {
             Ok(()) if !runner.world.has_missed_ask(&runner.run.row) => options.duration,
             _ => runner.run.now.min(options.duration),
