@@ -374,6 +374,7 @@ impl Fetcher<'_> {
             }
             let fetched = fetched?;
             let (took, size) = (Duration::from_secs_f64(fetched.seconds), fetched.bytes);
+            let sources = fetched.sources;
             conclude(fetched)?;
             let lingers = lease.owns_node() && !matches!(to, To::Output(_));
             let lingering = Lingering {
@@ -381,6 +382,7 @@ impl Fetcher<'_> {
                 is_last: job.is_last,
                 took,
                 size,
+                sources,
                 patience: self.launcher.timeout(),
             };
             let serving = async move {

@@ -47,6 +47,8 @@ pub(super) struct Lingering {
     /// The duration of the download, and its bytes.
     pub(super) took: Duration,
     pub(super) size: u64,
+    /// The number of peers that have sent blocks.
+    pub(super) sources: u32,
     /// How long the node stays without uploading anything.
     pub(super) patience: Duration,
 }
@@ -63,7 +65,10 @@ impl Lingering {
                 short.as_secs_f64()
             ));
         }
-        if are_served_within(node, short).await {
+        let is_served = are_served_within(node, short).await;
+        let uploaded = async || node.uploads().await.map_or(0, |it| it.bytes);
+        let is_in_swarm = self.sources > 1 || uploaded().await > 0;
+        if is_served && !(is_in_swarm && self.is_last) {
             return;
         }
         // The connection to a sender that was killed looks alive for some seconds.
@@ -71,15 +76,17 @@ impl Lingering {
         if timeout(ANSWER, node.connect(sender)).await == Ok(true) {
             return;
         }
+        if is_served && !is_asked_again(node).await {
+            return;
+        }
         reporter.info("the sender does not answer: serving the other receivers until they are done; Ctrl-C ends that");
-        let uploaded = async || node.uploads().await.map_or(0, |it| it.bytes);
         let mut last = (uploaded().await, Instant::now());
         let most = last
             .0
             .saturating_add(self.size.saturating_mul(LINGER_COPIES));
         while last.0 < most
             && last.1.elapsed() < self.patience
-            && !are_served_within(node, SILENT).await
+            && (!are_served_within(node, SILENT).await || is_asked_again(node).await)
         {
             let bytes = uploaded().await;
             if bytes != last.0 {
@@ -103,6 +110,21 @@ async fn are_served_within(node: &Node, time: Duration) -> bool {
         sleep(POLL).await;
     }
     true
+}
+
+/// Returns whether a receiver begins to fetch from `node` within a few seconds. One that has asked
+/// another source for its last blocks wants nothing here, until it loses that source.
+async fn is_asked_again(node: &Node) -> bool {
+    let began = Instant::now();
+    while let Ok(uploads) = node.uploads().await
+        && began.elapsed() < SILENT
+    {
+        if uploads.takers > 0 {
+            return true;
+        }
+        sleep(POLL).await;
+    }
+    false
 }
 
 /// Gives the receivers that are fetching from `node` a few seconds to finish.
