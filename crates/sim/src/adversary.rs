@@ -4,10 +4,10 @@
 //!   honest handler ──effects──▶ Adversary ──other effects──▶ the world
 //! ```
 //!
-//! A Byzantine peer is an honest state machine whose effects are changed on their way out: dropped,
-//! delayed, repeated, turned into lies. So no protocol has a line of code for being evil, every
-//! protocol can be made to be, and a Byzantine peer costs the honest ones nothing.
-//! [`crate::byzantine`] has the behaviours that need to know no protocol.
+//! A Byzantine peer is an honest state machine whose outgoing effects are dropped, delayed,
+//! repeated or falsified. Protocols therefore need no code for misbehaviour, any protocol can be
+//! made Byzantine, and honest peers pay no overhead. [`crate::byzantine`] has the
+//! protocol-independent behaviours.
 
 use core::mem::take;
 use core::time::Duration;
@@ -21,29 +21,29 @@ use crate::fault::PeerFault;
 use crate::shard::Stage;
 use crate::{ControlError, Host, Simulation};
 
-/// Sets the dice of Byzantine behaviour apart from those of handlers.
+/// Separates the RNG of Byzantine behaviour from that of handlers.
 const ADVERSARIES: u64 = 0x6265_6e64_7321_2121;
 
 /// Changes the effects of one peer.
 pub trait Adversary<P: Protocol>: Send {
-    /// Puts into `out` what becomes of `effect`: itself, something else, several, or nothing. `rng`
-    /// is of this call.
+    /// Pushes the replacements for `effect` to `out`: the effect itself, one or more others, or
+    /// none. `rng` is specific to this step.
     fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>);
 
     /// Sees a message that the peer receives, before its handler does. `keys` has every peer's key.
     #[doc(hidden)]
     fn observe(&mut self, _from: Peer, _message: &P::Message, _keys: Acquaintances<'_>) {}
 
-    /// What the behaviour is called in the records.
+    /// Returns the behaviour's name in records.
     fn name(&self) -> &'static str {
         "byzantine"
     }
 
-    /// The same behaviour in the same state, for a fork of the simulation.
+    /// Clones the behaviour with its state, for a fork of the simulation.
     fn fork(&self) -> Box<dyn Adversary<P>>;
 }
 
-/// What becomes of a Byzantine peer's effects.
+/// The effects that an adversary produces in place of the honest ones.
 pub struct Altered<P: Protocol> {
     /// When the handler ran.
     pub(crate) at: Time,
@@ -69,7 +69,7 @@ impl<P: Protocol> Altered<P> {
         self.coalition.closest(key, self.at)
     }
 
-    /// This takes hold now.
+    /// Adds an effect that applies now.
     pub fn push(&mut self, effect: Effect<P>) {
         self.now.push((effect, None));
     }
@@ -81,14 +81,14 @@ impl<P: Protocol> Altered<P> {
         self.now.push((Effect::Send { to, message }, Some(how)));
     }
 
-    /// This is sent after `delay`, unless the peer has gone down by then.
+    /// Sends `message` after `delay`, unless the peer has gone down by then.
     pub fn send_later(&mut self, delay: Duration, to: Peer, message: P::Message) {
         self.later.push((delay, to, message));
     }
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Makes `peer` Byzantine from now on. Another behaviour takes the place of the one before.
+    /// Makes `peer` Byzantine from now on, replacing any previous behaviour.
     pub fn bend(
         &mut self,
         peer: Peer,
@@ -97,7 +97,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.fault_now(peer, PeerFault::Bend(Some(behaviour)))
     }
 
-    /// Makes `peer` honest again. False when it was.
+    /// Makes `peer` honest again. Returns false if it was already honest.
     pub fn unbend(&mut self, peer: Peer) -> bool {
         let bent = self
             .slot(peer)
@@ -139,7 +139,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             .into_iter()
             .for_each(|effect| behaviour.bend(effect, &mut rng, &mut bent));
         slot.count = order;
-        // The protocol would wait for ever for the report of bulk data that is not sent.
+        // Report withheld bulk data as written, or the protocol would wait for it forever.
         let later = bent.later.iter();
         let later = later.filter_map(|(_, to, message)| Some((*to, P::streamed(message)?)));
         for sent in bent

@@ -1,4 +1,4 @@
-//! What callers ask of a simulation: add peers and events, run, stop, look.
+//! The caller's API: add peers, schedule events, run the simulation and inspect it.
 
 use core::time::Duration;
 use std::borrow::Cow;
@@ -12,12 +12,12 @@ use crate::shard::{Input, Stage};
 use crate::slot::{Slot, State};
 use crate::{Access, ControlError, Host, Simulation};
 
-/// How far a run may go.
+/// Limits on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Up to and including this instant.
+    /// The last instant to simulate, inclusive.
     pub until: Time,
-    /// At most this many events: a storm that never ends, at one instant or many, ends here.
+    /// The maximum number of events. It stops an endless event storm, even within one instant.
     pub events: u64,
 }
 
@@ -28,7 +28,7 @@ impl Limits {
         events: u64::MAX,
     };
 
-    /// Up to and including `until`.
+    /// Returns limits that stop after the instant `until`.
     #[must_use]
     pub const fn until(until: Time) -> Self {
         Self {
@@ -37,7 +37,7 @@ impl Limits {
         }
     }
 
-    /// At most `events` events.
+    /// Returns limits that stop after `events` events.
     #[must_use]
     pub const fn events(events: u64) -> Self {
         Self {
@@ -47,33 +47,33 @@ impl Limits {
     }
 }
 
-/// Why a run stopped.
+/// The reason why a run stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// Nothing is left to happen.
+    /// No events are pending.
     Idle,
-    /// The instant was reached, and more is to come.
+    /// The time limit was reached, and events are still pending.
     Time,
-    /// The limit of events was reached.
+    /// The event limit was reached.
     Events,
     /// The condition no longer holds.
     Condition,
 }
 
-/// How a simulation stands.
+/// Statistics of a simulation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
-    /// Events that happened.
+    /// Events processed.
     pub events: u64,
-    /// Events to come: packets, timers, commands, joins, crashes.
+    /// Pending events: packets, timers, commands, joins, crashes.
     pub pending: usize,
     /// Messages that are sent and neither delivered nor dropped.
     pub in_flight: u64,
-    /// Messages that the network has doubled.
+    /// Messages that the network duplicated.
     pub duplicated: u64,
-    /// How often a peer went down, whatever took it down.
+    /// The number of times that a peer went down, for any reason.
     pub crashes: u64,
-    /// Timers, commands and notices that found their peer down.
+    /// Timers, commands and notifications that were ignored because their peer was down.
     pub ignored: u64,
     /// Records made.
     pub records: u64,
@@ -81,12 +81,12 @@ pub struct Stats {
     pub peers: usize,
     /// Peers that are up.
     pub up: usize,
-    /// Bytes the engine holds: queue and peers, without what peers' states and messages point to.
+    /// Bytes allocated for the queue and the peers, excluding heap data of states and messages.
     pub memory: usize,
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Makes room for so many more peers at once: a table that grows step by step holds up to twice
+    /// Reserves capacity for `peers` more peers. A table that grows incrementally uses up to twice
     /// the memory it needs.
     pub fn reserve(&mut self, peers: usize) {
         let shards = self.shards.len();
@@ -95,7 +95,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .for_each(|shard| shard.slots.reserve_exact(peers.div_ceil(shards)));
     }
 
-    /// Adds a peer that comes up at `time`, or now if that is past. Handles are given in order,
+    /// Adds a peer that starts at `time`, or now if that is past. Handles are assigned in order,
     /// from `p0`.
     pub fn join_at(&mut self, time: Time, protocol: P, host: H) -> Peer {
         let peer = Peer(self.world.peers);
@@ -109,8 +109,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         peer
     }
 
-    /// Has the local application of `peer` ask for something at `time`, or now if that is past.
-    /// Nothing happens to a peer that is not up then.
+    /// Schedules a command from the application of `peer` at `time`, or now if that is past. The
+    /// command is ignored if the peer is not up then.
     pub fn command_at(
         &mut self,
         time: Time,
@@ -129,16 +129,16 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(())
     }
 
-    /// Puts `peer` at `key` instead of where the dice put it: for attackers who choose. Do it
-    /// before the peer joins: others that know it already would look for it elsewhere.
+    /// Overrides the seed-derived key of `peer`, for attackers that choose their keys. Call it
+    /// before the peer joins: peers that already know it would look for it under its old key.
     pub fn place(&mut self, peer: Peer, key: Key) -> Result<(), ControlError> {
         self.known(peer)?;
         Arc::make_mut(&mut self.world.placed).place(peer, key);
         Ok(())
     }
 
-    /// Puts `peer` behind a NAT from now on, whose mappings live for `timeout` after the last
-    /// packet from inside ([`Nat`]).
+    /// Puts `peer` behind a NAT from now on. Mappings expire `timeout` after the last outbound
+    /// packet ([`Nat`]).
     pub fn set_nat(
         &mut self,
         peer: Peer,
@@ -160,8 +160,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     pub fn set_access(&mut self, peer: Peer, access: Access) -> Result<(), ControlError> {
         access.check()?;
         self.known(peer)?;
-        // Peers mostly come in a few classes, found at the front; links drawn one by one are not
-        // compared with all others.
+        // Peers mostly fall into a few classes, which are at the front. Bounding the search keeps
+        // it cheap when every peer has different links.
         let accesses = &mut self.world.accesses;
         let kind = accesses
             .iter()
@@ -178,8 +178,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(())
     }
 
-    /// Runs until nothing is left or a limit is reached. Time then stands at `limits.until`, if
-    /// that is the limit that was reached.
+    /// Runs until no events are left or a limit is reached. If the time limit stops the run, the
+    /// clock is set to `limits.until`.
     pub fn run(&mut self, limits: Limits) -> Stop {
         if limits.events < u64::MAX || self.shards.len() > 1 || self.shards[0].bulk.is_some() {
             return self.run_while(limits, |_| true);
@@ -196,19 +196,19 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.stop_at(limits.until)
     }
 
-    /// Runs up to and including `time`. Time then stands there, even if nothing is left to happen.
+    /// Runs up to and including `time`, and advances the clock to it even if no events are left.
     pub fn run_until(&mut self, time: Time) -> Stop {
         let stop = self.run(Limits::until(time));
         self.set_now(self.now.max(time));
         stop
     }
 
-    /// Runs until nothing is left, or `events` events have happened.
+    /// Runs until no events are left, or `events` events have been processed.
     pub fn run_until_idle(&mut self, events: u64) -> Stop {
         self.run(Limits::events(events))
     }
 
-    /// Runs as long as `holds`, which is asked before every event, and within `limits`.
+    /// Runs within `limits` while `holds` returns true. It is called before every event.
     pub fn run_while(&mut self, limits: Limits, mut holds: impl FnMut(&Self) -> bool) -> Stop {
         for _ in 0..limits.events {
             if !holds(self) {
@@ -221,13 +221,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Stop::Events
     }
 
-    /// Runs until record number `record` has been made: what led to it has happened, and nothing
-    /// after the event that it is part of.
+    /// Runs until record number `record` has been written, and stops after the event that wrote it.
     pub fn run_to_record(&mut self, record: u64) -> Stop {
         self.run_while(Limits::NONE, |sim| sim.log.records() <= record)
     }
 
-    /// Nothing is left up to `until`.
+    /// Ends a run that has no events left up to `until`.
     fn stop_at(&mut self, until: Time) -> Stop {
         if self.agenda.is_empty() && self.pending() == 0 {
             return Stop::Idle;
@@ -236,7 +235,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Stop::Time
     }
 
-    /// What is still to happen to peers.
+    /// Returns the number of pending events, excluding scheduled actions.
     fn pending(&self) -> usize {
         self.shards
             .iter()
@@ -244,63 +243,64 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .sum()
     }
 
-    /// The virtual time.
+    /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// The seed of the run.
+    /// Returns the seed of the run.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.world.seed
     }
 
-    /// The protocol's parameters.
+    /// Returns the protocol's parameters.
     #[must_use]
     pub fn config(&self) -> &P::Config {
         &self.world.config
     }
 
-    /// The access links of every peer that was not given others.
+    /// Returns the default access links.
     #[must_use]
     pub fn access(&self) -> Access {
         self.world.network.access
     }
 
-    /// The state of `peer`: also before it joins and after it went down.
+    /// Returns the state of `peer`, even before it joins or after it goes down.
     #[must_use]
     pub fn peer(&self, peer: Peer) -> Option<&P> {
         self.slot(peer).map(|slot| &slot.protocol)
     }
 
-    /// The local application of `peer`.
+    /// Returns the local application of `peer`.
     #[must_use]
     pub fn host(&self, peer: Peer) -> Option<&H> {
         self.slot(peer).map(|slot| &slot.host)
     }
 
-    /// The local application of `peer`, to change it between events.
+    /// Returns the local application of `peer`, for changes between events.
     pub fn host_mut(&mut self, peer: Peer) -> Option<&mut H> {
         self.shard_of(peer)
             .slot_mut(peer)
             .map(|slot| &mut slot.host)
     }
 
-    /// Whether `peer` is up.
+    /// Returns whether `peer` is up.
     #[must_use]
     pub fn alive(&self, peer: Peer) -> bool {
         self.slot(peer).is_some_and(|slot| slot.state == State::Up)
     }
 
-    /// How many messages have reached `peer`, in all its lives; past four billion it counts no more.
+    /// Returns the number of messages that `peer` has received in all its incarnations. Saturates
+    /// at `u32::MAX`.
     #[must_use]
     pub fn received(&self, peer: Peer) -> u32 {
         self.slot(peer).map_or(0, |slot| slot.received)
     }
 
-    /// How long a packet from one peer to another is on its way when nothing holds it up. Where
-    /// latencies are drawn for each packet, as long as one that the dice draw.
+    /// Returns the one-way latency between two peers, without queueing. If latencies are sampled
+    /// per packet, returns one sample.
     #[must_use]
     pub fn distance(&self, from: Peer, to: Peer) -> Duration {
         let world = &self.world;
@@ -308,12 +308,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         network.distance(world.curve.as_deref(), world.seed, from, to)
     }
 
-    /// All peers that were added, in order, with their states.
+    /// Iterates over all peers and their states, in handle order.
     pub fn peers(&self) -> impl ExactSizeIterator<Item = (Peer, &P)> {
         self.slots().map(|(peer, slot)| (peer, &slot.protocol))
     }
 
-    /// The peers that are up, in order, with their states.
+    /// Iterates over the peers that are up and their states, in handle order.
     pub fn living(&self) -> impl Iterator<Item = (Peer, &P)> {
         self.slots()
             .filter(|(_, slot)| slot.state == State::Up)
@@ -326,7 +326,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .map(move |i| (Peer(i as u32), &self.shards[i & mask].slots[i >> bits]))
     }
 
-    /// Counts of messages, losses and events.
+    /// Returns the counts of messages, losses and events.
     #[must_use]
     pub fn totals(&self) -> Cow<'_, Totals> {
         match &self.shards[..] {
@@ -335,7 +335,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// How the simulation stands.
+    /// Returns the current statistics.
     #[must_use]
     pub fn stats(&self) -> Stats {
         let counts = self.counts();
@@ -356,18 +356,18 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// The recorder, to look at what was recorded or at its error.
+    /// Returns the recorder, for example to inspect its records or its error.
     #[must_use]
     pub fn recorder(&self) -> &R {
         &self.log.recorder
     }
 
-    /// The recorder, to finish it.
+    /// Returns the recorder mutably, for example to finish it.
     pub fn recorder_mut(&mut self) -> &mut R {
         &mut self.log.recorder
     }
 
-    /// Ends the run and gives the recorder back, finished.
+    /// Ends the run, finishes the recorder and returns it.
     pub fn into_recorder(mut self) -> std::io::Result<R> {
         self.log.recorder.finish()?;
         Ok(self.log.recorder)

@@ -8,9 +8,9 @@
 //!                                                      ╰──▶ (queue) ──▶ unreachable, at the sender
 //! ```
 //!
-//! A packet keeps its sender's counter all the way, so every event made of it has a place of its
-//! own in the order. It waits in limited [links](crate::links), and one that has left its sender
-//! arrives even if the sender crashes meanwhile. Bulk data takes another way as far as the receiver
+//! A packet keeps its sender's counter all the way, so each of its events has a unique position in
+//! the event order. It queues in rate-limited [links](crate::links). Once it has left its sender,
+//! it arrives even if the sender crashes. Bulk data takes a separate path to the receiver
 //! ([`crate::bulk`]).
 
 use core::time::Duration;
@@ -105,8 +105,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Sends what taps let pass, late, doubled or damaged as they want it, and then what they send
-    /// themselves.
+    /// Sends a message with the faults that taps apply to it, then the messages that they inject.
     #[cold]
     fn send_tapped(&mut self, from: Peer, to: Peer, message: P::Message, cause: Cause) -> Cause {
         let view = PacketView {
@@ -139,7 +138,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         cause
     }
 
-    /// Sends what no protocol has sent.
+    /// Sends an injected or replacement message, and records it as the fault `name`.
     fn send_other(
         &mut self,
         name: &'static str,
@@ -155,7 +154,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.dispatch::<false>(from, to, message, cause, None);
     }
 
-    /// Code sends a message in the name of `from`.
+    /// Sends a message that the caller injected on behalf of `from`.
     pub(crate) fn injected(&mut self, from: Peer, (to, message): (Peer, P::Message)) {
         if self.is_up(from) {
             self.send_other("injected", from, to, message, Cause::NONE);
@@ -164,10 +163,10 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// A message sets out. Gives the record of that.
+    /// Counts, records and routes a message. Returns its `sent` record.
     ///
-    /// `PLAIN` is a promise ([`Stage::is_plain`]) that makes the way of most messages short: this
-    /// is compiled twice, and once without the faults that cannot apply to them.
+    /// `PLAIN` selects the fast path that most messages take, where only loss and latency apply.
+    /// The caller must have checked [`Stage::is_plain`].
     #[inline]
     fn dispatch<const PLAIN: bool>(
         &mut self,
@@ -252,8 +251,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.shard.push(stamp, Pending { cause, input });
     }
 
-    /// A packet has passed its sender's uplink, or has waited for its connection. It may have to
-    /// wait for a handshake or another retransmission.
+    /// Handles a packet that has passed its sender's uplink or has waited for its connection. It
+    /// may have to wait for a handshake or another retransmission.
     pub(crate) fn leave_uplink(&mut self, mut queued: Queued<P>) {
         if !self.connects(&queued) {
             return self.transmit(queued);
@@ -270,7 +269,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.world.transport != Transport::Ideal && !self.faults_of(queued, 0).cut
     }
 
-    /// A packet leaves its sender, and the network decides its outcome.
+    /// Passes a packet from its sender to the network, which decides its outcome.
     fn transmit(&mut self, mut queued: Queued<P>) {
         let packet = queued.packet;
         let passage = match self.passage(&packet, self.faults_of(&queued, 0)) {
@@ -281,7 +280,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let rules = self.world.link_rules.count;
         queued.parcel.leg = Leg::Network { rules };
         if let Some(time) = passage.copy {
-            // What happens to the one does not happen to the other.
+            // The duplicate gets its own counter, so its outcome is independent of the original's.
             let order = (queued.copy_order).unwrap_or_else(|| self.shard.own(packet.from).tick());
             let copy = self.duplicate(&queued.parcel);
             self.launch(
@@ -332,8 +331,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         parcel.clone()
     }
 
-    /// Replaces a message by what is decoded of it when its bits flip, and records that. Returns
-    /// false if the codec notices.
+    /// Flips bits in a message, replaces it with the decoded result, and records that. Returns
+    /// false if the codec rejects it, or if there is no codec.
     #[cold]
     pub(crate) fn garble(&mut self, queued: &mut Queued<P>) -> bool {
         let Some(codec) = self.world.frames.codec() else {
@@ -363,7 +362,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         understood.map(|it| queued.parcel.message = it).is_ok()
     }
 
-    /// What the receiver's NAT will see of a packet that passes the sender's.
+    /// Passes a packet through the sender's NAT, if any. Returns the source that the receiver sees.
     #[inline]
     pub(crate) fn map_outbound(&mut self, from: Peer, to: Peer) -> Source {
         let now = self.shard.now;
@@ -385,8 +384,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         nat.is_none_or(|nat| nat.inbound(from, source, now))
     }
 
-    /// Returns a packet's own faults, and those of the link rules but the first `known` that were
-    /// set.
+    /// Returns a packet's own faults combined with those of the link rules, skipping the first
+    /// `known` rules that were set.
     pub(crate) fn faults_of(&self, queued: &Queued<P>, known: u32) -> LinkFaults {
         let (rules, Packet { from, to, .. }) = (&self.world.link_rules, queued.packet);
         if rules.is_empty() {
@@ -425,7 +424,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         Ok(())
     }
 
-    /// Loses a message before it has left its sender, so that it holds up no other.
+    /// Drops a message that has not left its sender, and unblocks the messages behind it.
     pub(crate) fn discard(&mut self, queued: Queued<P>, why: DropCause) {
         self.drop_queued(&queued, why);
         let Packet { from, to, order } = queued.packet;
@@ -444,7 +443,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         );
     }
 
-    /// A message that was in flight is lost. Gives the record of it.
+    /// Counts a message in flight as dropped, and returns the record of the drop.
     pub(crate) fn lose(
         &mut self,
         from: Peer,

@@ -1,4 +1,4 @@
-//! What a step does: calls a handler, and lets the effects that it pushed take hold.
+//! One step of a peer: calls a handler and applies its effects.
 
 use core::mem::take;
 use core::time::Duration;
@@ -12,11 +12,10 @@ use crate::shard::{Input, Pending, Shard, Stage, source};
 use crate::slot::State;
 use crate::{Host, HostCx};
 
-/// Sets the dice of hosts apart from those of protocols.
+/// Separates the RNG of hosts from that of protocols.
 const HOSTS: u64 = 0x686f_7374_7321_2121;
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Whether `peer` is up.
     #[inline]
     pub(crate) fn is_up(&self, peer: Peer) -> bool {
         self.shard
@@ -24,18 +23,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             .is_some_and(|slot| slot.state == State::Up)
     }
 
-    /// Whether `peer` is up and still in this life.
+    /// Returns whether `peer` is up and still in the incarnation `life`.
     fn lives(&self, peer: Peer, life: u32) -> bool {
         self.shard
             .slot(peer)
             .is_some_and(|slot| slot.state == State::Up && slot.life == life)
     }
 
-    /// Calls a handler of `peer`, which is up, and lets its effects take hold. `cause` is the
-    /// record of the input.
+    /// Calls a handler of `peer`, which must be up, and applies its effects. `cause` is the record
+    /// of the input.
     ///
-    /// The contract says that effects take hold after the handler returns: those of a handler that
-    /// panics never do.
+    /// By contract, effects apply after the handler returns. If it panics, they are discarded.
     #[inline]
     pub(crate) fn handle(
         &mut self,
@@ -65,8 +63,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             &mut rng,
             effects,
         );
-        // After a panic the state is only looked at, never run again: that it may be half changed
-        // does no harm.
+        // A panic crashes the peer, so a half-updated state is only inspected. It runs again only
+        // if the peer is restarted and the protocol does not restore itself from disk.
         match catch_unwind(AssertUnwindSafe(|| run(&mut slot.protocol, &mut cx))) {
             Ok(()) => {
                 let has_condition = slot.condition.is_some();
@@ -98,7 +96,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     #[inline]
     fn apply(&mut self, peer: Peer, cause: Cause) {
         if self.shard.effects.list.len() <= 1 {
-            // Mostly a message.
+            // The common case is a single message.
             if let Some(effect) = self.shard.effects.list.pop() {
                 self.take_hold(peer, effect, cause);
             }
@@ -128,7 +126,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// The stamp of something that `peer` does to itself after `delay` on its own clock.
+    /// Returns the stamp of an event that `peer` schedules for itself, after `delay` on its own
+    /// clock.
     fn own_stamp(&mut self, peer: Peer, delay: Duration) -> Stamp {
         let now = self.shard.now;
         let slot = self.shard.own(peer);
@@ -157,7 +156,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         );
     }
 
-    /// A timer comes back, unless the life that set it is over.
+    /// Fires a timer, unless the incarnation that set it has ended.
     pub(crate) fn fire(&mut self, peer: Peer, timer: P::Timer, life: u32, cause: Cause) {
         if !self.lives(peer, life) {
             self.shard.counts.ignored += 1;
@@ -167,14 +166,14 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.handle(peer, cause, |protocol, cx| protocol.on_timer(timer, cx));
     }
 
-    /// Reports back-pressure, unless the life that sent the data is over.
+    /// Reports back-pressure, unless the incarnation that sent the data has ended.
     pub(crate) fn written(&mut self, peer: Peer, to: Peer, bytes: u32, life: u32, cause: Cause) {
         if self.lives(peer, life) {
             self.handle(peer, cause, |it, cx| it.on_written(to, bytes.into(), cx));
         }
     }
 
-    /// Reports a message that is partly here.
+    /// Reports a partly received message.
     pub(crate) fn arriving(&mut self, peer: Peer, from: Peer, bytes: u32) {
         if self.is_up(peer) {
             self.handle(peer, Cause::NONE, |it, cx| {
@@ -183,7 +182,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// The local application asks.
+    /// Handles a command from the local application.
     pub(crate) fn command(
         &mut self,
         peer: Peer,
@@ -200,7 +199,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.handle(peer, cause, |protocol, cx| protocol.on_command(command, cx));
     }
 
-    /// A message that was held back is sent, unless the life that held it is over.
+    /// Sends a delayed message, unless the incarnation that delayed it has ended.
     pub(crate) fn let_go(
         &mut self,
         peer: Peer,
@@ -215,7 +214,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// `peer` holds a message back for `delay`.
+    /// Schedules `peer` to send a message after `delay`.
     pub(crate) fn hold(
         &mut self,
         peer: Peer,
@@ -245,7 +244,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.tell(peer, cause, |host, world| host.on_event(event, world));
     }
 
-    /// Calls the peer's host and takes its commands. A host that panics takes its peer down.
+    /// Calls the peer's host and schedules its commands. A panic in the host crashes the peer.
     pub(crate) fn tell(
         &mut self,
         peer: Peer,

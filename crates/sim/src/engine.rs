@@ -1,4 +1,4 @@
-//! [`Simulation`]: the state of a run, and the step that every way of running it repeats.
+//! [`Simulation`]: the state of a run, and the event loop's single step.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,32 +16,32 @@ use crate::slot::Slot;
 use crate::world::{Frames, Placed, World};
 use crate::{Host, Network, SetupError, Transport};
 
-/// What a simulation is made of.
+/// The parameters of a new simulation.
 pub struct Start<P: Protocol, R> {
-    /// All dice derive from it.
+    /// The seed from which every RNG is derived.
     pub seed: u64,
     /// The protocol's parameters, shared by all peers.
     pub config: P::Config,
     /// The network between all peers.
     pub network: Network,
-    /// What messages are on the wire.
+    /// The wire format of messages: a codec, or only their sizes.
     pub frames: Frames<P::Message>,
-    /// Where records go.
+    /// The destination of the run's records.
     pub recorder: R,
 }
 
 /// A running simulation of peers with protocol `P` and local applications `H`.
 pub struct Simulation<P: Protocol, H, R> {
     pub(crate) world: World<P>,
-    /// One, unless it has been run on several threads; always a power of two.
+    /// One shard, unless the run has used several threads. The count is a power of two.
     pub(crate) shards: Vec<Shard<P, H>>,
     pub(crate) log: Journal<R>,
-    /// What happens to the run as a whole, in order. Most of it is added in that order.
+    /// Scheduled actions on the run as a whole, sorted by time. Most are added in that order.
     pub(crate) agenda: VecDeque<(Time, Act<P, H, R>)>,
-    /// When the first of the agenda is due: kept apart, because every event asks.
+    /// The time of the first action in `agenda`, cached because every step reads it.
     pub(crate) horizon: Time,
     pub(crate) now: Time,
-    /// Counts what callers ask for: the run's own source in stamps.
+    /// The number of caller requests. It orders the events whose source is the run itself.
     pub(crate) asked: u64,
     pub(crate) rules: u32,
 }
@@ -50,7 +50,7 @@ pub struct Simulation<P: Protocol, H, R> {
 #[doc(alias = "action")]
 pub type Deed<P, H, R> = Arc<dyn Fn(&mut Simulation<P, H, R>) + Send + Sync>;
 
-/// What is on the agenda.
+/// A scheduled action: sets a link rule, removes one, or runs a callback.
 pub(crate) enum Act<P: Protocol, H, R> {
     Set(RuleId, LinkRule),
     Lift(RuleId),
@@ -68,7 +68,7 @@ impl<P: Protocol, H, R> Clone for Act<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// An empty world at time zero.
+    /// Creates a simulation with no peers, at time zero.
     pub fn start(start: Start<P, R>) -> Result<Self, SetupError> {
         start.network.check()?;
         let log = Journal::new(start.recorder);
@@ -105,12 +105,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         })
     }
 
-    /// Lets the next event happen. False when none is left.
+    /// Processes the next event. Returns false if none is left.
     pub fn step(&mut self) -> bool {
         self.step_until(Time::MAX)
     }
 
-    /// Lets the next event happen unless it is later than `limit`.
+    /// Processes the next event, unless it is later than `limit`.
     #[inline]
     pub(crate) fn step_until(&mut self, limit: Time) -> bool {
         let at = if self.shards.len() == 1 {
@@ -122,8 +122,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let shard = &mut self.shards[at];
         let (mut agenda, mut flows, mut before) = (None, None, Some(limit));
         if is_due || shard.bulk.is_some() {
-            // What is on the agenda comes before everything else at its instant, and then
-            // what happens on streams.
+            // Within an instant, scheduled actions come first, then streams, then queued events.
             agenda = is_due.then_some(self.horizon);
             flows = shard
                 .bulk
@@ -160,13 +159,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Whether anything is on the agenda up to `limit`.
+    /// Returns whether a scheduled action is due at or before `limit`.
     #[inline]
     pub(crate) fn is_due(&self, limit: Time) -> bool {
         self.horizon <= limit && !self.agenda.is_empty()
     }
 
-    /// The shard whose next event is the first of all.
+    /// Returns the index of the shard with the earliest event.
     fn first_shard(&mut self) -> usize {
         let firsts = self
             .shards
@@ -176,7 +175,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         firsts.min().map_or(0, |(_, at)| at)
     }
 
-    /// Gives every shard what others have for it.
+    /// Moves the events in all outboxes to the queues of their destination shards.
     pub(crate) fn exchange(&mut self) {
         for from in 0..self.shards.len() {
             for to in 0..self.shards.len() {
@@ -187,8 +186,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Has `play` let all events happen up to and including an instant: up to the agenda, then the
-    /// agenda, and so on to `limit`.
+    /// Runs up to and including `limit`, alternating between `play` and the scheduled actions.
+    /// `play` must process all events up to and including the time that it is given.
     pub(crate) fn run_by_agenda(&mut self, limit: Time, mut play: impl FnMut(&mut Self, Time)) {
         loop {
             let due = self.is_due(limit);
@@ -207,7 +206,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Does the first thing of the agenda.
+    /// Executes the first scheduled action. Returns false if there is none.
     pub(crate) fn act(&mut self) -> bool {
         let Some((time, act)) = self.agenda.pop_front() else {
             return false;
@@ -249,14 +248,14 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.stage_of(Peer(0)).reroute_streams(None);
     }
 
-    /// Returns the stage of the shard that has `peer`, at the present time.
+    /// Returns the execution context of the shard that owns `peer`, at the current time.
     pub(crate) fn stage_of(&mut self, peer: Peer) -> Stage<'_, P, H> {
         self.set_now(self.now);
         let at = peer.index() & (self.shards.len() - 1);
         Stage::new(&self.world, &mut self.shards[at], &mut self.log)
     }
 
-    /// Whether every message sent was delivered, dropped, or is in flight.
+    /// Returns whether every message sent was delivered, dropped, or is in flight.
     pub(crate) fn is_conserved(&self) -> bool {
         shard::is_conserved(&self.totals(), self.counts())
     }
@@ -265,7 +264,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         shard::counts(&self.shards)
     }
 
-    /// Time goes on in all shards, also in those where nothing happens.
+    /// Advances the clock of every shard, including idle ones.
     pub(crate) fn set_now(&mut self, now: Time) {
         self.now = now;
         self.shards
@@ -282,13 +281,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         shard::slot(&self.shards, peer)
     }
 
-    /// Where `peer` sits in the key space.
+    /// Returns the key of `peer`.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
         self.world.acquaintances().key(peer)
     }
 
-    /// The place of the next thing that a caller asks for.
+    /// Schedules an input that the caller requested, at `time` or now, whichever is later.
     pub(crate) fn ask(&mut self, time: Time, peer: Peer, input: Input<P, H>) {
         self.asked += 1;
         let stamp = Stamp {

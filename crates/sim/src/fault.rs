@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!   PeerFault ──▶ one peer         crash, restart, freeze, slow, clock, access, disk, adversary
-//!   LinkRule  ──▶ packets that go from one set of peers to another, from when it is set until it is lifted
+//!   LinkRule  ──▶ packets from one set of peers to another, until the rule is lifted
 //! ```
 //!
 //! Every fault acts on whatever has not left its link: the packets in an uplink or a downlink, and
@@ -25,97 +25,96 @@ use peerglass_record::Ranges;
 
 use crate::{Access, Adversary, SetupError};
 
-/// Something that goes wrong with one peer, or goes well again.
+/// A fault of one peer, or its recovery.
 pub enum PeerFault<P: Protocol, H> {
-    /// It goes down without a word.
+    /// The peer crashes without notifying other peers.
     Crash,
-    /// It comes up again, if it is down: with what it had saved, or with a fresh state.
+    /// The peer restarts if it is down, from its saved state or from a fresh one.
     Restart {
-        /// The fresh protocol and local application, with an empty disk. `None`: the protocol gets
-        /// back what it had [saved](Protocol::restore), or goes on with its whole memory if it
-        /// saves nothing.
+        /// A fresh protocol and application, which start with an empty disk. With `None`, the
+        /// protocol is restored from what it [saved](Protocol::restore), or keeps its in-memory
+        /// state if it saves nothing.
         fresh: Option<Box<(P, H)>>,
     },
-    /// It stands still: what arrives and what falls due waits until it goes on, and then happens in
-    /// order.
+    /// The peer pauses. Messages and timers are queued, and handled in order when it resumes.
     Freeze {
-        /// How long.
+        /// The duration of the pause.
         lasting: Duration,
     },
-    /// It takes this long over everything that happens to it; what comes meanwhile waits. Zero: as
-    /// fast as ever.
+    /// The peer takes time to handle each input, and other inputs queue meanwhile. Zero restores
+    /// full speed.
     Slow {
-        /// How long over each message, timer and command.
+        /// The processing time per message, timer and command.
         each: Duration,
     },
-    /// Its clock goes wrong from now on. It never goes back: a clock set back stands still until
-    /// time has caught up.
+    /// The peer's clock jumps and drifts. It stays monotonic: a clock that is set back stands still
+    /// until time has caught up.
     Clock {
-        /// How far it jumps ahead, in nanoseconds; back if negative.
+        /// The jump in nanoseconds: forward if positive, back if negative.
         skew: i64,
-        /// How much faster it runs, in parts per million; slower if negative. Not below -999,999.
+        /// The rate error in parts per million; negative is slower. Must be above -1,000,000.
         drift: f64,
     },
-    /// Its access links are these for now. `None`: its own again.
+    /// Overrides the peer's access links. `None` restores its own.
     Access(Option<Access>),
-    /// Its disk fails, or works again: for what the protocol saves, and for its
-    /// [`Host`](crate::Host), which is told.
+    /// Sets the health of the peer's disk. It affects the protocol's saves, and the
+    /// [`Host`](crate::Host) is notified.
     Disk(Disk),
-    /// It is Byzantine from now on. `None`: honest again.
+    /// Makes the peer Byzantine. `None` makes it honest again.
     Bend(Option<Box<dyn Adversary<P>>>),
 }
 
-/// How a peer's disk is.
+/// The health of a peer's disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Disk {
-    /// It works.
+    /// The disk works.
     #[default]
     Sound,
-    /// Nothing more can be written; what is there can be read.
+    /// Writes fail, and reads succeed.
     Full,
-    /// Nothing can be read or written.
+    /// Reads and writes fail.
     Broken,
-    /// What is read has wrong bytes.
+    /// Reads return corrupt data.
     Corrupt,
 }
 
-/// What befalls packets from some peers to others, as long as it is set.
+/// A fault that applies to packets from one set of peers to another, until it is lifted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinkRule {
-    /// Whose packets.
+    /// The senders.
     pub from: PeerSet,
-    /// To whom.
+    /// The receivers.
     pub to: PeerSet,
-    /// What befalls them.
+    /// The fault to apply.
     pub what: LinkFault,
 }
 
-/// What befalls a packet.
+/// A fault that applies to a packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum LinkFault {
-    /// It is lost: a partition.
+    /// The packet is dropped, as in a partition.
     Cut,
-    /// It is lost with this probability, on top of the network's own loss.
+    /// The packet is lost with this probability, in addition to the network's own loss.
     Loss(f64),
-    /// It takes this much longer.
+    /// The packet is delayed by this duration.
     Delay(Duration),
-    /// It arrives twice with this probability.
+    /// The packet is duplicated with this probability.
     Duplicate(f64),
-    /// Bits of it flip with this probability.
+    /// The packet is corrupted by bit flips with this probability.
     Corrupt(f64),
 }
 
 /// A set of peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerSet {
-    /// Everybody, those that come later too.
+    /// All peers, including those that join later.
     All,
-    /// These, sorted.
+    /// The listed peers, which must be sorted.
     These(Arc<[Peer]>),
 }
 
 impl PeerSet {
-    /// The set of `peers`.
+    /// Returns the set of `peers`.
     #[must_use]
     pub fn of(peers: impl IntoIterator<Item = Peer>) -> Self {
         let mut peers: Vec<Peer> = peers.into_iter().collect();
@@ -131,7 +130,7 @@ impl PeerSet {
         }
     }
 
-    /// Whether `peer` is in it.
+    /// Returns whether the set contains `peer`.
     #[must_use]
     pub fn contains(&self, peer: Peer) -> bool {
         match self {
@@ -142,7 +141,7 @@ impl PeerSet {
 }
 
 impl<P: Protocol, H> PeerFault<P, H> {
-    /// The fault's name in the records.
+    /// Returns the fault's name in records.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -157,7 +156,7 @@ impl<P: Protocol, H> PeerFault<P, H> {
         }
     }
 
-    /// Its parameters, for the records.
+    /// Returns the fault's parameters as text, for records.
     pub(crate) fn detail(&self) -> Cow<'static, str> {
         let stored = |text: PeerText<'_>| text.to_string().into();
         match self {
@@ -219,7 +218,7 @@ impl<P: Protocol + Clone, H: Clone> Clone for PeerFault<P, H> {
 }
 
 impl Disk {
-    /// The word for it.
+    /// Returns the state's name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -232,7 +231,7 @@ impl Disk {
 }
 
 impl LinkFault {
-    /// The fault's name in the records.
+    /// Returns the fault's name in records.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -246,7 +245,7 @@ impl LinkFault {
 }
 
 impl LinkRule {
-    /// The peer under which the rule is recorded: the first sender that it names, else the first
+    /// Returns the peer under which the rule is recorded: its first sender, else its first
     /// receiver, else `p0`.
     pub(crate) fn first(&self) -> Peer {
         self.from.first().or(self.to.first()).unwrap_or_default()

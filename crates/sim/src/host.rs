@@ -18,17 +18,16 @@ use crate::Disk;
 
 /// The local application of one simulated peer.
 pub trait Host<P: Protocol> {
-    /// The peer has come up, and its protocol has started.
+    /// Called when the peer comes up, after its protocol has started.
     fn on_start(&mut self, _world: &mut HostCx<'_, P>) {}
 
-    /// The peer has come up again with the state it had when it went down, and its protocol has
-    /// restarted.
+    /// Called when the peer restarts without being wiped, after its protocol has restarted.
     fn on_restart(&mut self, world: &mut HostCx<'_, P>) {
         self.on_start(world);
     }
 
-    /// The peer begins anew with `fresh` in place of this application: whatever is to outlive it
-    /// (what was measured, say) goes over.
+    /// Called when a restart replaces this application with `fresh`. Move any data that must
+    /// survive, such as measurements, into `fresh`.
     fn hand_over(&mut self, _fresh: &mut Self)
     where
         Self: Sized,
@@ -38,7 +37,7 @@ pub trait Host<P: Protocol> {
     /// Notes a command that was issued to the peer while it was up, by this host or from outside.
     fn on_issued(&mut self, _command: &P::Command) {}
 
-    /// The peer's disk is like this from now on.
+    /// Called when the health of the peer's disk changes.
     fn on_disk(&mut self, _disk: Disk, _world: &mut HostCx<'_, P>) {}
 
     /// Lists the fields that replays draw after those of [`Protocol::show`], such as the blocks in
@@ -51,7 +50,7 @@ pub trait Host<P: Protocol> {
         None
     }
 
-    /// The protocol told something.
+    /// Handles an event that the protocol emitted.
     fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>);
 }
 
@@ -59,7 +58,7 @@ impl<P: Protocol> Host<P> for () {
     fn on_event(&mut self, _: P::Event, _: &mut HostCx<'_, P>) {}
 }
 
-/// What a host may see and do.
+/// The context of a call to a host.
 pub struct HostCx<'a, P: Protocol> {
     pub(crate) now: Time,
     pub(crate) me: Peer,
@@ -70,42 +69,41 @@ pub struct HostCx<'a, P: Protocol> {
 }
 
 impl<P: Protocol> HostCx<'_, P> {
-    /// The virtual time.
+    /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// The peer's handle.
+    /// Returns the peer's handle.
     #[must_use]
     pub fn me(&self) -> Peer {
         self.me
     }
 
-    /// The protocol's shared parameters.
+    /// Returns the protocol's shared parameters.
     #[must_use]
     pub fn config(&self) -> &P::Config {
         self.config
     }
 
-    /// Where `peer` sits in the key space.
+    /// Returns the key of `peer`.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
         self.acquaintances.key(peer)
     }
 
-    /// The dice of this call, apart from the protocol's.
+    /// Returns the RNG of this call, which is independent of the protocol's.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.rng
     }
 
-    /// Asks the protocol for something, at this instant.
+    /// Issues a command to the protocol at this instant.
     pub fn command(&mut self, command: P::Command) {
         self.command_in(Duration::ZERO, command);
     }
 
-    /// Asks the protocol for something after `delay`. It is forgotten when the peer goes down
-    /// before.
+    /// Issues a command to the protocol after `delay`. It is discarded if the peer goes down first.
     pub fn command_in(&mut self, delay: Duration, command: P::Command) {
         self.commands.push((delay, command));
     }

@@ -24,8 +24,8 @@
 //!
 //! A message passes through the sender's uplink, the network and the receiver's downlink
 //! ([`network`]). Bulk data travels on ordered, reliable streams that share these links
-//! ([`Network::bulk`]). A peer that is down receives nothing and loses its timers; senders are notified
-//! after a delay ([`Detection`]). A panic in a handler crashes only that peer ([`Panic`]).
+//! ([`Network::bulk`]). A peer that is down receives nothing and loses its timers; senders are
+//! notified after a delay ([`Detection`]). A panic in a handler crashes only that peer ([`Panic`]).
 //! Simulated failures are data; only invalid requests of the caller are errors ([`SetupError`],
 //! [`ControlError`]).
 //!

@@ -1,13 +1,12 @@
-//! Peers that come and go, and the faults that befall them: joins, crashes, restarts, and panics,
-//! which are crashes.
+//! The lifecycle of a peer: joins, crashes, restarts and other faults. A panic is a crash.
 //!
 //! ```text
 //!   Waiting ──join──▶ Up ──crash, panic──▶ Down ──restart──▶ Up …
 //! ```
 //!
-//! After a crash, a peer's protocol and host stay to be looked at. Its messages that have left still
-//! arrive, those in its links are lost, and its timers never fire. A restart makes the protocol anew
-//! from what it had saved ([`crate::disk`]).
+//! After a crash, a peer's protocol and host remain available for inspection. Messages that have
+//! left it still arrive, those in its links are lost, and its timers never fire. A restart rebuilds
+//! the protocol from its saved state ([`crate::disk`]).
 
 use core::any::Any;
 use std::borrow::Cow;
@@ -23,7 +22,7 @@ use crate::slot::State;
 use crate::{Host, Simulation};
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// A peer that waits comes up: its protocol starts, then its host.
+    /// Starts a peer that has not joined yet: first its protocol, then its host.
     pub(crate) fn join(&mut self, peer: Peer) {
         self.prepare_start(peer, State::Waiting);
         let Some(slot) = self
@@ -60,7 +59,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// A peer that is up goes down. What happens to a peer that is not up happens to nobody.
+    /// Crashes a peer. The crash is counted as ignored if the peer is not up.
     pub(crate) fn crash(&mut self, peer: Peer, cause: Cause, why: Cow<'static, str>) {
         let Some(slot) = self
             .shard
@@ -82,8 +81,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.reroute_streams(Some(peer));
     }
 
-    /// A peer that is down comes up again: with a fresh state and an empty disk, or with what it
-    /// had saved. A protocol that saves nothing goes on with the memory it had.
+    /// Restarts a peer that is down, either with a fresh state and an empty disk or from its saved
+    /// state. A protocol that saves nothing keeps its in-memory state.
     fn restart(&mut self, peer: Peer, fresh: Option<Box<(P, H)>>) {
         self.prepare_start(peer, State::Down);
         let saved = self.saved(peer);
@@ -125,7 +124,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// A fault takes effect.
+    /// Applies a fault to `peer`.
     pub(crate) fn strike(&mut self, peer: Peer, fault: PeerFault<P, H>) {
         if self.shard.slot(peer).is_none() {
             self.shard.counts.ignored += 1;
@@ -133,7 +132,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
         let (now, name, detail) = (self.shard.now, fault.name(), fault.detail());
         match fault {
-            // A crash and a restart are told by the records that the peer is down and up.
+            // Crashes and restarts need no `fault` record: they write `down` and `up` records.
             PeerFault::Crash => return self.crash(peer, Cause::NONE, "crash".into()),
             PeerFault::Restart { fresh } => return self.restart(peer, fresh),
             PeerFault::Freeze { lasting } => self.freeze(peer, lasting),
@@ -164,7 +163,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 }
 
-/// What a panic said, if it did so in words.
+/// Returns the message of a panic, if its payload is a string.
 #[must_use]
 pub fn said(panic: &(dyn Any + Send)) -> Option<&str> {
     panic
@@ -173,27 +172,27 @@ pub fn said(panic: &(dyn Any + Send)) -> Option<&str> {
         .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
 }
 
-/// How the reason of a crash begins that was a panic.
+/// The prefix of the crash reason for a panic.
 pub(crate) const PANIC: &str = "panic: ";
 
-/// So many panics are remembered: those that follow the first few say nothing new.
+/// The maximum number of panics to keep. Later ones rarely add information.
 const MOST_PANICS: usize = 16;
 
-/// A handler that panicked: its peer's crash.
+/// A panic in a handler, which crashed its peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Panic {
-    /// When, in virtual time.
+    /// The virtual time of the panic.
     pub time: Time,
-    /// Whose handler.
+    /// The peer whose handler panicked.
     pub peer: Peer,
     /// The number of the record of the crash, if the run is recorded.
     pub record: Option<u64>,
-    /// What it said.
+    /// The panic message.
     pub message: String,
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// A handler of `peer` panicked over the input that is recorded as `cause`.
+    /// Crashes `peer` after a handler panicked on the input that is recorded as `cause`.
     pub(crate) fn panicked(&mut self, peer: Peer, cause: Cause, panic: &(dyn Any + Send)) {
         let message = said(panic).unwrap_or("no message").to_owned();
         let why = format!("{PANIC}{message}").into();
@@ -211,8 +210,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Handlers that panicked, the first sixteen: each is its peer's crash, and a mistake in a
-    /// protocol or local application.
+    /// Returns the first sixteen handler panics. Each crashed its peer, and is a bug in a protocol
+    /// or local application.
     #[must_use]
     pub fn panics(&self) -> Vec<Panic> {
         let mut panics: Vec<Panic> = self

@@ -1,10 +1,9 @@
 //! Running on several threads, with the same result as on one.
 //!
-//! Nothing that a peer does reaches another sooner than the *lookahead*: the smallest latency, or
-//! the time after which a sender hears of a dead receiver, if that is shorter. So all shards
-//! compute the events of one window of that length at the same time, and exchange what they have
-//! for each other when all are done (conservative synchronisation; Fujimoto, *Parallel Discrete
-//! Event Simulation*, CACM 1990):
+//! No peer can affect another sooner than the *lookahead*: the minimum latency, or the delay until
+//! a sender is notified of a dead receiver, if that is shorter. All shards therefore process one
+//! window of that length in parallel, and then exchange events (conservative synchronisation;
+//! Fujimoto, *Parallel Discrete Event Simulation*, CACM 1990):
 //!
 //! ```text
 //!   thread 0   ▓▓▓▓▓▓▓▓░ │ ▓▓▓▓▓▓░░░ │ …        ▓ events   ░ waiting for the others
@@ -12,13 +11,12 @@
 //!              ├─ window ─┤ exchange
 //! ```
 //!
-//! The order of events is total and their dice are their peers' own, so it does not matter who
-//! computes what when. Windows begin with the first event that is pending anywhere, so an empty
-//! hour costs nothing.
+//! Events are totally ordered and each peer has its own RNG, so thread scheduling cannot affect the
+//! result. A window starts at the earliest pending event, so idle time costs nothing.
 //!
-//! A recorded run is computed on one thread, because a record's number is its place in the order of
-//! all; so is one whose lookahead is zero, or whose network has streams, which couple all peers. All
-//! give the identical result, as they must.
+//! A recorded run uses one thread unless it has a `Sieve`, because a record's number is its
+//! position in the global order. So does a run whose lookahead is zero, or whose network has
+//! streams, which couple all peers. The result is identical in every case.
 
 use core::time::Duration;
 use std::any::Any;
@@ -37,7 +35,7 @@ use crate::window::Sifting;
 use crate::world::World;
 use crate::{Detection, Host, Simulation, Stop};
 
-/// More threads than this are not asked of a simulation.
+/// The maximum number of shards, and therefore of threads.
 const MOST_SHARDS: usize = 64;
 
 impl<P, H, R> Simulation<P, H, R>
@@ -58,11 +56,11 @@ where
         self.run_by_agenda(time, |simulation, bound| {
             simulation.run_windows(bound, lookahead, threads)
         });
-        // What is left, at the very end of time, is not worth a window.
+        // Only events at `Time::MAX` can be left, and they are not worth a window.
         self.run_until(time)
     }
 
-    /// Lets everything happen up to and including `bound`.
+    /// Processes all events up to and including `bound`.
     fn run_windows(&mut self, bound: Time, lookahead: Duration, threads: usize) {
         let (world, shards) = (&self.world, &mut self.shards);
         let share = shards.len().div_ceil(threads);
@@ -87,8 +85,8 @@ where
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Returns how long nothing that a peer does can reach another, or zero if the run is confined
-    /// to one thread.
+    /// Returns the minimum time in which one peer can affect another, or zero if the run is
+    /// confined to one thread.
     #[doc(hidden)]
     #[must_use]
     pub fn lookahead(&self) -> Duration {
@@ -102,7 +100,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Deals peers and events out to `count` shards.
+    /// Redistributes peers and events over `count` shards.
     pub(crate) fn deal(&mut self, count: usize) {
         if self.shards.len() == count {
             return;
@@ -122,7 +120,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Moves a shard's events and counts to the new shards, and gives its slots.
+    /// Moves a shard's events and counts to the new shards, and returns its slots.
     fn unpack(&mut self, mut shard: Shard<P, H>) -> std::vec::IntoIter<crate::slot::Slot<P, H>> {
         while let Some((stamp, pending)) = shard.queue.pop(Time::MAX) {
             self.shard_of(Peer(stamp.dest)).queue.push(stamp, pending);
@@ -166,24 +164,24 @@ fn run_on_threads(mut jobs: Vec<Job<'_>>) {
 #[repr(align(128))]
 struct Padded<T>(T);
 
-/// What the threads leave for each other at the end of a window.
+/// The data that threads exchange at the end of a window.
 struct Handover<P: Protocol, H> {
-    /// By thread, the first event that it has or has sent, in nanoseconds.
+    /// Per thread, the time of the earliest event that it holds or has sent, in nanoseconds.
     next: Vec<Padded<AtomicU64>>,
-    /// By the shard that receives it, and then by the shard that has sent it.
+    /// Mailboxes, indexed by receiving shard and then by sending shard.
     mail: Vec<Padded<Mutex<Mail<P, H>>>>,
     has_panicked: AtomicBool,
 }
 
-/// Where the threads of a run meet between windows.
+/// The state through which threads synchronise between windows.
 struct Meeting<P: Protocol, H> {
     bound: Time,
     lookahead: Duration,
     shards: usize,
     threads: usize,
     barrier: Barrier,
-    /// Used in turns: a thread fills one while a slower thread still reads the other. A window then
-    /// needs one barrier instead of two.
+    /// Double-buffered: a thread fills one while a slower thread still reads the other. A window
+    /// then needs one barrier instead of two.
     handovers: [Handover<P, H>; 2],
     /// The records that passed the sieve ([`crate::window`]).
     sifted: Mutex<Vec<Record>>,
@@ -209,14 +207,14 @@ impl<P: Protocol, H: Host<P>> Meeting<P, H> {
         }
     }
 
-    /// What each thread does: window after window, until none is left.
+    /// Runs one thread's shards, window by window, until no window is left.
     fn work(&self, world: &World<P>, thread: usize, lane: &mut [Shard<P, H>]) {
         let mut log = Journal::new(Sifting(world.sieve, Vec::new()));
         let [mut handover, mut following] = self.handovers.each_ref();
         while let Some(end) = self.meet(handover, thread, lane) {
             core::mem::swap(&mut handover, &mut following);
-            // A panic that is no protocol's and no host's ends the run; the other threads must not
-            // wait for ever.
+            // A panic outside protocols and hosts ends the run. It is caught so that the other
+            // threads do not wait at the barrier forever.
             let outcome = catch_unwind(AssertUnwindSafe(|| {
                 for shard in &mut *lane {
                     Stage::new(world, shard, &mut log).play_until(end);
@@ -254,7 +252,7 @@ impl<P: Protocol, H: Host<P>> Meeting<P, H> {
                     .iter()
                     .map(|(stamp, _)| stamp.time)
                     .fold(next, Time::min);
-                // The box is empty, and its memory becomes the outbox.
+                // The mailbox is empty, and its allocation becomes the new outbox.
                 core::mem::swap(&mut *lock(&mail.0), sent);
             }
         }
@@ -274,8 +272,8 @@ impl<P: Protocol, H: Host<P>> Meeting<P, H> {
     }
 }
 
-/// The threads of a run panic only through what `catch_unwind` hands over, so a poisoned lock holds
-/// nothing broken.
+/// Locks a mutex and ignores poisoning. Panics are caught by `catch_unwind` and forwarded, so the
+/// data is never left inconsistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

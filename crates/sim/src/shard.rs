@@ -1,10 +1,9 @@
-//! [`Shard`]: a share of the peers with all that is still to happen to them, and the [`Stage`] on
-//! which an event is played.
+//! [`Shard`]: a subset of the peers with their pending events, and [`Stage`]: the context in which
+//! an event is executed.
 //!
-//! Peers are dealt out to shards by the low bits of their handle. An event touches one peer, and
-//! whatever it causes elsewhere is no sooner than the smallest latency; so shards can be computed
-//! side by side for as long as that, and only then exchange what they have for each other
-//! ([`crate::parallel`]):
+//! Peers are assigned to shards by the low bits of their handle. An event touches one peer, and
+//! affects other peers no sooner than the minimum latency. Shards can therefore run in parallel for
+//! that long before they exchange events ([`crate::parallel`]):
 //!
 //! ```text
 //!   shard 0:  p0 p2 p4 …   queue, totals, outbox ─┐
@@ -42,19 +41,19 @@ const FARTHEST: usize = 12;
 const FAR: usize = 7;
 const NEAR: usize = 3;
 
-/// So many lines of the cache of a peer's state are brought in. What protocols need for most of
-/// their messages stands there: see [`Slot`].
+/// The number of cache lines of a peer's state to prefetch. They hold the fields that protocols
+/// need for most messages: see [`Slot`].
 const STATE: usize = 5;
 
-/// The run itself as the source of a stamp.
+/// The stamp source of events that the caller schedules.
 pub(crate) const RUN: u32 = 0;
 
-/// A peer as the source of a stamp.
+/// Returns the stamp source of events that `peer` causes.
 pub(crate) fn source(peer: Peer) -> u32 {
     peer.0.wrapping_add(1)
 }
 
-/// An event that is still to happen.
+/// A pending event.
 ///
 /// The hot path moves the two fields separately. Code that is optimised for size copies more than
 /// 64 bytes with `rep movsq`, which is slow to start.
@@ -63,7 +62,7 @@ pub(crate) struct Pending<P: Protocol, H> {
     pub(crate) input: Input<P, H>,
 }
 
-/// What can happen to a peer. What is rare or large is boxed: the queue holds millions of these.
+/// An input to a peer. Rare or large variants are boxed, because the queue holds millions of these.
 pub(crate) enum Input<P: Protocol, H> {
     Join,
     Fault(Box<PeerFault<P, H>>),
@@ -72,7 +71,7 @@ pub(crate) enum Input<P: Protocol, H> {
         timer: P::Timer,
         life: u32,
     },
-    /// A host's command is for the life that gave it.
+    /// A command. One from a host is valid only in the incarnation (`life`) that issued it.
     Command {
         command: Box<P::Command>,
         life: Option<u32>,
@@ -82,7 +81,7 @@ pub(crate) enum Input<P: Protocol, H> {
         /// Whether a dial has failed, as opposed to an open connection.
         is_dial: bool,
     },
-    /// A stream has taken bulk data.
+    /// A stream has accepted bulk data.
     Written {
         to: Peer,
         bytes: u32,
@@ -93,24 +92,24 @@ pub(crate) enum Input<P: Protocol, H> {
         from: Peer,
         bytes: u32,
     },
-    /// A message that a Byzantine peer held back sets out.
+    /// A message that a Byzantine peer delayed is due to be sent.
     Held {
         parcel: Box<(Peer, P::Message)>,
         life: u32,
     },
-    /// A message that code sends in the peer's name.
+    /// A message that the caller injects on the peer's behalf.
     Injected(Box<(Peer, P::Message)>),
     /// A packet that waits at the peer may be due to leave.
     Departure(Place),
-    /// A peer that was busy or stood still goes on.
+    /// A busy or paused peer resumes.
     Resume,
 }
 
-/// A message on its way.
+/// A message in flight.
 pub(crate) struct Parcel<P: Protocol> {
     pub(crate) message: P::Message,
     pub(crate) bytes: u32,
-    /// What the receiver's NAT sees of it.
+    /// The source address that the receiver's NAT sees.
     pub(crate) source: Source,
     pub(crate) leg: Leg,
 }
@@ -121,31 +120,31 @@ pub(crate) enum Leg {
     /// A packet, with the receiver's NAT and downlink still to pass. `rules` link rules had been
     /// set when it left its sender.
     Network { rules: u32 },
-    /// A message of a stream, which has passed both. Only this `life` of its receiver has the
-    /// connection.
+    /// A stream message, which has passed both. The connection belongs to the receiver's
+    /// incarnation `life`.
     Stream { life: u32 },
-    /// Only a busy receiver can still hold it up.
+    /// Only a busy receiver can still delay the message.
     Delivery,
 }
 
 /// The sink that handlers push into.
 pub(crate) struct Effects<P: Protocol> {
     pub(crate) list: Vec<Effect<P>>,
-    /// What is to be written before any of them takes hold.
+    /// Disk writes that must complete before any effect is applied.
     pub(crate) saves: Vec<Save>,
     watched: bool,
     /// Whether the steps that change the topology are recorded although `watched` is false.
     pub(crate) links: bool,
-    /// With `links`, the operations that have taken a step, except for upkeep.
+    /// If `links` is set, the operations that have taken a step, except for maintenance.
     pub(crate) operations: Vec<Operation>,
-    /// Memory of earlier steps.
+    /// Allocations of earlier steps, kept for reuse.
     #[allow(clippy::vec_box, reason = "it is the boxes that are used again")]
     spare: Vec<Box<Told>>,
-    /// Memory of lists that came in messages.
+    /// Allocations of peer lists from received messages, kept for reuse.
     lists: Vec<Vec<Peer>>,
 }
 
-/// Steps of one call whose memory is used again, and lists.
+/// The maximum number of steps, and of lists, kept for reuse.
 const SPARE: usize = 32;
 
 impl<P: Protocol> Effects<P> {
@@ -169,7 +168,7 @@ impl<P: Protocol> Effects<P> {
         self.watched = watched;
     }
 
-    /// Takes the memory of a step.
+    /// Keeps a step's allocation for reuse.
     #[inline]
     pub(crate) fn keep(&mut self, told: Box<Told>) {
         if self.spare.len() < SPARE {
@@ -211,15 +210,15 @@ impl<P: Protocol> Sink<P> for Effects<P> {
     }
 }
 
-/// What is counted besides messages.
+/// Counters that `Totals` does not cover.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) events: u64,
     pub(crate) ignored: u64,
     pub(crate) duplicated: u64,
     pub(crate) crashes: u64,
-    /// Sent here less arrived here. Of one shard alone this and the next may be negative: counts
-    /// stay where they were when peers are dealt out anew.
+    /// Messages sent minus messages delivered or dropped. This field and `up` may be negative in a
+    /// single shard, because counts do not follow peers that move between shards.
     pub(crate) in_flight: i64,
     pub(crate) up: i64,
 }
@@ -237,10 +236,10 @@ impl Counts {
     }
 }
 
-/// Events on their way from one shard to another.
+/// Events in transit between two shards.
 pub(crate) type Mail<P, H> = Vec<(Stamp, Pending<P, H>)>;
 
-/// A share of the peers. It is aligned so that two threads never write to one cache line.
+/// A subset of the peers. It is aligned so that two threads never write to one cache line.
 #[repr(align(128))]
 pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) number: u32,
@@ -249,17 +248,17 @@ pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) now: Time,
     pub(crate) slots: Vec<Slot<P, H>>,
     pub(crate) queue: Queue<Pending<P, H>>,
-    /// The streams, if the network has any: then there is one shard only.
+    /// The streams, if the network has any. In that case there is only one shard.
     pub(crate) bulk: Option<Bulk<P>>,
     /// Empty unless links are FIFO.
     pub(crate) fifo: Fifo<P>,
-    /// What is for each of the shards.
+    /// Outgoing events, indexed by destination shard.
     pub(crate) outbox: Vec<Mail<P, H>>,
     pub(crate) totals: Totals,
     pub(crate) counts: Counts,
-    /// What protocols have saved: apart from the slots, because most protocols save nothing.
+    /// Persistent state. It is kept outside the slots because most protocols save nothing.
     pub(crate) disks: BTreeMap<Peer, PeerDisk>,
-    /// What each slot's protocol showed last. Empty unless contents are recorded.
+    /// The fields that each slot's protocol last showed. Empty unless contents are recorded.
     pub(crate) shown: Vec<Shown>,
     /// The first handlers that panicked.
     pub(crate) panics: Vec<Panic>,
@@ -300,7 +299,7 @@ impl<P: Protocol, H> Shard<P, H> {
         self.slots.get_mut(peer.index() >> self.bits)
     }
 
-    /// The slot of a peer that is known to exist.
+    /// Returns the slot of a peer that is known to exist.
     #[inline]
     pub(crate) fn own(&mut self, peer: Peer) -> &mut Slot<P, H> {
         &mut self.slots[peer.index() >> self.bits]
@@ -322,7 +321,7 @@ impl<P: Protocol, H> Shard<P, H> {
     pub(crate) fn look_ahead(&self, acquaintances: Acquaintances<'_>) {
         self.queue.prefetch(FARTHEST);
         if self.queue.has_just_opened() {
-            // Of a new window nothing was seen yet.
+            // Nothing in a new window has been prefetched yet.
             (0..FAR).for_each(|count| self.prefetch_state(count));
             (0..NEAR).for_each(|count| self.prefetch_beyond(count, acquaintances));
         }
@@ -330,7 +329,7 @@ impl<P: Protocol, H> Shard<P, H> {
         self.prefetch_beyond(NEAR, acquaintances);
     }
 
-    /// The state of the peer to whom the event happens that is `count` ahead.
+    /// Prefetches the state of the peer whose event is `count` positions ahead.
     #[inline]
     fn prefetch_state(&self, count: usize) {
         if let Some((stamp, _)) = self.queue.ahead(count)
@@ -345,7 +344,7 @@ impl<P: Protocol, H> Shard<P, H> {
         }
     }
 
-    /// What that state points to, as far as the event needs it.
+    /// Prefetches the data that this state points to, as far as the event needs it.
     #[inline]
     fn prefetch_beyond(&self, count: usize, acquaintances: Acquaintances<'_>) {
         if let Some((stamp, pending)) = self.queue.ahead(count)
@@ -366,21 +365,21 @@ impl<P: Protocol, H> Shard<P, H> {
     }
 }
 
-/// What all shards have counted.
+/// Returns the sum of the counters of all shards.
 pub(crate) fn counts<P: Protocol, H>(shards: &[Shard<P, H>]) -> Counts {
     shards
         .iter()
         .fold(Counts::default(), |sum, shard| sum.add(shard.counts))
 }
 
-/// Whether every message sent was delivered, dropped, or is in flight.
+/// Returns whether every message sent was delivered, dropped, or is in flight.
 pub(crate) fn is_conserved(totals: &Totals, counts: Counts) -> bool {
     let all = totals.all();
     i128::from(all.sent + counts.duplicated)
         == i128::from(all.delivered + all.dropped) + i128::from(counts.in_flight)
 }
 
-/// The messages, losses and events of all shards.
+/// Returns the message, loss and event totals of all shards.
 pub(crate) fn totals<P: Protocol, H>(shards: &[Shard<P, H>]) -> Totals {
     shards.iter().fold(Totals::new(), |mut sum, shard| {
         sum.add(&shard.totals);
@@ -388,19 +387,19 @@ pub(crate) fn totals<P: Protocol, H>(shards: &[Shard<P, H>]) -> Totals {
     })
 }
 
-/// The slot of `peer`, in whichever of the shards it is.
+/// Returns the slot of `peer` from the shard that owns it.
 #[inline]
 pub(crate) fn slot<P: Protocol, H>(shards: &[Shard<P, H>], peer: Peer) -> Option<&Slot<P, H>> {
     shards[peer.index() & (shards.len() - 1)].slot(peer)
 }
 
-/// Where an event is played: what it may read, what it may change, and where it is written down.
+/// The execution context of an event: the shared read-only state, one shard, and the journal.
 pub(crate) struct Stage<'a, P: Protocol, H> {
     pub(crate) world: &'a World<P>,
     pub(crate) shard: &'a mut Shard<P, H>,
     pub(crate) log: &'a mut Journal<dyn Recorder + 'a>,
-    /// Whether the network is [plain](World::is_plain), which cannot change while events are
-    /// played.
+    /// Whether the network allows the [fast path](World::is_plain). This cannot change while events
+    /// are processed.
     pub(crate) plain: bool,
 }
 
@@ -418,7 +417,7 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
         }
     }
 
-    /// Whether nothing but loss and latency befalls what `from` sends to `to`.
+    /// Returns whether only loss and latency apply to messages from `from` to `to`.
     #[inline]
     pub(crate) fn is_plain(&self, from: Peer, to: Peer) -> bool {
         self.plain
@@ -429,13 +428,13 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
                 .is_some_and(|slot| slot.condition.is_none())
     }
 
-    /// Lets all events of the queue happen up to and including `end`.
+    /// Processes all queued events up to and including `end`.
     pub(crate) fn play_until(&mut self, end: Time) {
-        // See `Pending` for why it is taken apart.
+        // See `Pending` for why it is destructured.
         while let Some((stamp, Pending { cause, input })) = self.shard.queue.pop(end) {
             self.shard.look_ahead(self.world.acquaintances());
             self.play(stamp, Pending { cause, input });
-            // Of one shard among several, what is in flight may have been sent by another.
+            // With several shards, a message in flight may have been counted by another shard.
             debug_assert!(
                 self.shard.bits > 0 || is_conserved(&self.shard.totals, self.shard.counts),
                 "sent = delivered + dropped + in flight"
@@ -443,12 +442,12 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
         }
     }
 
-    /// Lets an event happen that has been taken from the queue.
+    /// Processes an event that was popped from the queue.
     #[inline(always)]
     pub(crate) fn play(&mut self, stamp: Stamp, Pending { cause, input }: Pending<P, H>) {
-        // What was asked for too late happens now: time never goes back.
+        // An event scheduled in the past happens now: time is monotonic.
         self.shard.now = self.shard.now.max(stamp.time);
-        // Leaving a sender is part of being sent, as on a stream.
+        // Leaving the sender is part of the send, as on a stream, and is not counted as an event.
         let is_leaving =
             matches!(input, Input::Departure(at) if at != Place::Link(Direction::Down));
         self.shard.counts.events += u64::from(!is_leaving);

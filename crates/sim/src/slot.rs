@@ -1,4 +1,4 @@
-//! [`Slot`]: what the engine keeps of one peer besides its protocol and host: 48 bytes.
+//! [`Slot`]: one peer's protocol and host, with 48 bytes of engine state.
 
 use peerglass_core::{Protocol, Time};
 
@@ -7,37 +7,38 @@ use crate::condition::Condition;
 use crate::connections::Connections;
 use crate::links::Links;
 
-/// One peer's place in the engine.
+/// The state of one peer.
 ///
-/// Every message reads some of it, in a large network from memory that is not in the cache, line by
-/// line. So it begins with a line, and the order of the fields counts: first what every event
-/// needs, then the protocol, which does the same, and last what is rarely asked for.
+/// Every message reads part of it, which in a large network misses the cache. It is therefore
+/// aligned to a cache line, and the field order matters: first the fields that every event needs,
+/// then the protocol, which is ordered the same way, and last the rarely used fields.
 #[repr(C, align(64))]
 pub(crate) struct Slot<P: Protocol, H> {
-    /// What is the matter with it, if anything.
+    /// The peer's active faults and NAT, if any.
     pub(crate) condition: Option<Box<Condition<P, H>>>,
-    /// Counts the peer's steps and the events it causes: dice and stamps derive from it.
+    /// Counts the peer's steps and the events that it causes. RNGs and stamps are derived from it.
     pub(crate) count: u64,
-    /// Counts the peer's lives. Timers of a former life are dead.
+    /// The incarnation number, incremented by each crash. Timers of earlier incarnations are
+    /// ignored.
     pub(crate) life: u32,
-    /// Which of the engine's kinds of access links it has.
+    /// The index of the peer's access links in `World::accesses`.
     pub(crate) access: u32,
-    /// How many messages have reached its protocol, in all its lives.
+    /// The number of messages delivered to the protocol, in all incarnations.
     pub(crate) received: u32,
     pub(crate) state: State,
-    /// Whether its access link loses in bursts at the moment (Gilbert and Elliott's bad state).
+    /// Whether the access link is in a loss burst (the bad state of the Gilbert-Elliott model).
     pub(crate) bad: bool,
     pub(crate) protocol: P,
     pub(crate) host: H,
-    /// What waits on its access links.
+    /// The packets queued on the peer's access links.
     pub(crate) links: Option<Box<Links<P>>>,
-    /// Its connections, if they cost handshakes.
+    /// The peer's connections, if the transport has handshakes.
     pub(crate) connections: Option<Box<Connections>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// It has not joined yet.
+    /// The peer has not joined yet.
     Waiting,
     Up,
     Down,
@@ -60,14 +61,14 @@ impl<P: Protocol, H> Slot<P, H> {
         }
     }
 
-    /// The next number of the peer's own counter.
+    /// Increments the peer's counter and returns it.
     #[inline]
     pub(crate) fn tick(&mut self) -> u64 {
         self.count += 1;
         self.count
     }
 
-    /// The access links that the peer has at the moment, of these kinds.
+    /// Returns the peer's current access links: a fault's override, or its entry in `kinds`.
     #[inline]
     pub(crate) fn access(&self, kinds: &[Access]) -> Access {
         let restrained = self
@@ -77,7 +78,7 @@ impl<P: Protocol, H> Slot<P, H> {
         restrained.unwrap_or(kinds[self.access as usize])
     }
 
-    /// What the peer's own clock shows.
+    /// Returns the time on the peer's own clock.
     #[inline]
     pub(crate) fn clock(&mut self, now: Time) -> Time {
         match self

@@ -1,5 +1,5 @@
-//! What a caller needs who pauses a simulation between two events: the messages in flight, and
-//! changes to what was scheduled.
+//! Support for pausing a simulation between two events: listing the messages in flight, and
+//! changing what is scheduled.
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
@@ -111,7 +111,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             + (world.network).latency_of(world.curve.as_deref(), world.seed, packet)
     }
 
-    /// Carries out what callers have scheduled for this instant, and leaves its other events.
+    /// Executes the caller's requests for this instant, and leaves its other events pending.
     pub(crate) fn carry_out_requests(&mut self) {
         while self.is_due(self.now) {
             self.act();
@@ -148,7 +148,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.take_pending(&mut |stamp, pending| !keep(stamp, pending));
     }
 
-    /// Removes the pending events that are wanted, and returns them.
+    /// Removes and returns the pending events that match `is_wanted`.
     pub(crate) fn take_pending(&mut self, is_wanted: &mut Filter<'_, P, H>) -> Mail<P, H> {
         let mut taken = Vec::new();
         let window = self.world.network.window();

@@ -31,11 +31,12 @@ pub type Detailed = Arc<dyn Fn(Peer) -> bool + Send + Sync>;
 #[doc(hidden)]
 pub type Sieve = fn(&Record) -> bool;
 
-/// A message in flight: its sender, the sender's counter, its receiver, and its `sent` record.
+/// A message in flight: its sender, the sender's counter, its receiver, the message itself, and its
+/// `sent` record.
 pub(crate) type Flight<'a, P> = (Peer, u64, Peer, &'a Parcel<P>, &'a mut Cause);
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Asks the recorder again for its level, and builds steps and state only for `detailed` peers.
+    /// Rereads the recorder's capture level, and builds steps and state only for `detailed` peers.
     ///
     /// With a `sieve`, the run may use several threads although it is recorded. The recorder then
     /// gets at least the records that pass, in their usual order, but their numbers and causes are
@@ -153,8 +154,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         first
     }
 
-    /// Records what threads have collected. Within an instant, one thread would have played the
-    /// events in the order of their peers.
+    /// Records what the threads have collected. Within an instant, records are sorted by peer,
+    /// which is the order of a single-threaded run.
     pub(crate) fn record_sifted(&mut self, mut records: Vec<Record>) {
         records.sort_by_cached_key(|record| (record.time, record.peer));
         for record in records {

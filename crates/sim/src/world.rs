@@ -1,5 +1,5 @@
-//! [`World`]: what all peers share and no event changes. Shards on several threads read it at the
-//! same time; it changes only between windows.
+//! [`World`]: the state that all peers share and no peer's event changes. Shards read it
+//! concurrently; it changes only between windows.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,11 +12,10 @@ use crate::link_rules::{LinkFaults, LinkRules};
 use crate::network::{Curve, Packet};
 use crate::{Access, Detailed, Detection, LinkFault, Network, Sieve, Transport};
 
-/// Looks at every packet that a peer sends, and meddles with it: not at all, in one way, or in
-/// several.
+/// A packet interceptor. It sees every packet that a peer sends, and returns zero or more actions.
 ///
-/// It must be a pure function of what it is shown, or the run is no longer one of its seed: it is
-/// called on several threads.
+/// It is called on several threads and must be a pure function of its argument. Otherwise the seed
+/// no longer determines the run.
 pub type Tap<P> = Arc<
     dyn Fn(&PacketView<'_, <P as Protocol>::Message>) -> Vec<Meddling<<P as Protocol>::Message>>
         + Send
@@ -27,15 +26,15 @@ pub type Tap<P> = Arc<
 #[derive(Clone, Debug, PartialEq)]
 #[doc(alias = "interception")]
 pub enum Meddling<M> {
-    /// What may befall a packet on any link: it is dropped, held, doubled, damaged.
+    /// Applies a link fault: the packet is dropped, delayed, duplicated or corrupted.
     Fault(LinkFault),
-    /// It is dropped, and this is sent in its place.
+    /// Drops the packet and sends this message instead.
     Replace(M),
-    /// This is sent too, in the sender's name, to whom one likes.
+    /// Sends an additional message on the sender's behalf, to any peer.
     Inject {
-        /// For whom.
+        /// The receiver.
         to: Peer,
-        /// What.
+        /// The message to send.
         message: M,
     },
 }
@@ -46,23 +45,24 @@ impl<M> From<LinkFault> for Meddling<M> {
     }
 }
 
-/// How messages become frames: what links and totals are charged for them, and what there is to be
-/// recorded or damaged.
+/// The wire format of messages. It determines the size that links and totals count, and the bytes
+/// that can be recorded or corrupted.
 pub enum Frames<M> {
-    /// Messages have a size and no bytes. A damaged one is always noticed, and lost.
+    /// Messages have a size but no bytes. Corruption is always detected, and the message is
+    /// dropped.
     Sizes(fn(&M) -> u64),
-    /// They are what a codec makes of them.
+    /// Messages are encoded by a codec.
     Codec(Arc<dyn Codec<Message = M>>),
 }
 
 impl<M> Frames<M> {
-    /// The frames of `codec`.
+    /// Returns the wire format of `codec`.
     #[must_use]
     pub fn of(codec: impl Codec<Message = M> + 'static) -> Self {
         Frames::Codec(Arc::new(codec))
     }
 
-    /// How many bytes a message takes on the wire.
+    /// Returns the size of a message on the wire, in bytes.
     #[must_use]
     #[inline]
     pub fn wire_len(&self, message: &M) -> u64 {
@@ -72,7 +72,7 @@ impl<M> Frames<M> {
         }
     }
 
-    /// The codec, if there are bytes.
+    /// Returns the codec, if there is one.
     #[must_use]
     #[inline]
     pub fn codec(&self) -> Option<&dyn Codec<Message = M>> {
@@ -94,11 +94,11 @@ impl<M> Clone for Frames<M> {
 
 pub(crate) struct World<P: Protocol> {
     pub(crate) seed: u64,
-    /// How many peers there are.
+    /// The number of peers.
     pub(crate) peers: u32,
     pub(crate) config: Arc<P::Config>,
     pub(crate) network: Network,
-    /// Of its latency.
+    /// The precomputed curve of the network's latency model, if it has one.
     pub(crate) curve: Option<Arc<Curve>>,
     pub(crate) frames: Frames<P::Message>,
     /// The kinds of access links that peers have; the first is the network's.
@@ -129,7 +129,7 @@ pub(crate) struct Route {
     pub(crate) delay: Duration,
     /// The fraction of packets that are lost in this direction.
     pub(crate) loss: f64,
-    /// Whether link rules let nothing pass in one direction: no data, or no acknowledgement.
+    /// Whether link rules block either direction, and so the data or its acknowledgements.
     pub(crate) is_cut: bool,
     /// Whether a partition cuts this direction.
     is_partitioned: bool,
@@ -167,8 +167,8 @@ impl<P: Protocol> World<P> {
         !self.link_rules.is_empty() && self.route(from, to).is_cut
     }
 
-    /// Returns how long after a packet has arrived in vain its sender hears of it, if at all. A
-    /// refusal takes the way back, and a timeout needs none.
+    /// Returns the delay between a packet's failed arrival and the notification of its sender, or
+    /// `None` if there is none. A refusal needs the return path, and a timeout does not.
     pub(crate) fn refusal(&self, packet: &Packet) -> Option<Duration> {
         let delay = (self.network).refuse(self.curve.as_deref(), self.seed, packet)?;
         let timeout = self.transport.detection(false);
@@ -200,9 +200,9 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Whether nothing but loss and latency befalls a message, unless a rule is about it or
-    /// something is the matter with its sender or its receiver: no taps, no narrow links, no
-    /// streams, no handshakes.
+    /// Returns whether the fast path is possible: no taps, FIFO links, rate limits, streams,
+    /// handshakes or impairment. Only loss and latency then apply to a message, unless a link rule
+    /// matches it or its sender or receiver has a fault.
     pub(crate) fn is_plain(&self) -> bool {
         let is_wide = |access: &Access| access.up.rate.is_none() && access.down.rate.is_none();
         let Network {
@@ -216,7 +216,7 @@ impl<P: Protocol> World<P> {
             && matches!(&self.accesses[..], [all] if is_wide(all))
     }
 
-    /// Where everybody sits in the key space.
+    /// Returns the mapping from peers to keys.
     #[inline]
     pub(crate) fn acquaintances(&self) -> Acquaintances<'_> {
         if self.placed.keys.is_empty() {
@@ -227,18 +227,19 @@ impl<P: Protocol> World<P> {
     }
 }
 
-/// Keys of peers that have chosen theirs: Sybils around a target. All others have keys that derive
-/// from the seed.
+/// Keys that peers have chosen, such as Sybils around a target. All other keys are derived from the
+/// seed.
 #[derive(Clone, Debug)]
 pub(crate) struct Placed {
     seed: KeySeed,
-    /// The first peer that has chosen. Attackers are mostly added last, so the honest cost nothing.
+    /// The lowest handle with a chosen key. Attackers are usually added last, so honest peers take
+    /// no space.
     first: u32,
     keys: Vec<Option<Key>>,
 }
 
 impl Placed {
-    /// Nobody has chosen.
+    /// Creates a table with no chosen keys.
     pub(crate) fn new(seed: u64) -> Self {
         Self {
             seed: KeySeed::new(seed),
