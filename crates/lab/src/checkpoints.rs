@@ -1,4 +1,4 @@
-//! [`Checkpoints`]: how the runs of a protocol are copied, and how large a copy is.
+//! [`Checkpoints`]: functions that copy a run, and an estimate of a copy's size.
 
 use peerglass_core::Protocol;
 use peerglass_sim::{Simulation, Stats, Watch};
@@ -12,7 +12,7 @@ pub(crate) type Paused<P, H> = Simulation<P, H, Off>;
 /// A simulation with the recorder type of all runs, for which the event loop is compiled.
 pub(crate) type Running<P, H> = Simulation<P, H, Watch<P, H, Box<dyn Recorder>>>;
 
-/// How runs of the protocol `P` are copied
+/// The functions that copy runs of the protocol `P`
 /// ([`Subject::checkpoints`](crate::subject::Subject::checkpoints)).
 pub struct Checkpoints<P: Protocol, H = Heard<P>> {
     pub(crate) copy: fn(&Paused<P, H>) -> Paused<P, H>,
@@ -36,7 +36,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Checkpoints<P, H> {
         }
     }
 
-    /// Sets how much a peer grows with each event that it emits, for the estimate of memory.
+    /// Sets the bytes that each emitted event adds to a peer, for the memory estimate.
     #[doc(hidden)]
     #[must_use]
     pub fn with_bytes_per_event(self, bytes_per_event: u64) -> Self {
@@ -58,7 +58,7 @@ pub(crate) fn memory(stats: &Stats, totals: &Totals, bytes_per_event: Option<u64
     let events: u64 = totals.events().iter().map(|(_, count)| count).sum();
     stats.memory as u64
         + stats.peers as u64 * PEER
-        // Packets in links are no pending events.
+        // Packets queued in links do not count as pending events.
         + (stats.pending as u64).max(stats.in_flight) * PENDING
         + events * bytes_per_event.unwrap_or(EVENT)
 }

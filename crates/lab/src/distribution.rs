@@ -28,19 +28,19 @@ use peerglass_core::Rng;
 /// A distribution of positive lengths, in seconds.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Distribution {
-    /// Always this.
+    /// A constant value.
     Constant(f64),
-    /// By its mean.
+    /// An exponential distribution with the given mean.
     Exponential(f64),
-    /// By shape and scale.
+    /// A Weibull distribution with the given shape and scale.
     Weibull(f64, f64),
-    /// By shape and least value.
+    /// A Pareto distribution with the given shape and minimum.
     Pareto(f64, f64),
-    /// As measured.
+    /// The empirical distribution of measured values.
     Trace(Trace),
 }
 
-/// Measured lengths, in ascending order, with the sums up to each.
+/// Measured lengths in ascending order, with their prefix sums.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trace {
     sorted: Arc<[f64]>,
@@ -48,7 +48,8 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Of these lengths, which must be positive and finite. `None` if there are none.
+    /// Creates a trace from the positive, finite values in `lengths`, and ignores the others.
+    /// Returns `None` if there are none.
     #[must_use]
     pub fn new(mut lengths: Vec<f64>) -> Option<Self> {
         lengths.retain(|length| length.is_finite() && *length > 0.0);
@@ -72,8 +73,7 @@ impl Trace {
 }
 
 impl Distribution {
-    /// The length below which the share `u` of all lengths is, for `u` from 0 up to but not
-    /// including 1.
+    /// Returns the `u`-quantile (the inverse CDF), for `0 ≤ u < 1`.
     #[must_use]
     pub fn quantile(&self, u: f64) -> f64 {
         match self {
@@ -88,13 +88,13 @@ impl Distribution {
         }
     }
 
-    /// Half are below.
+    /// Returns the median.
     #[must_use]
     pub fn median(&self) -> f64 {
         self.quantile(0.5)
     }
 
-    /// The mean; infinite for a Pareto distribution of shape 1 or less.
+    /// Returns the mean, which is infinite for a Pareto distribution of shape 1 or less.
     #[must_use]
     pub fn mean(&self) -> f64 {
         match self {
@@ -107,26 +107,26 @@ impl Distribution {
         }
     }
 
-    /// One length.
+    /// Draws one sample.
     #[must_use]
     pub fn sample(&self, rng: &mut Rng) -> f64 {
         self.quantile(rng.unit())
     }
 
-    /// What is left of a length at a random instant within it. The mean must be finite.
+    /// Draws a residual life: the time that remains of the interval in progress at a random
+    /// instant. The mean must be finite.
     #[must_use]
     pub fn residual(&self, rng: &mut Rng) -> f64 {
         match self {
             Distribution::Constant(value) => value * rng.unit(),
-            // It has no memory.
+            // The exponential distribution is memoryless.
             Distribution::Exponential(_) => self.sample(rng),
-            // The length that is met is λ G^(1/k) with G of a gamma distribution of shape 1 + 1/k:
-            // substitute (x/λ)^k in x f(x).
+            // The observed length is λ G^(1/k), where G is gamma-distributed with shape 1 + 1/k. To
+            // derive this, substitute (x/λ)^k in x f(x).
             Distribution::Weibull(shape, scale) => {
                 rng.unit() * scale * libm::pow(gamma(1.0 + 1.0 / shape, rng), 1.0 / shape)
             }
-            // By inversion of F(x) = x / E[X] below the least length, and 1 − (s/x)^(a−1) / a
-            // above.
+            // Inverts F(x) = x / E[X] below the minimum s, and 1 − (s/x)^(a−1) / a above it.
             Distribution::Pareto(shape, least) => {
                 let u = rng.unit();
                 let knee = (shape - 1.0) / shape;
@@ -145,8 +145,8 @@ impl Distribution {
     }
 }
 
-/// A number of the gamma distribution with this shape, at least 1 (Marsaglia and Tsang, *A Simple
-/// Method for Generating Gamma Variables*, ACM TOMS 26, 2000).
+/// Samples the gamma distribution with `shape`, which must be at least 1 (Marsaglia and Tsang, *A
+/// Simple Method for Generating Gamma Variables*, ACM TOMS 26, 2000).
 fn gamma(shape: f64, rng: &mut Rng) -> f64 {
     let d = shape - 1.0 / 3.0;
     let c = 1.0 / libm::sqrt(9.0 * d);
@@ -159,8 +159,8 @@ fn gamma(shape: f64, rng: &mut Rng) -> f64 {
     }
 }
 
-/// A length in seconds as one in nanoseconds, at least one, so that time goes on; absurd ones end
-/// with time.
+/// Converts seconds to a duration. The result is at least 1 ns, so that time advances, and
+/// saturates at `u64::MAX` nanoseconds.
 #[must_use]
 pub fn span(seconds: f64) -> Duration {
     // The cast saturates.
@@ -173,7 +173,7 @@ mod tests {
 
     const N: u32 = 200_000;
 
-    /// The mean of `N` draws and its standard error.
+    /// Returns the mean of `N` draws and its standard error.
     fn mean(mut draw: impl FnMut(&mut Rng) -> f64) -> (f64, f64) {
         let mut rng = Rng::new(20_261_125);
         let draws: Vec<f64> = (0..N).map(|_| draw(&mut rng)).collect();
@@ -183,7 +183,7 @@ mod tests {
         (mean, (variance / f64::from(N)).sqrt())
     }
 
-    /// Within 3.29 standard errors: 99.9 %.
+    /// Asserts that the mean is within 3.29 standard errors (99.9 % confidence).
     fn assert_mean(what: &str, (mean, error): (f64, f64), expected: f64) {
         println!(
             "{what}: {mean:.4} ± {:.4}, expected {expected:.4}",
@@ -198,7 +198,7 @@ mod tests {
 
     fn examples() -> Vec<(&'static str, Distribution, f64)> {
         let trace = Trace::new(vec![5.0, 1.0, 30.0, 2.0]).unwrap();
-        // With the second moment, E[X²].
+        // Each example comes with its second moment, E[X²].
         let weibull = |shape: f64, scale: f64| {
             (
                 Distribution::Weibull(shape, scale),
@@ -214,7 +214,7 @@ mod tests {
             ("debian", debian, debian2),
             ("redhat", redhat, redhat2),
             ("flatout", flatout, flatout2),
-            // Shapes above 4, for a variance of the residual that is finite.
+            // A shape above 4 gives the residual life a finite variance.
             ("pareto", Distribution::Pareto(5.0, 2.0), 5.0 * 4.0 / 3.0),
             (
                 "trace",

@@ -12,28 +12,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::formula::{Formula, FormulaError, Numbers};
 
-/// Something that must come of a scenario.
+/// An assertion about the results of a run.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expectation {
-    /// What must hold.
+    /// The claim that must hold.
     pub that: Claim,
-    /// What to think of when it does not.
+    /// A hint to show if the claim does not hold.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub hint: String,
 }
 
-/// Two formulas and how they compare: `lookups.hops.mean < 3`.
+/// A comparison of two formulas: `lookups.hops.mean < 3`.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Claim {
     left: Formula,
-    /// Its place in [`SIGNS`].
+    /// The operator's index in [`SIGNS`].
     sign: usize,
     right: Formula,
 }
 
-/// Longer ones first: `<=` begins with `<`.
+/// The comparison operators. Longer ones come first, because `<` is a prefix of `<=`.
 const SIGNS: [&str; 6] = ["<=", ">=", "==", "!=", "<", ">"];
 
 impl TryFrom<String> for Claim {
@@ -58,7 +58,7 @@ impl TryFrom<String> for Claim {
 }
 
 impl Claim {
-    /// Both formulas.
+    /// Returns the left and the right formula.
     #[must_use]
     pub fn sides(&self) -> [&Formula; 2] {
         [&self.left, &self.right]
@@ -80,14 +80,14 @@ impl fmt::Display for Claim {
 /// An expectation that was not met.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Unmet {
-    /// What should have held.
+    /// The text of the claim.
     pub that: String,
-    /// What its left side is in this run.
+    /// The value of the claim's left side in this run.
     pub found: f64,
-    /// What its right side is, unless that is a number in the file.
+    /// The value of the right side, unless that is a numeric literal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub against: Option<f64>,
-    /// What to think of.
+    /// The expectation's hint.
     pub hint: String,
 }
 
@@ -116,11 +116,11 @@ fn shown(number: f64) -> String {
 }
 
 impl Expectation {
-    /// What is not met, if it is not.
+    /// Evaluates the claim, and returns `None` if it holds. It never holds if a side is NaN.
     ///
     /// # Errors
     ///
-    /// When the run has no number of a name in it.
+    /// Fails if the claim names a metric that is not in `numbers`.
     pub fn judge(&self, numbers: &Numbers) -> Result<Option<Unmet>, FormulaError> {
         let Claim { left, sign, right } = &self.that;
         let is_number = right.to_string().parse::<f64>().is_ok();

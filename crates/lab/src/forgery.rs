@@ -6,13 +6,14 @@ use peerglass_sim::{Adversary, Altered};
 use crate::scenario::{Behaviour, Lie};
 
 /// Alters a message that the Byzantine peer `from` sends to `to`, and leaves it well-formed.
-/// Returns the change in words, for the records, or `None` if the message stays as it is.
+/// Returns a description of the change, or `None` if the message is unchanged. The description goes
+/// into the records.
 ///
 /// For [`Behaviour::Equivocate`], the RNG is the same for all messages to one receiver.
 pub type Forgery<M> =
     fn(message: &mut M, from: Peer, to: Peer, rng: &mut Rng) -> Option<&'static str>;
 
-/// Returns whether the built-in equivocators deceive `receiver`. They tell the others the truth.
+/// Returns whether the built-in equivocators deceive `receiver`. Other peers get true messages.
 pub(crate) fn is_deceived(receiver: Peer) -> bool {
     receiver.0 % 2 == 1
 }
@@ -74,7 +75,8 @@ pub(crate) fn with_rng(
     }
 }
 
-/// Passes `effect` on. If it is a message, `change` may alter it first, and then says how.
+/// Forwards `effect` to `out`. If it sends a message, `change` may alter the message first, and
+/// returns a description of the change.
 pub(crate) fn alter<P: Protocol>(
     effect: Effect<P>,
     out: &mut Altered<P>,

@@ -21,34 +21,34 @@ use peerglass_trace::filter::nearest;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use thiserror::Error;
 
-/// Formulas within formulas at most.
+/// The maximum nesting depth of parentheses.
 const DEPTH: usize = 32;
 
-/// Why a formula cannot be read, or has no value.
+/// An error in parsing or evaluating a formula.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum FormulaError {
-    /// It is not written as formulas are.
+    /// The text is not a valid formula.
     #[error(
         "`{text}` is not a valid formula: {why}; use metric names from the summary, numbers, + - \
          * / and parentheses"
     )]
     Malformed {
-        /// What was written.
+        /// The text of the formula.
         text: String,
-        /// What is wrong.
+        /// A description of the syntax error.
         why: String,
     },
-    /// The run has no such number.
+    /// The run has no metric of this name.
     #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` lists all metrics")]
     Unknown {
-        /// The name.
+        /// The unknown name.
         name: String,
-        /// One that is nearly the same, or why there is none.
+        /// A similar name, or the reason why the metric is missing. May be empty.
         hint: String,
     },
 }
 
-/// A number computed from what came of a run.
+/// An arithmetic expression over the metrics of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Formula {
     text: String,
@@ -67,7 +67,7 @@ enum Node {
 pub struct Numbers(BTreeMap<String, f64>);
 
 impl Numbers {
-    /// The numbers of a summary.
+    /// Collects the numbers of a JSON summary.
     #[must_use]
     pub fn of(summary: &serde_json::Value) -> Self {
         let mut all = BTreeMap::new();
@@ -75,14 +75,14 @@ impl Numbers {
         Self(all)
     }
 
-    /// Every path with its number, in order.
+    /// Iterates over the paths and their values, sorted by path.
     pub fn iter(&self) -> impl Iterator<Item = (&str, f64)> {
         self.0.iter().map(|(name, value)| (name.as_str(), *value))
     }
 
-    /// The same with those that a summary leaves out because nothing of the kind happened: no
-    /// message that was sent or lost is 0 messages, and the time of what never came is no number
-    /// (NaN). Whether a run can have them is known before ([`crate::to_come`]).
+    /// Adds the metrics in `names` that the summary omits because nothing of their kind happened.
+    /// Counts of sent or dropped messages become 0, and all others become NaN. [`crate::to_come`]
+    /// determines in advance which metrics a run can have.
     #[must_use]
     pub fn with_what_never_was<'a>(mut self, names: impl IntoIterator<Item = &'a str>) -> Self {
         for name in names {
@@ -119,7 +119,7 @@ fn collect(path: &str, value: &serde_json::Value, all: &mut BTreeMap<String, f64
         }
         serde_json::Value::Array(values) => {
             for (i, value) in values.iter().enumerate() {
-                // What has a name is called by it.
+                // An element is addressed by its `name` field if it has one, or else by index.
                 let name = value.get("name").and_then(|name| name.as_str());
                 let name = name.map_or_else(|| i.to_string(), str::to_owned);
                 collect(&below(&name), value, all);
@@ -130,7 +130,7 @@ fn collect(path: &str, value: &serde_json::Value, all: &mut BTreeMap<String, f64
 }
 
 impl Formula {
-    /// The number with exactly this name, whatever stands in it.
+    /// Creates a formula for the single metric `name`, which may contain any characters.
     #[must_use]
     pub fn number(name: &str) -> Self {
         Self {
@@ -139,16 +139,16 @@ impl Formula {
         }
     }
 
-    /// Its value for a run. What was divided by nothing is no number (NaN): nothing was asked.
+    /// Evaluates the formula. Division by zero gives NaN, which means that nothing was measured.
     ///
     /// # Errors
     ///
-    /// When the run has no number of a name in it.
+    /// Fails if the formula names a metric that is not in `numbers`.
     pub fn of(&self, numbers: &Numbers) -> Result<f64, FormulaError> {
         value(&self.root, numbers)
     }
 
-    /// The names in it, from left to right.
+    /// Returns the metric names in the formula, from left to right.
     #[must_use]
     pub fn names(&self) -> Vec<&str> {
         let mut names = Vec::new();
@@ -243,7 +243,7 @@ fn product(rest: &mut &str, depth: usize) -> Part {
     Ok(left)
 }
 
-/// A number, a name, or a sum in parentheses.
+/// Parses a number, a name, or a sum in parentheses.
 fn atom(rest: &mut &str, depth: usize) -> Part {
     if take(rest, &['(']).is_some() {
         let depth = depth.checked_sub(1).ok_or("it is nested too deeply")?;

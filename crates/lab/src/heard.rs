@@ -39,7 +39,7 @@ impl<P: Protocol> fmt::Debug for Resumption<P> {
 }
 
 impl<P: Protocol> Heard<P> {
-    /// An application that has heard this.
+    /// Creates a host that has already collected `events`.
     pub(crate) fn of(events: impl Iterator<Item = (Time, P::Event)>) -> Self {
         Self {
             events: events.collect(),
@@ -47,7 +47,7 @@ impl<P: Protocol> Heard<P> {
         }
     }
 
-    /// An application that issues its unfinished fetches again after a restart.
+    /// Creates a host that, given a `resumption`, reissues its unfinished fetches after a restart.
     pub(crate) fn resuming(resumption: Option<Resumption<P>>) -> Self {
         Self {
             events: Vec::new(),

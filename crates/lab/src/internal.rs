@@ -1,4 +1,4 @@
-//! What the Python package needs besides the public API.
+//! Items that the Python package needs beyond the public API.
 //!
 //! **Unstable.** Anything here can change in any release.
 

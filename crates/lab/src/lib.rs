@@ -18,8 +18,8 @@
 //! | `table` | CSV tables as spreadsheets save them |
 //! | `network`, `strike` | translation of a scenario's network and faults for the engine |
 //! | [`memory`] | the estimate of a run's memory use |
-//! | [`subject`], [`registry`] | how a protocol comes into the lab |
-//! | `study`, `plain` | what the lab knows of a protocol when it runs one |
+//! | [`subject`], [`registry`] | protocol adapters, and the list of built-in protocols |
+//! | `study`, `plain` | the full protocol interface, and its implementation for subjects |
 //! | [`watch`] | optional metrics: load per peer, overlay topology |
 //! | [`live`] | running a scenario on real peers |
 //! | [`run`], [`runner`], [`summary`] | typed and type-erased execution, and its results |
@@ -29,7 +29,7 @@
 //! | [`expect`], [`formula`] | a scenario's assertions; metrics derived from a summary |
 //! | [`to_come`] | the metrics that a run will produce, known before it starts |
 //! | [`experiment`] | variants of a scenario, compared with each other |
-//! | [`files`] | file sharing: contents, values, its laws and its summary |
+//! | [`files`] | file sharing: contents, values, its invariants and its summary |
 //! | `subjects` | the other protocols: SWIM, Raft |
 
 mod check;

@@ -4,7 +4,7 @@
 //! ```text
 //!   Scenario ──▶ Live ──deeds──▶ driver: scheduled starts, stops and commands
 //!                 │ ◀──▶ peer, gone  ──▶ real nodes
-//!                 └──▶ findings: what the simulator would have reported
+//!                 └──▶ findings: the same report as the simulator's
 //! ```
 //!
 //! Peers are numbered as in the scenario, so the driver must ensure that a handle means the same
@@ -33,25 +33,25 @@ use crate::summary::{Findings, Traffic};
 
 use disturbed::{Disturbances, Disturbed};
 
-/// Why a scenario cannot be carried out by real peers.
+/// An error in preparing a scenario for real peers.
 #[derive(Debug, Error)]
 pub enum LiveError {
-    /// Its protocol has a driver of its own.
+    /// The protocol needs its own driver.
     #[error(
         "a scenario about `{0}` runs in the simulator only: use `peerglass node` to run this \
          protocol on real peers"
     )]
     OwnDriver(&'static str),
-    /// Messages have no bytes.
+    /// The protocol has no codec for its messages.
     #[error("`{0}` has no wire format for its messages: give it a codec")]
     NoCodec(&'static str),
-    /// Only a simulated world can do this.
+    /// The scenario uses a feature that only the simulator supports.
     #[error("{0} is supported in the simulator only: remove it, or run without real peers")]
     Simulated(&'static str),
-    /// What it shares cannot be read.
+    /// The shared content cannot be read.
     #[error(transparent)]
     Content(#[from] ContentError),
-    /// The plan cannot be made.
+    /// The run cannot be planned.
     #[error(transparent)]
     Plan(#[from] PlanError),
 }
@@ -60,42 +60,43 @@ pub enum LiveError {
 #[derive(Debug)]
 #[doc(alias = "action")]
 pub enum Deed {
-    /// It comes up: with what it had saved, or as on its first day.
+    /// Starts the peer, from its saved state or from its initial state.
     Up {
-        /// Whether its disk is empty.
+        /// True if the peer starts with an empty disk.
         fresh: bool,
     },
-    /// It goes down without a word.
+    /// Stops the peer abruptly, as in a crash.
     Down,
-    /// It is asked for something.
+    /// Passes a command of the protocol to the peer.
     Ask(Box<dyn Any + Send>),
 }
 
-/// A scenario that real peers carry out.
+/// A run of a scenario on real peers.
 pub trait Live: Send {
-    /// What is done, to whom and when, in the order of time.
+    /// Returns the scheduled actions in chronological order. Call it once: it moves the workload's
+    /// commands out of the plan.
     fn deeds(&mut self) -> Vec<(Time, Peer, Deed)>;
 
-    /// The scenario begins: the clocks of real peers show `at`.
+    /// Starts the scenario's clock. `at` is the current time on the peers' clocks.
     fn begin(&mut self, at: Time);
 
-    /// The initialisation is over: these messages were counted until now.
+    /// Ends the initialisation phase. `totals` are the message counts so far.
     fn begin_measuring(&mut self, totals: Totals);
 
-    /// A peer that comes up.
+    /// Creates the peer `me`, when it starts or restarts.
     fn peer(&self, me: Peer) -> Box<dyn AnyPeer>;
 
-    /// A peer has gone, or the run is over; this was its last state.
+    /// Stores the last state of the peer `me`, when it goes down or the run ends.
     fn gone(&mut self, me: Peer, last: Box<dyn AnyPeer>, is_up: bool);
 
-    /// What came of it, at `end` by the scenario's time.
+    /// Returns the metrics of the run, which ended at the scenario time `end`.
     fn findings(&self, end: Time, totals: &Totals) -> Findings;
 }
 
-/// What a peer told, and when by the scenario's time.
+/// The events that a peer emitted, each with its scenario time.
 type Told<S> = Arc<Mutex<Vec<(Time, Event<S>)>>>;
 
-/// A plan for peers of a subject.
+/// The implementation of `Live` for a subject.
 pub(crate) struct Carried<S: Subject> {
     scenario: Scenario,
     seed: u64,
@@ -105,9 +106,9 @@ pub(crate) struct Carried<S: Subject> {
     asked: Vec<Asked>,
     disturbances: Arc<Disturbances>,
     told: Vec<Told<S>>,
-    /// How many messages reached each peer.
+    /// The number of messages that each peer received.
     received: Vec<Arc<AtomicU32>>,
-    /// The messages of the initialisation.
+    /// The traffic of the initialisation phase, once it is over.
     unmeasured: Option<Traffic>,
     /// The last state of each peer, and whether it was up then.
     last: Vec<Option<(S::Protocol, bool)>>,
@@ -144,7 +145,7 @@ impl<S: Subject> Carried<S> {
     }
 }
 
-/// The rules of links, with the time at which each holds.
+/// Returns the link rules, each with its start and end time. Rejects simulator-only faults.
 fn rules_of(strikes: &[(Time, Strike)]) -> Result<Vec<(Time, Time, LinkRule)>, LiveError> {
     let mut rules = Vec::new();
     for (at, strike) in strikes {
@@ -188,7 +189,7 @@ impl<S: Subject> Live for Carried<S> {
         for (at, peer, command) in std::mem::take(&mut self.plan.commands) {
             deeds.push((at, peer, Deed::Ask(Box::new(command))));
         }
-        // Of one instant, what stands first here comes first.
+        // The sort is stable, so simultaneous actions keep the order above.
         deeds.sort_by_cached_key(|(at, ..)| *at);
         deeds
     }

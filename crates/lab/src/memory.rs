@@ -15,18 +15,18 @@ use crate::units::Size;
 /// Resident bytes of a joined Kademlia peer with k = 20, with everything the engine keeps for it,
 /// rounded up. Measured with `/usr/bin/time -f %M peerglass sim` and a scenario of nothing but
 /// joins (`[join] within = "60 s"`, 120 s, log-normal latency of 40 ms): 130,624 KiB at
-/// `--peers 20000` and 626,656 KiB at `--peers 100000`, which is 6,349 bytes for each peer more.
+/// `--peers 20000` and 626,656 KiB at `--peers 100000`, which is 6,349 bytes per additional peer.
 const PEER: u64 = 7_000;
 /// Bytes of an operation: its command and its place in the queue.
 const OPERATION: u64 = 400;
-/// Bytes of a strike: in the plan, and in the queue.
+/// Bytes of a scheduled fault event, in the plan and in the queue.
 const STRIKE: u64 = 120;
 /// Bytes of a block of a content: its CID, its size, and its place in two indexes.
 const BLOCK: u64 = 350;
-/// Bytes that are there without any peers.
+/// The fixed overhead of a run without peers, in bytes.
 const BASE: u64 = 32 << 20;
 
-/// Why a scenario should not be started here.
+/// The error for a scenario that is estimated to exceed the available memory.
 #[derive(Debug, Error)]
 #[error(
     "{}:{line}: {peers} peers would need about {needed} of memory, and {available} are free: use \
@@ -36,22 +36,22 @@ const BASE: u64 = 32 << 20;
 pub struct MemoryError {
     /// The scenario file.
     pub file: PathBuf,
-    /// Its line that says how many peers there are.
+    /// The line of the `peers` key.
     pub line: usize,
-    /// How many peers.
+    /// The number of peers.
     pub peers: u32,
-    /// The estimate.
+    /// The estimated memory use of a run.
     pub needed: Size,
-    /// What this computer has to give.
+    /// The memory available to a run.
     pub available: Size,
 }
 
-/// Whether `scenario` fits into what this computer has to give, as far as that is known.
+/// Checks that `scenario` fits into the available memory. Succeeds if that amount is unknown.
 pub fn check(scenario: &Scenario) -> Result<(), MemoryError> {
     check_times(scenario, 1)
 }
 
-/// Whether so many runs of `scenario` fit at once.
+/// Checks that `runs` concurrent runs of `scenario` fit into the available memory.
 pub fn check_times(scenario: &Scenario, runs: u64) -> Result<(), MemoryError> {
     match available() {
         Some(available) => fits(scenario, Size(available.0 / runs.max(1))),
@@ -74,8 +74,8 @@ fn fits(scenario: &Scenario, available: Size) -> Result<(), MemoryError> {
     })
 }
 
-/// What a new program can have without others being pushed out: on Linux `MemAvailable`; elsewhere
-/// unknown.
+/// Returns the memory that a new process can use without swapping: `MemAvailable` on Linux, and
+/// `None` elsewhere.
 #[must_use]
 pub fn available() -> Option<Size> {
     std::fs::read_to_string("/proc/meminfo")
@@ -115,7 +115,7 @@ impl Scenario {
         )
     }
 
-    /// Peers and attackers.
+    /// Returns the number of peers, including attackers.
     fn everybody(&self) -> f64 {
         let attackers = |fault: &Fault| {
             if let Fault::Swarm { count, .. } = fault {
@@ -168,7 +168,7 @@ impl Scenario {
         }
     }
 
-    /// Bytes of all values: replicas share them, but every version is one of its own.
+    /// Returns the bytes of all stored values. Replicas share memory, but each version is separate.
     fn values(&self) -> u64 {
         let of = |workload: &WorkloadSpec| match &workload.what {
             Operation::Put(values) => (self.operations_of(workload) * values.size.0 as f64) as u64,
@@ -177,7 +177,8 @@ impl Scenario {
         self.workload.iter().map(of).fold(0, u64::saturating_add)
     }
 
-    /// As if every fault concerned everybody who is in its scope at most.
+    /// Estimates the number of fault and churn events. Assumes that every fault affects as many
+    /// peers as its scope can hold.
     fn strikes(&self) -> f64 {
         let of = |churn: &ChurnSpec| {
             let seconds = self
@@ -248,7 +249,7 @@ mod tests {
         let with = Scenario::parse(&text, "x.toml".as_ref())
             .unwrap()
             .memory_estimate();
-        // 10,000 peers go and come back 300 times each.
+        // 10,000 peers leave and return 300 times each.
         assert!(with.0 > scenario(10_000).memory_estimate().0 + 6_000_000 * STRIKE - (1 << 20));
     }
 

@@ -1,4 +1,4 @@
-//! From `[network]` and `[[nat]]` to the simulator's network.
+//! Builds the simulator's network from a scenario's `[network]` and `[[nat]]` tables.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,31 +18,31 @@ use crate::{RunError, Scenario};
 
 /// With `bandwidth = "max-min"`, messages of this size or more travel on streams.
 const BULK: u64 = 16 << 10;
-/// Otherwise those do that are too large for a datagram.
+/// With `bandwidth = "queue"`, only messages too large for a datagram travel on streams.
 const BEYOND_DATAGRAMS: u64 = 64 << 10;
 
-/// Why a table of latencies cannot be used.
+/// An error in loading a latency table.
 #[derive(Debug, Error)]
 pub enum LatencyTableError {
     /// The file cannot be read.
     #[error("cannot read the table of latencies {}: {source}", file.display())]
     Read {
-        /// Which file.
+        /// The table's path.
         file: PathBuf,
-        /// Why.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// It is no table.
+    /// The file is not a valid latency matrix.
     #[error("{}: {source}", file.display())]
     Table {
-        /// Which file.
+        /// The table's path.
         file: PathBuf,
-        /// What is wrong and what is allowed.
+        /// The parse error, which describes the allowed format.
         source: MatrixError,
     },
 }
 
-/// Why there can be no such network.
+/// An error in building the network of a scenario.
 pub(crate) enum NetworkError {
     Setup(SetupError),
     Latencies(LatencyTableError),
@@ -60,8 +60,8 @@ impl From<LatencyTableError> for NetworkError {
     }
 }
 
-/// The network between the peers of `scenario`. Streams keep a run on one thread, so it has them
-/// only if the scenario asks for them or the protocol `sends_bulk`.
+/// Builds the network of `scenario`. Streams restrict a run to one thread, so they are enabled only
+/// if the scenario requires them or `sends_bulk` is true.
 pub(crate) fn of(scenario: &Scenario, sends_bulk: bool) -> Result<Network, NetworkError> {
     let spec = &scenario.network;
     let spread = match spec.spread {
@@ -103,7 +103,7 @@ pub const fn stream_threshold(bandwidth: BandwidthSpec) -> u64 {
     }
 }
 
-/// Gives some `links`, by sender and receiver, latencies that replace the network's.
+/// Overrides the latencies of `links`, which are keyed by sender and receiver.
 ///
 /// # Errors
 /// Fails if one of them or the network's latency is invalid.
@@ -140,7 +140,7 @@ pub(crate) fn latency(scenario: &Scenario) -> Result<Latency, NetworkError> {
             sigma: *sigma,
             least: min.0,
         },
-        // From corner to corner is the square root of two sides.
+        // `across` is the diagonal of the unit square, which is √2 times its side.
         LatencySpec::Plane { across, last_mile } => {
             let per_unit = across.0.div_f64(std::f64::consts::SQRT_2);
             Latency::Plane(Plane {
@@ -159,7 +159,7 @@ pub(crate) fn latency(scenario: &Scenario) -> Result<Latency, NetworkError> {
         LatencySpec::Matrix { path } => {
             let file = scenario.resolve(path);
             let read = Table::read(&file).and_then(|table| {
-                // Twice as many columns as rows: no such table, but one with decimal commas.
+                // Twice as many columns as rows suggests a square matrix with decimal commas.
                 let ambiguity = table.ambiguity(2 * table.rows.len());
                 ambiguity.map_or(Ok(table), Err)
             });
@@ -192,7 +192,7 @@ fn loss(spec: LossSpec) -> Loss {
     }
 }
 
-/// A link of so many bytes a second.
+/// Builds a link, converting `rate` from bytes to bits per second.
 pub(crate) fn link(rate: Option<Rate>, buffer: u64) -> Link {
     Link {
         rate: rate.map(|rate| (rate.0 * 8.0).round().max(1.0) as u64),
@@ -200,7 +200,7 @@ pub(crate) fn link(rate: Option<Rate>, buffer: u64) -> Link {
     }
 }
 
-/// A NAT as the engine knows it.
+/// Converts a scenario's NAT type to the simulator's.
 pub(crate) fn nat_kind(kind: scenario::NatKind) -> NatKind {
     match kind {
         scenario::NatKind::FullCone => NatKind::FullCone,

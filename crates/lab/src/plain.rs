@@ -1,5 +1,7 @@
-//! [`Plain`]: a subject as the lab runs it. Its peers have no local application but one that
-//! listens; its workloads and its report are the same for all subjects.
+//! [`Plain`]: the `Study` implementation for every subject.
+//!
+//! Its local application only collects events. Workload planning and the report are the same for
+//! all subjects.
 
 mod untyped;
 
@@ -34,9 +36,9 @@ use untyped::{check_tables, check_workloads, fullest, operations, parameters_tex
 pub(crate) struct Plain<S>(pub(crate) S);
 
 impl<S: Subject> Plain<S> {
-    /// The subject with the parameters of `scenario`, which were checked when it was read.
+    /// Creates the subject from the parameters of `scenario`, which were validated during parsing.
     pub(crate) fn of(scenario: &Scenario) -> Self {
-        // Through text, so that only the deserializer of `Study::read` is compiled for a subject.
+        // Goes through text, so that each subject compiles only the deserializer of `Study::read`.
         let text = parameters_text(scenario);
         let table = text
             .as_deref()
@@ -118,8 +120,8 @@ impl<S: Subject> Study for Plain<S> {
         Ok(Box::new(replay))
     }
 
-    /// Operations get their numbers kind by kind, so that one can be about another of an earlier
-    /// kind, in whatever order the workloads stand in the file.
+    /// Numbers operations kind by kind, so that one can refer to an operation of an earlier kind
+    /// regardless of the order of the workloads in the file.
     fn plan(
         &self,
         planner: &mut Planner<'_>,
@@ -181,7 +183,7 @@ impl<S: Subject> Study for Plain<S> {
         wanted.filter_map(|name| self.0.law(name)).collect()
     }
 
-    /// What is measured of a run without peers, as if there had been something of everything.
+    /// Measures a run without peers, and fills every metric with a placeholder value.
     fn to_come(scenario: &Scenario) -> Findings {
         let messages = BTreeMap::new();
         let measures = Self::of(scenario).0.measure(&Seen {
@@ -207,8 +209,7 @@ fn kinds<C>(operations: &[crate::subject::Operation<C>]) -> Vec<&'static str> {
     operations.iter().map(|operation| operation.kind).collect()
 }
 
-/// Plans the workloads from the one with the number `first` on, and appends their operations to
-/// `asked`.
+/// Plans the workloads from index `first` on, and appends their operations to `asked`.
 fn plan_workloads<S: Subject>(
     subject: &S,
     first: usize,
@@ -258,7 +259,7 @@ fn plan_workloads<S: Subject>(
     Ok(())
 }
 
-/// Returns the operations of one kind, in the order of time.
+/// Returns the operations of one kind, in chronological order.
 fn in_order(asked: &[Asked], kind: &str) -> Vec<Asked> {
     let own = asked.iter().filter(|asked| asked.kind == kind);
     let mut own: Vec<Asked> = own.copied().collect();
@@ -266,21 +267,21 @@ fn in_order(asked: &[Asked], kind: &str) -> Vec<Asked> {
     own
 }
 
-/// A run that is over, wherever its peers were.
+/// A finished run, on simulated or real peers.
 pub(crate) struct Over<'a, S: Subject> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,
     pub(crate) plan: &'a Course<Command<S>>,
     pub(crate) asked: &'a [Asked],
     pub(crate) end: Time,
-    /// Whether its time was real, as that of its peers.
+    /// True if real peers ran in real time.
     pub(crate) real: bool,
     pub(crate) peers: Vec<SeenPeer<'a, S::Protocol>>,
     pub(crate) crashes: u64,
     pub(crate) totals: &'a Totals,
-    /// The part of `totals`, and of what `peers` received, that belongs to the initialisation.
+    /// The part of `totals` and of the peers' receive counts that belongs to the initialisation.
     pub(crate) unmeasured: Option<&'a Traffic>,
-    /// How far apart peers are, if that is known.
+    /// The one-way latency between two peers, if known.
     pub(crate) distance: Option<&'a dyn Fn(Peer, Peer) -> Duration>,
 }
 
@@ -313,7 +314,7 @@ fn report<R: Recorder, S: Subject>(run: &Run<R, Plain<S>>) -> Report {
 }
 
 impl<S: Subject> Over<'_, S> {
-    /// What came of it.
+    /// Computes the report of the run.
     pub(crate) fn report(mut self, subject: &S) -> Report {
         let Self {
             scenario,

@@ -19,8 +19,8 @@ use crate::subjects::{mail, raft, swim};
 
 /// This crate's protocols: `lab::protocols()` has more. The first is a scenario's default.
 ///
-/// Each brings an engine of its own, which takes a while to build: this crate's unit tests have the
-/// first few.
+/// Each protocol instantiates its own simulation engine, which is slow to compile. This crate's
+/// unit tests therefore get only the first three.
 pub static PROTOCOLS: &[&dyn AnyProtocol] = if cfg!(test) { FIRST } else { ALL };
 
 const FIRST: &[&dyn AnyProtocol] = &[
@@ -46,8 +46,8 @@ const ALL: &[&dyn AnyProtocol] = &[
     row::<Way<Plumtree>>(),
 ];
 
-/// The fields that messages of all these protocols have on the wire, by protocol: with them, bytes
-/// are taken apart in the glass and in Wireshark. Some protocols are parts of several others.
+/// Returns the wire formats of all these protocols, by protocol name. The inspection tools and
+/// Wireshark use them to dissect messages. A protocol that is part of several others appears once.
 #[must_use]
 pub fn formats() -> Vec<(&'static str, &'static Format)> {
     formats_of(PROTOCOLS)

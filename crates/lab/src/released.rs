@@ -1,12 +1,12 @@
-//! Where released versions had what now belongs to file sharing ([`crate::files`]), and what they
-//! called otherwise. It works as it did.
+//! Re-exports that keep released paths and names working. Most of these items have moved to file
+//! sharing ([`crate::files`]).
 
 use peerglass_core::Peer;
 use peerglass_core::codec::SimulatedPeers;
 
 pub use crate::files::{content, host, suite, suite_sim};
 
-/// Whose made-up id this is.
+/// Returns the simulated peer that has this id, if any.
 #[deprecated(note = "use `peerglass_core::codec::SimulatedPeers::whose`")]
 #[must_use]
 pub fn simulated_peer(id: &[u8]) -> Option<Peer> {

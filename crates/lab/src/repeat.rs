@@ -8,9 +8,10 @@
 //!                                              └──checkpoint──▶ Repetition
 //! ```
 //!
-//! A repetition gives the records of [`Scenario::start`] without laws, however it is sliced and
-//! copied. One that continues a first run gives the same records under other numbers, except for
-//! the state that peers show. This is the interface of `peerglass-runner`, and not a stable one.
+//! A repetition gives the same records as [`Scenario::start`] without invariants, however it is
+//! sliced and copied. One that continues a first run gives the same records under other numbers,
+//! except for the state that peers show. This is the interface of `peerglass-runner`, and is not
+//! stable.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -126,7 +127,7 @@ pub struct FirstRun {
 
 impl FirstRun {
     /// Estimates the bytes of a checkpoint, like [`Repetition::memory`]. Returns `None` if the
-    /// protocol has no checkpoints, or the run has no logs that tell which one a view needs.
+    /// protocol has no checkpoints, or the run has no logs for choosing the one that a view needs.
     #[must_use]
     pub fn checkpoint_memory(&self) -> Option<u64> {
         let run = &self.runner;
@@ -257,7 +258,7 @@ pub trait Repeater: Prepared {
     /// Returns [`Protocol::REPORTS_TOPOLOGY`].
     fn reports_topology(&self) -> bool;
 
-    /// Returns how much a peer grows with each event, or `None` if the protocol has no checkpoints.
+    /// Returns the bytes that each event adds to a peer, or `None` if there are no checkpoints.
     fn bytes_per_event(&self) -> Option<u64>;
 }
 
@@ -288,7 +289,7 @@ impl<S: Study> Repeater for S {
     }
 }
 
-/// Empty only during [`Engine::advance`].
+/// The `Engine` of a study. The option is `None` only during [`Engine::advance`].
 pub(crate) struct EngineOf<S: Study>(Option<Paused<S::Protocol, S::Host>>);
 
 const POISONED: &str = "a repetition is not used after its recorder has panicked";

@@ -24,13 +24,13 @@ use crate::units::Span;
 
 pub use crate::released::run::*;
 
-/// Why a scenario cannot be run.
+/// An error in setting up a run.
 #[derive(Debug, Error)]
 pub enum RunError {
     /// The content cannot be read.
     #[error(transparent)]
     Content(#[from] ContentError),
-    /// What happens cannot be planned.
+    /// The run cannot be planned.
     #[error(transparent)]
     Plan(#[from] PlanError),
     /// The network cannot be set up.
@@ -39,28 +39,28 @@ pub enum RunError {
     /// The latencies cannot be read.
     #[error(transparent)]
     Latencies(#[from] LatencyTableError),
-    /// The plan asks for something that the engine refuses.
+    /// The simulator rejected an action of the plan.
     #[error("the plan cannot be carried out: {0}")]
     Control(#[from] ControlError),
-    /// An order that cannot be carried out.
+    /// An event of the fixed `[[order]]` cannot be replayed.
     #[error(
         "event {number} of [[order]] is impossible: {why}. The protocol may have changed since it \
          was written"
     )]
     Order {
-        /// Which event, from 1.
+        /// The event's position in the order, from 1.
         number: usize,
-        /// Why.
+        /// The reason why the event is impossible.
         why: String,
     },
-    /// A law is asked for that is about another protocol.
+    /// The protocol has no invariant of the requested name.
     #[error("`{protocol}` has no law `{name}`: there are {known}")]
     Law {
-        /// Of the scenario.
+        /// The scenario's protocol.
         protocol: &'static str,
-        /// The law.
+        /// The requested invariant.
         name: &'static str,
-        /// Those there are.
+        /// The available invariants, separated by commas.
         known: String,
     },
 }
@@ -77,22 +77,22 @@ impl From<NetworkError> for RunError {
 /// The simulation of a study.
 pub type SimulationOf<S, R> = Simulation<<S as Study>::Protocol, <S as Study>::Host, R>;
 
-/// A scenario about to be run, running, or done.
+/// A simulated run of a scenario, in any state from set up to finished.
 pub struct Run<R: Recorder, S: Study = Files> {
     scenario: Scenario,
     study: Arc<S>,
-    /// Commands and strikes leave it when the engine has taken them over.
+    /// The plan. Commands and faults are moved out of it when they are scheduled in the engine.
     plan: Course<CommandOf<S>>,
     orders: S::Orders,
     simulation: SimulationOf<S, R>,
-    /// The messages of `[phases] initialisation`, once that is over.
+    /// The traffic of `[phases] initialisation`, once that phase is over.
     unmeasured: Option<Traffic>,
     pace: Pace,
     threads: Threads,
 }
 
 impl<R: Recorder> Run<R> {
-    /// Reads the content and prepares the network. Nothing has happened yet.
+    /// Loads the content and sets up a file-sharing run. No event is executed yet.
     pub fn new(scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
         let files = Files::prepare(&scenario)?;
         Self::of(Arc::new(files), scenario, seed, recorder)
@@ -100,7 +100,7 @@ impl<R: Recorder> Run<R> {
 }
 
 impl<R: Recorder, S: Study> Run<R, S> {
-    /// Prepares a run of a protocol that is ready for this scenario.
+    /// Sets up a run with a `study` that was prepared for `scenario`.
     pub fn of(study: Arc<S>, scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
         let may_share = S::SHARES_FILES && scenario.origin.is_stepped;
         let network = network::of(&scenario, may_share || study.sends_bulk())?;
@@ -131,8 +131,8 @@ impl<R: Recorder, S: Study> Run<R, S> {
         Ok(run)
     }
 
-    /// Goes on with an amended scenario. `plan` has all its joins, and of the rest only what the
-    /// engine has not taken over yet.
+    /// Continues with an amended scenario. `plan` must hold all joins, but only the commands and
+    /// faults that are not yet scheduled.
     pub(crate) fn follow(
         &mut self,
         scenario: Scenario,
@@ -143,7 +143,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         self.populate(known)
     }
 
-    /// Goes on with a scenario that has these commands in addition.
+    /// Continues with an amended scenario, and schedules its additional `commands`.
     pub(crate) fn follow_commands(&mut self, scenario: Scenario, commands: Commands<CommandOf<S>>) {
         self.scenario = scenario;
         for (at, peer, command) in commands {
@@ -151,7 +151,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         }
     }
 
-    /// Goes on with a scenario that has one more newcomer.
+    /// Continues with an amended scenario that adds one peer.
     pub(crate) fn follow_join(&mut self, scenario: Scenario) -> Result<(), ControlError> {
         let known = self.plan.joins.len();
         self.plan
@@ -185,13 +185,14 @@ impl<R: Recorder, S: Study> Run<R, S> {
             .plan_last_workload(planner, commands, &mut self.orders)
     }
 
-    /// Runs to the scenario's end, telling `progress` the virtual time now and then. Ends early if
-    /// nothing more can be recorded ([`Run::is_recorded`]).
+    /// Runs to the scenario's end, and calls `progress` periodically with the virtual time. Stops
+    /// early if recording fails ([`Run::is_recorded`]).
     pub fn run(&mut self, progress: impl FnMut(Time)) {
         self.run_on(1, progress);
     }
 
-    /// The same on up to this many threads, with the same result ([`Simulation::run_until_on`]).
+    /// Like `run`, but on up to `threads` threads. The result is the same
+    /// ([`Simulation::run_until_on`]).
     pub fn run_on(&mut self, threads: usize, mut progress: impl FnMut(Time)) {
         self.run_while(threads, &mut |now| {
             progress(now);
@@ -199,7 +200,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         });
     }
 
-    /// The same as long as `progress` says so. Another call continues from there.
+    /// Like `run_on`, but stops when `progress` returns `false`. Another call resumes the run.
     pub(crate) fn run_while(&mut self, threads: usize, progress: &mut dyn FnMut(Time) -> bool) {
         while let Some(until) = self.next_pause() {
             self.run_slice(until, threads);
@@ -209,7 +210,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         }
     }
 
-    /// Runs up to and including `until`, on as many of the `allowed` threads as pay.
+    /// Runs up to and including `until`, on as many of the `allowed` threads as are worthwhile.
     pub(crate) fn run_slice(&mut self, until: Time, allowed: usize) {
         let simulation = &mut self.simulation;
         let (start, events) = (simulation.now(), simulation.stats().events);
@@ -227,8 +228,8 @@ impl<R: Recorder, S: Study> Run<R, S> {
         self.threads.adapt(allowed, &slice, &stats);
     }
 
-    /// Where to pause next. One pause is at the last instant of the initialisation, to count the
-    /// messages that are not measured.
+    /// Returns the time of the next pause, or `None` at the end. One pause falls on the last
+    /// instant of the initialisation, so that its traffic can be excluded from the metrics.
     pub(crate) fn next_pause(&mut self) -> Option<Time> {
         let now = self.simulation.now();
         let events = self.simulation.stats().events;
@@ -248,7 +249,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         self.unmeasured.is_none().then_some(last)
     }
 
-    /// Counts the messages so far, which are not measured.
+    /// Saves the traffic counters so far, so that metrics can exclude them.
     pub(crate) fn begin_measuring(&mut self) {
         let peers = (0..self.plan.joins.len() as u32).map(Peer);
         self.unmeasured = Some(Traffic {
@@ -261,14 +262,14 @@ impl<R: Recorder, S: Study> Run<R, S> {
         self.unmeasured.as_ref()
     }
 
-    /// Whether everything so far could be recorded. If not, going on is waste: the recorder has
-    /// kept nothing since, and says why when it is finished.
+    /// Returns whether recording has had no error so far. After an error the recorder discards all
+    /// records, so continuing is pointless. It reports the error when it is finished.
     #[must_use]
     pub fn is_recorded(&self) -> bool {
         self.simulation.recorder().error().is_none()
     }
 
-    /// The simulation, to look at.
+    /// Returns the underlying simulation.
     #[must_use]
     pub fn simulation(&self) -> &SimulationOf<S, R> {
         &self.simulation
@@ -298,25 +299,25 @@ impl<R: Recorder, S: Study> Run<R, S> {
         &self.orders
     }
 
-    /// Message counts.
+    /// Returns the message counts.
     #[must_use]
     pub fn totals(&self) -> std::borrow::Cow<'_, Totals> {
         self.simulation.totals()
     }
 
-    /// How much the engine did.
+    /// Returns the simulator's counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
         self.simulation.stats()
     }
 
-    /// Ends the run and gives the recorder back, finished.
+    /// Ends the run, finishes the recorder and returns it.
     pub fn into_recorder(self) -> std::io::Result<R> {
         self.simulation.into_recorder()
     }
 
-    /// Adds the peers and everything that they will be asked to do and that will befall them. What
-    /// the engine has taken over leaves the plan. It has the first `known` peers already.
+    /// Adds the peers to the simulation and schedules their commands and faults, which are moved
+    /// out of the plan. The first `known` peers have already been added.
     fn populate(&mut self, known: usize) -> Result<(), ControlError> {
         let (strikes, commands) = (
             std::mem::take(&mut self.plan.strikes),
@@ -356,8 +357,8 @@ impl<R: Recorder, S: Study> Run<R, S> {
     }
 }
 
-/// How far a run goes at a time, before somebody is told and may end it: a hundredth of its duration
-/// at most, and less where much happens.
+/// Chooses the virtual time between two progress callbacks, at which the caller may stop the run. A
+/// step is at most 1 % of the run's duration, and shorter when events are dense.
 struct Pace {
     end: Time,
     most: Duration,
@@ -366,9 +367,9 @@ struct Pace {
 }
 
 impl Pace {
-    /// So many events take some hundredths of a second.
+    /// The target number of events per step: a few hundredths of a second of work.
     const EVENTS: u64 = 30_000;
-    /// The same on several threads, which are started again after every pause.
+    /// The target on several threads. It is higher because threads restart after every pause.
     const PARALLEL_EVENTS: u64 = 8 * Self::EVENTS;
 
     fn new(duration: Span) -> Self {
@@ -376,13 +377,13 @@ impl Pace {
         Self {
             end: Time::ZERO + duration.0,
             most,
-            // Nobody knows yet how much will happen.
+            // Starts small, because the event rate is not known yet.
             step: (most / 1000).max(Duration::from_nanos(1)),
             events: 0,
         }
     }
 
-    /// Where to pause next, when so many events have happened by `now`. `None` at the end.
+    /// Returns the time of the next pause, or `None` at the end. `events` is the total so far.
     fn next(&mut self, now: Time, events: u64, is_parallel: bool) -> Option<Time> {
         let aim = match is_parallel {
             true => Self::PARALLEL_EVENTS,
@@ -412,7 +413,8 @@ fn ask<P: Protocol, H: Host<P>, R: Recorder>(
     debug_assert!(known.is_ok(), "the plan names only peers of the scenario");
 }
 
-/// Runs a simulation until `done`, in steps of `limits`: for suites and tests.
+/// Runs a simulation until `done` holds or the time is `until`, and returns whether `done` holds.
+/// The test suites use it.
 pub(crate) fn run_until<P: Protocol, H: Host<P>, R: Recorder>(
     simulation: &mut Simulation<P, H, R>,
     until: Time,

@@ -88,7 +88,7 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
     /// Returns the names of the protocol's own invariants.
     fn laws(&self) -> &'static [&'static str];
 
-    /// Returns the name and the statement of each of its own laws.
+    /// Returns the name and the statement of each of the protocol's own invariants.
     #[doc(hidden)]
     fn law_statements(&self) -> Vec<(&'static str, &'static str)> {
         Vec::new()
@@ -132,14 +132,14 @@ pub trait Prepared: Send + Sync {
         laws: Option<&Laws>,
     ) -> Result<Box<dyn Runner>, RunError>;
 
-    /// Returns the protocol as one whose runs can be repeated in slices, if they can.
+    /// Returns the interface for repeating runs in slices, if the protocol supports it.
     #[doc(hidden)]
     fn repeater(self: Arc<Self>) -> Option<Arc<dyn Repeater>> {
         None
     }
 }
 
-/// A run of some protocol: about to begin, running, or done.
+/// A type-erased run, in any state from set up to finished.
 pub trait Runner {
     /// Runs on up to `threads` threads, and returns the invariant violation, if any. Calls
     /// `progress` periodically with the virtual time. Stops at the scenario's end, at a violation,
@@ -166,7 +166,7 @@ pub trait Runner {
     /// Returns whether recording has had no error so far.
     fn is_recorded(&self) -> bool;
 
-    /// Ends the run, and writes out what its recorder still has in memory.
+    /// Ends the run and flushes its recorder.
     ///
     /// # Errors
     /// Returns the recorder's first error.
@@ -181,7 +181,7 @@ pub trait Runner {
 }
 
 impl Scenario {
-    /// The protocol that it is about.
+    /// Returns the scenario's protocol, which is file sharing by default.
     pub(crate) fn about(&self) -> &'static dyn AnyProtocol {
         self.protocol
             .as_ref()
@@ -226,7 +226,7 @@ impl Scenario {
     }
 }
 
-/// A study as a row of the registry.
+/// The registry entry of the study `S`.
 pub(crate) struct Row<S>(pub(crate) PhantomData<fn() -> S>);
 
 impl<S: Study> AnyProtocol for Row<S> {
@@ -330,7 +330,7 @@ impl<S: Study> Prepared for S {
 
 pub(crate) type WatchOf<S> = Watch<<S as Study>::Protocol, <S as Study>::Host, Box<dyn Recorder>>;
 
-/// A run, and whether it is under laws.
+/// A typed run behind `Runner`. `is_watched` is true if it checks invariants.
 struct Running<S: Study> {
     run: Run<WatchOf<S>, S>,
     is_watched: bool,

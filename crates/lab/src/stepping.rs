@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Runner ──controls──▶ step, end               the same events as `Runner::run`
-//!                        host, in_flight, timers what the engine holds
+//!                        host, in_flight, timers the engine's current state
 //!                        inject, ask             more `[[fault]]` and `[[workload]]` tables
 //!                        add_peer                one more peer
 //!                        request, reply          a call of file sharing at one peer, and its result
@@ -46,11 +46,11 @@ pub fn stepped(mut scenario: Scenario) -> Scenario {
 
 /// The controls of a run in progress.
 pub trait Controls {
-    /// Lets the next event happen. Returns false if a law is broken, or if there is no event up to
-    /// and including `limit`; the time is `limit` then.
+    /// Executes the next event. Returns false if an invariant is violated, or if there is no event
+    /// up to and including `limit`; in that case the time advances to `limit`.
     fn step(&mut self, limit: Time) -> bool;
 
-    /// Runs up to and including `limit` without checking laws, or until recording fails.
+    /// Runs up to and including `limit` without checking invariants. Stops if recording fails.
     fn advance(&mut self, limit: Time, threads: usize, progress: &mut dyn FnMut(Time));
 
     /// Asks the recorder again for its level, and builds steps only for `detailed` peers. With a
@@ -72,10 +72,10 @@ pub trait Controls {
     /// Returns whether a message is in flight whose `sent` record is among the first `records`.
     fn carries_any_of(&self, records: u64) -> bool;
 
-    /// Checks the laws a last time, at the end of the run.
+    /// Checks the invariants a last time, at the end of the run.
     fn end(&mut self);
 
-    /// Returns the first violation of a law.
+    /// Returns the first invariant violation.
     fn violation(&self) -> Option<&Violation>;
 
     /// Returns the local application of `peer`.
@@ -90,40 +90,40 @@ pub trait Controls {
     /// Returns whether links are cut at the moment.
     fn is_partitioned(&self) -> bool;
 
-    /// Changes a message, a timer or the partitions. Returns false if there is no such thing.
+    /// Changes a message, a timer or the partitions. Returns false if the target does not exist.
     fn intervene(&mut self, intervention: Intervention) -> bool;
 
-    /// Adds a `[[fault]]` table. What it does at this instant is done on return.
+    /// Adds a `[[fault]]` table. Its effects at the current instant apply before this returns.
     ///
     /// # Errors
-    /// If the scenario could not have this fault, or it would begin in the past.
+    /// Fails if the fault is invalid in the scenario, or would begin in the past.
     fn inject(&mut self, fault: toml::Table) -> Result<(), InjectError>;
 
-    /// Adds a `[[workload]]` table. What it does at this instant is done on return.
+    /// Adds a `[[workload]]` table. Its effects at the current instant apply before this returns.
     ///
     /// # Errors
-    /// If the scenario could not have this workload, or it would begin in the past.
+    /// Fails if the workload is invalid in the scenario, or would begin in the past.
     fn ask(&mut self, workload: toml::Table) -> Result<(), InjectError>;
 
     /// Starts one more peer, which joins through some of those that are up.
     ///
     /// # Errors
-    /// If the scenario has attackers, whose numbers follow those of its peers.
+    /// Fails if the scenario has attackers, because they are numbered right after its peers.
     fn add_peer(&mut self) -> Result<(), InjectError>;
 
     /// Makes a request of `peer` now, and returns its tag. The run must be [`stepped`].
     ///
     /// # Errors
-    /// If the peer is down or shares no files, or the request is invalid.
+    /// Fails if the peer is down or shares no files, or the request is invalid.
     fn request(&mut self, peer: Peer, request: Request) -> Result<u64, InjectError>;
 
     /// Returns the result of the request with `tag`, once it has ended.
     fn reply(&self, peer: Peer, tag: u64) -> Option<Reply>;
 
-    /// Shows `interceptor` every message that a peer sends to another from now on.
+    /// Passes every later message between two peers to `interceptor`.
     fn intercept(&mut self, interceptor: Interceptor);
 
-    /// Returns the codec with which messages are rewritten, if they have bytes.
+    /// Returns the codec for rewriting messages, or `None` if they have no wire format.
     fn codec(&self) -> Option<Arc<dyn AnyCodec>>;
 }
 
@@ -140,33 +140,33 @@ pub struct Packet<'a> {
     pub from: Peer,
     /// The receiver.
     pub to: Peer,
-    /// Its size on the wire.
+    /// The message's size on the wire, in bytes.
     pub bytes: u64,
-    /// Its name and fields.
+    /// The message's name and fields.
     pub described: &'a dyn Describe,
     /// The protocol's message.
     pub message: &'a dyn Any,
 }
 
-/// What an [`Interceptor`] does to a message.
+/// An [`Interceptor`]'s decision about a message.
 pub enum Verdict {
-    /// Nothing.
+    /// The message passes unchanged.
     Pass,
-    /// It is dropped, delayed or duplicated.
+    /// The message is dropped, delayed or duplicated.
     Fault(LinkFault),
-    /// It is dropped, and this message of the protocol is sent instead.
+    /// The message is dropped, and this one, of the protocol's message type, is sent instead.
     Replace(Box<dyn Any>),
 }
 
-/// A [`Codec`] without its message type.
+/// A type-erased [`Codec`].
 pub trait AnyCodec: Send + Sync {
     /// Returns the bytes of a packet's message, and their format if that is known.
     fn bytes(&self, packet: &Packet<'_>) -> (Vec<u8>, Option<&'static Format>);
 
-    /// Returns the message that `to` reads in `body`, and its bytes when it is encoded again.
+    /// Decodes `body` as `to` would, and returns the message and its re-encoded bytes.
     ///
     /// # Errors
-    /// Why the receiver would reject the bytes.
+    /// Returns the error with which the receiver would reject the bytes.
     fn read(&self, body: &[u8], from: Peer, to: Peer)
     -> Result<(Box<dyn Any>, Vec<u8>), WireError>;
 }
@@ -194,28 +194,28 @@ impl<M: 'static> AnyCodec for Arc<dyn Codec<Message = M>> {
     }
 }
 
-/// A codec with one format uses it for all messages.
+/// Returns the format of `protocol`. A codec with only one format uses it for all messages.
 fn format_of(formats: &[(&str, &'static Format)], protocol: &str) -> Option<&'static Format> {
     let is_it = |(name, _): &&(&str, _)| formats.len() == 1 || *name == protocol;
     formats.iter().find(is_it).map(|(_, format)| *format)
 }
 
-/// Why a fault or a workload cannot be added to a run. The run is unchanged.
+/// An error in adding a fault or a workload to a run. The run is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum InjectError {
-    /// A scenario file could not have this table.
+    /// The table would be invalid in a scenario file.
     #[error("{0}")]
     Invalid(String),
-    /// It would begin before the run's time.
+    /// The fault or workload would begin in the past.
     #[error("it would begin at {at} s, but the time is {now} s already: choose a later time")]
     Past {
-        /// Its beginning.
+        /// The requested start time.
         at: Time,
-        /// The run's time.
+        /// The run's current time.
         now: Time,
     },
-    /// The plan with it contradicts what has happened.
+    /// Another fault of the same peer has already begun or ended at this instant.
     #[error(
         "another fault of {peer} began or ended at this instant: advance the simulation first, or \
          choose a later time"
@@ -227,16 +227,16 @@ pub enum InjectError {
     /// A request is for a peer that is not running.
     #[error("{peer} is down or has not joined yet: choose a peer that is `up`")]
     Down {
-        /// That peer.
+        /// The peer that is down.
         peer: Peer,
     },
-    /// The plan is the same with it.
+    /// The addition would not change the plan.
     #[error("it would have no effect: choose other peers or another time")]
     NoEffect,
-    /// It cannot be planned.
+    /// The addition cannot be planned.
     #[error(transparent)]
     Plan(#[from] PlanError),
-    /// The engine refuses it.
+    /// The simulator rejected the addition.
     #[error(transparent)]
     Control(#[from] ControlError),
 }

@@ -1,6 +1,7 @@
-//! Strikes, carried out: where a plan's faults meet the engine.
+//! Schedules the faults of a plan in the simulator.
 //!
-//! One function, [`Striker::strike`], and one table: what a [`Strike`] of the lab is in the engine.
+//! A [`Strike`] is a scheduled fault event. [`Striker::strike`] translates one into the engine's
+//! peer faults and link rules.
 
 use std::collections::BTreeMap;
 
@@ -14,17 +15,17 @@ use crate::plan::{Join, PeerStrike, Strike, Throttle};
 use crate::scenario::{Behaviour, DiskState};
 use crate::study::Study;
 
-/// How many of its messages a replaying peer remembers.
+/// The number of its own messages that a replaying peer remembers.
 const MEMORY: usize = 64;
 
-/// Has a simulation carry out the strikes of a plan, in their order.
+/// Schedules a plan's fault events in a simulation. They must be passed in the plan's order.
 pub(crate) struct Striker<'a, S: Study> {
     study: &'a S,
     joins: &'a [Join],
     orders: &'a S::Orders,
-    /// What restrained links fall back to.
+    /// The default access links, which apply in a direction that is not throttled.
     access: Access,
-    /// The engine's numbers of the plan's rules.
+    /// The engine's id of each link rule, by its number in the plan.
     rules: BTreeMap<u32, RuleId>,
 }
 
@@ -44,7 +45,7 @@ impl<'a, S: Study> Striker<'a, S> {
         }
     }
 
-    /// Has `simulation` carry out one strike at `at`.
+    /// Schedules one fault event for the time `at`.
     pub(crate) fn strike<R: Recorder>(
         &mut self,
         simulation: &mut Simulation<S::Protocol, S::Host, R>,
@@ -119,8 +120,9 @@ impl<'a, S: Study> Striker<'a, S> {
     }
 }
 
-/// Returns the bootstrap peers of one that has lost its state: those of its first join. The first
-/// peer of a DHT had none and would stay alone, so it gets the peers that joined through it.
+/// Returns the bootstrap contacts of a peer that has lost its state: those of its first join. The
+/// first peer of a DHT had none and would stay isolated, so it gets the peers that joined through
+/// it.
 fn contacts_after_wipe(joins: &[Join], peer: Peer, is_dht: bool) -> Vec<Peer> {
     let first = joins.get(peer.index()).map_or(&[][..], |it| &it.contacts);
     if !first.is_empty() || !is_dht {
@@ -131,7 +133,7 @@ fn contacts_after_wipe(joins: &[Join], peer: Peer, is_dht: bool) -> Vec<Peer> {
     followers.map(|(follower, _)| follower).collect()
 }
 
-/// The behaviour, if it is one that needs to know no protocol.
+/// Returns the adversary for a protocol-independent behaviour, or `None` for any other.
 fn plain<P: Protocol<Message: Send + 'static>>(
     behaviour: Behaviour,
 ) -> Option<Box<dyn Adversary<P>>> {

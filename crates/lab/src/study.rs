@@ -1,13 +1,13 @@
-//! [`Study`]: what the lab knows of a protocol when it runs one.
+//! [`Study`]: the interface through which the lab sets up, runs and measures a protocol.
 //!
-//! Two traits stand between a protocol and the lab. [`Subject`](crate::subject::Subject) is the
-//! small one that a protocol's author writes. This is the large one, for protocols with a local
-//! application, a plan and laws of their own: file sharing is one ([`crate::files`]), and every
-//! subject is one by itself.
+//! Two traits connect a protocol to the lab. [`Subject`](crate::subject::Subject) is the small one
+//! that a protocol's author implements. `Study` is the full one, for protocols that have their own
+//! local application, workload planning and invariants (*laws*). File sharing implements it
+//! directly ([`crate::files`]). `Plain` implements it for any subject.
 //!
 //! ```text
 //!   Swim: Subject ──▶ Plain<Swim> ─┐
-//!                                  ├─▶ Study ──▶ Run<R, S>, with its types  ──▶ Runner, without them
+//!                                  ├─▶ Study ──▶ Run<R, S> (typed) ──▶ Runner (type-erased)
 //!   Files ─────────────────────────┘
 //! ```
 
@@ -34,16 +34,16 @@ use crate::stepping::InjectError;
 use crate::subject::Feature;
 use crate::summary::Findings;
 
-/// What peers of a study are asked.
+/// The command type of a study's protocol.
 pub(crate) type CommandOf<S> = <<S as Study>::Protocol as Protocol>::Command;
-/// What they say to each other.
+/// The message type of a study's protocol.
 pub(crate) type MessageOf<S> = <<S as Study>::Protocol as Protocol>::Message;
-/// What they share as parameters.
+/// The configuration that all peers of a study share.
 pub(crate) type ConfigOf<S> = <<S as Study>::Protocol as Protocol>::Config;
 
-/// A protocol, its local application, and all that the lab asks about them.
+/// Adapts a protocol and its local application to scenarios.
 pub trait Study: Sized + Send + Sync + 'static {
-    /// What one peer runs.
+    /// The protocol that each peer runs.
     type Protocol: Protocol<
             Config: Send + Sync,
             Message: Send + 'static,
@@ -52,33 +52,33 @@ pub trait Study: Sized + Send + Sync + 'static {
             Event: Send,
         > + Send
         + 'static;
-    /// What runs beside it at each peer.
+    /// The local application, which runs beside the protocol at each peer.
     type Host: Host<Self::Protocol> + Send + 'static;
-    /// What was planned, as far as it has to be remembered.
+    /// The record of the planned operations, from which hosts, invariants and metrics are built.
     type Orders: Send;
 
-    /// What scenarios call it.
+    /// The protocol's name in scenario files.
     const NAME: &'static str;
 
-    /// Whether it is what scenarios are about that name no protocol.
+    /// True for file sharing, the default protocol of a scenario.
     const SHARES_FILES: bool = false;
 
-    /// Whether its workloads are those of file sharing.
+    /// True if the protocol accepts the file-sharing workloads.
     const HAS_FILE_WORKLOADS: bool = Self::SHARES_FILES;
 
-    /// How every order of events of a few peers is searched, if it can be.
+    /// The protocol's model checker, if it has one.
     const SEARCH: Option<Searcher> = None;
 
-    /// Reads the protocol's own table of a scenario file.
+    /// Parses the protocol's own table of a scenario file.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
+    /// Returns the error in the table, with its position.
     fn read(table: Located<'_>) -> Result<(), toml::de::Error>;
 
-    /// Checks what scenarios say of this protocol alone.
+    /// Validates the protocol-specific parts of `scenario`.
     ///
     /// # Errors
-    /// The first mistake.
+    /// Returns the first validation error.
     fn check(scenario: &Scenario) -> Result<(), ScenarioError>;
 
     /// Returns whether the protocol makes no use of `feature` in `scenario`.
@@ -86,26 +86,26 @@ pub trait Study: Sized + Send + Sync + 'static {
         false
     }
 
-    /// Returns whether [`Study::lie`] has `behaviour` in `scenario`.
+    /// Returns whether [`Study::lie`] implements the Byzantine `behaviour` in `scenario`.
     fn defines(_scenario: &Scenario, _behaviour: Behaviour) -> bool {
         Self::SHARES_FILES
     }
 
-    /// Gets ready for runs of `scenario`: reads what it shares.
+    /// Creates the study for runs of `scenario`, and loads the content that it shares.
     ///
     /// # Errors
-    /// When that cannot be read.
+    /// Fails if the content cannot be read.
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError>;
 
-    /// Whether what was prepared for one scenario will do for another.
+    /// Returns whether a study prepared for one scenario can be reused for the other.
     fn is_prepared_alike(_one: &Scenario, _other: &Scenario) -> bool {
         true
     }
 
-    /// The parameters that all peers share.
+    /// Returns the configuration that all peers share.
     fn config(&self, scenario: &Scenario) -> ConfigOf<Self>;
 
-    /// Returns how runs are copied, if they can be.
+    /// Returns the functions that copy a run, or `None` if runs cannot be copied.
     fn checkpoints() -> Option<Checkpoints<Self::Protocol, Self::Host>> {
         None
     }
@@ -115,31 +115,31 @@ pub trait Study: Sized + Send + Sync + 'static {
         false
     }
 
-    /// What messages are on the wire.
+    /// Returns the wire format of the messages.
     fn frames(&self) -> Frames<MessageOf<Self>>;
 
-    /// Returns frames that can be decoded without the stream that they came on.
+    /// Returns a wire format whose frames can be decoded without the stream that carried them.
     fn standalone_frames(&self) -> Frames<MessageOf<Self>> {
         self.frames()
     }
 
-    /// The fields that messages have on the wire, by protocol: those of its codec.
+    /// Returns the field layouts of the codec's messages, by protocol name.
     fn formats() -> &'static [(&'static str, &'static Format)] {
         &[]
     }
 
-    /// A run of `scenario` by real peers, if the protocol needs no driver of its own.
+    /// Prepares a run of `scenario` on real peers.
     ///
     /// # Errors
-    /// Why it can be run in the simulator only.
+    /// Fails if the scenario can only be simulated, or the protocol needs its own driver.
     fn live(self, _scenario: Scenario, _seed: u64) -> Result<Box<dyn Live>, LiveError> {
         Err(LiveError::OwnDriver(Self::NAME))
     }
 
-    /// A run of `scenario` in the order that it says.
+    /// Sets up a run that replays the fixed event order of `scenario` (its `[[order]]`).
     ///
     /// # Errors
-    /// Why it cannot be run.
+    /// Fails if the order cannot be replayed. By default, a protocol supports no replay.
     fn replay(
         self: Arc<Self>,
         _scenario: Scenario,
@@ -151,20 +151,20 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(RunError::Order { number: 1, why })
     }
 
-    /// Plans what peers are asked.
+    /// Plans the workloads: appends their commands to `commands`, and returns the record of them.
     ///
     /// # Errors
-    /// When it is more than fits into memory.
+    /// Fails if the plan is too large to hold in memory.
     fn plan(
         &self,
         planner: &mut Planner<'_>,
         commands: &mut Commands<CommandOf<Self>>,
     ) -> Result<Self::Orders, PlanError>;
 
-    /// Adds the scenario's last workload to `orders`, which hold all the others.
+    /// Plans the scenario's last workload and adds it to `orders`, which already holds the others.
     ///
     /// # Errors
-    /// When it is more than fits into memory.
+    /// Fails if the plan is too large to hold in memory.
     fn plan_last_workload(
         &self,
         planner: &mut Planner<'_>,
@@ -172,10 +172,11 @@ pub trait Study: Sized + Send + Sync + 'static {
         orders: &mut Self::Orders,
     ) -> Result<(), PlanError>;
 
-    /// Adds a request to the orders, and prepares its peer's application for it.
+    /// Adds a file-sharing request to the orders, prepares the peer's host for it, and returns the
+    /// tag of its command.
     ///
     /// # Errors
-    /// If peers take no requests, or this one is invalid.
+    /// Fails if the protocol accepts no requests, or this one is invalid.
     fn request(
         &self,
         _requested: Requested,
@@ -187,42 +188,43 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(InjectError::Invalid(why.to_owned()))
     }
 
-    /// Returns the answer to the command of file sharing with `tag`, once `host` has it.
+    /// Returns the answer to the file-sharing command with `tag`, once `host` has received it.
     fn answer(_orders: &Self::Orders, _host: &Self::Host, _tag: Tag) -> Option<Answered> {
         None
     }
 
-    /// Where in the key space the thing with this name is found.
+    /// Returns the DHT key of the named content, so that attackers can be placed near it.
     fn place(&self, _scenario: &Scenario, _name: &str) -> Option<Key> {
         None
     }
 
-    /// A peer on its first day.
+    /// Creates the initial protocol state of the peer `me`.
     fn peer(&self, config: &ConfigOf<Self>, me: Peer) -> Self::Protocol;
 
-    /// Its local application on that day.
+    /// Creates the initial local application of the peer `me`.
     fn host(&self, orders: &Self::Orders, me: Peer) -> Self::Host;
 
-    /// How a peer that knows these others comes in.
+    /// Returns the command with which a peer joins through `contacts`, or `None` if it needs none.
     fn join(&self, contacts: Vec<Peer>) -> Option<CommandOf<Self>>;
 
-    /// A Byzantine behaviour that needs to know the protocol, if it has this one.
+    /// Creates the adversary for a protocol-specific Byzantine behaviour of the peer `me`. Returns
+    /// `None` if the protocol does not define that behaviour.
     fn lie(&self, _behaviour: Behaviour, _me: Peer) -> Option<Box<dyn Adversary<Self::Protocol>>> {
         None
     }
 
-    /// The names of the protocol's own laws.
+    /// Returns the names of the protocol's own invariants.
     fn law_names() -> &'static [&'static str] {
         &[]
     }
 
-    /// Returns those names, each with what the law states.
+    /// Returns the name and the statement of each of the protocol's own invariants.
     #[doc(hidden)]
     fn law_statements() -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
 
-    /// Those of them that are wanted, for a run of this plan.
+    /// Creates the checkers of the protocol's wanted invariants, for a run with the given plan.
     fn laws(
         &self,
         _wanted: &Laws,
@@ -232,18 +234,18 @@ pub trait Study: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// A summary of a run of `scenario` that has every number which such runs can have. What they
-    /// are does not matter.
+    /// Returns a placeholder summary with every metric that runs of `scenario` can have. Only the
+    /// names matter, not the values.
     fn to_come(scenario: &Scenario) -> Findings;
 
-    /// What came of a run.
+    /// Computes the metrics of `run`.
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings;
 }
 
-/// A plan, and what its study remembers of it.
+/// The schedule of a run, and the study's record of its operations.
 type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
 
-/// Plans a run of `scenario`, for any driver.
+/// Plans a run of `scenario`, for the simulator or for real peers.
 pub(crate) fn course<S: Study>(
     study: &S,
     scenario: &Scenario,

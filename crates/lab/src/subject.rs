@@ -1,7 +1,7 @@
 //! [`Subject`]: the adapter that lets scenario files name a protocol.
 //!
-//! With it, and a [`row`] in the catalog, a protocol runs under every network, fault, churn and
-//! law there is:
+//! A protocol with a subject and a [`row`] in the catalog can be run with every network model,
+//! fault, churn pattern and invariant:
 //!
 //! ```toml
 //! protocol = "ping"          # Subject::NAME
@@ -84,8 +84,9 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// The names of the protocol's own invariants.
     const LAWS: &'static [&'static str] = &[];
 
-    /// Whether peers may send bulk data: messages of 64 KiB or more, or ones that
-    /// [ask for a stream](Protocol::streamed). These then travel on streams, and runs use one thread.
+    /// True if peers may send bulk data: messages of 64 KiB or more, or ones that
+    /// [ask for a stream](Protocol::streamed). These travel on streams, and runs then use one
+    /// thread.
     const SENDS_BULK: bool = false;
 
     /// The protocol's model checker. Set it to `Some(search::of::<Self>)` if the protocol's states
@@ -160,11 +161,11 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     }
 }
 
-/// Something that every scenario can configure, and that not every protocol uses.
+/// A scenario setting that not every protocol uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Feature {
-    /// The contacts that a newcomer is given: `[join] contacts` and `random`.
+    /// The bootstrap contacts of a joining peer: `[join] contacts` and `random`.
     Contacts,
     /// A peer's disk, which faults of the kind `disk` affect.
     Disk,
@@ -191,10 +192,10 @@ pub struct Ask<'a> {
     pub peers: u32,
     /// The workload's random number generator.
     pub rng: &'a mut Rng,
-    /// The operations of each kind that stands earlier in [`Subject::OPERATIONS`], in the order of
-    /// time.
+    /// The operations of each kind listed earlier in [`Subject::OPERATIONS`], in chronological
+    /// order.
     pub(crate) before: &'a BTreeMap<&'static str, Vec<Asked>>,
-    /// Which of them this one is about.
+    /// Receives the number of the operation that this one refers to.
     pub(crate) about: &'a mut Option<u64>,
 }
 
@@ -220,7 +221,7 @@ impl Ask<'_> {
         let all = self.before.get(kind)?;
         let known = all.partition_point(|asked| asked.at < self.at);
         let (past, future) = all.split_at(known);
-        // From a random place on, the first that was asked of another.
+        // Starts at a random index, and takes the first operation at another peer.
         let (front, back) = past.split_at(self.rng.index(past.len()));
         let mut all = back.iter().chain(front).chain(future);
         let chosen = all.find(|asked| asked.peer != self.peer).copied();

@@ -1,5 +1,5 @@
-//! The protocols that come with Peerglass besides file sharing, as scenarios see them: one file
-//! each, and one for all ways to find things.
+//! Adapters for the built-in protocols other than file sharing. Each has its own module, and the
+//! discovery protocols share one.
 
 pub(crate) mod discovery;
 pub(crate) mod kademlia;

@@ -45,7 +45,7 @@ impl Findings {
         Metrics(self)
     }
 
-    /// The same with what was watched besides.
+    /// Attaches the `[watch]` metrics.
     #[must_use]
     pub(crate) fn with(mut self, watched: Watched) -> Self {
         match &mut self {
@@ -107,12 +107,12 @@ pub struct MessageSummary {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Traffic {
     pub(crate) totals: Totals,
-    /// How many reached each peer.
+    /// The number of messages that each peer received.
     pub(crate) received: Vec<u32>,
 }
 
 impl Traffic {
-    /// What `totals` has beyond these, by name.
+    /// Returns the traffic in `totals` since this snapshot, by message name.
     pub(crate) fn beyond(&self, totals: &Totals) -> BTreeMap<String, MessageSummary> {
         let mut all = messages(totals);
         for (name, before) in messages(&self.totals) {
@@ -178,7 +178,7 @@ pub(crate) fn dropped(totals: &Totals) -> BTreeMap<String, u64> {
         .collect()
 }
 
-/// Seconds for people.
+/// Formats seconds for display.
 pub(crate) fn seconds(value: f64) -> String {
     format!("{:.2?}", Duration::from_secs_f64(value.max(0.0)))
 }
@@ -188,11 +188,10 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-/// Begins a further line of the same topic, below the text of the first.
+/// Starts an indented continuation line.
 pub(crate) const MORE: &str = "\n             ";
 
-/// Writes the operations that neither ended nor failed: those still running, and those that never
-/// began.
+/// Writes the number of operations that are still pending, and of those that never started.
 pub(crate) fn write_rest(
     f: &mut fmt::Formatter<'_>,
     under_way: usize,
@@ -211,7 +210,7 @@ pub(crate) fn write_rest(
     Ok(())
 }
 
-/// Ends a topic with the durations of its operations.
+/// Ends an entry with the quantiles of its operations' durations.
 pub(crate) fn write_quantiles(f: &mut fmt::Formatter<'_>, of: Option<&Quantiles>) -> fmt::Result {
     match of {
         Some(s) if s.max <= 0.0 => writeln!(f, "{MORE}each completed immediately"),
@@ -260,7 +259,7 @@ fn in_words(cause: &str) -> &'static str {
     }
 }
 
-/// Messages by name, and what became of those that were lost.
+/// Writes the table of messages by name, and the drop counts by cause.
 pub(crate) fn write_traffic(
     f: &mut fmt::Formatter<'_>,
     messages: &BTreeMap<String, MessageSummary>,

@@ -1,17 +1,17 @@
-//! Tables of numbers as spreadsheets save them: one reader for traces and latencies.
+//! Parses numeric CSV tables as spreadsheets export them, for traces and latency matrices.
 //!
-//! | what differs | what is taken |
+//! | aspect | handling |
 //! |---|---|
 //! | the separator | tabs; else semicolons; else commas |
-//! | decimals | points; and commas, where columns are separated by something else, or where a row of names tells how many columns there are |
+//! | decimals | points; also commas, if the separator is not a comma or a header gives the number of columns |
 //! | quotes | `"12.5"` is 12.5, and `"12,5"` too |
-//! | names | a first row and a first column without a number are names, and left out; so are ones numbered from 0 or 1, where only the corner between them is empty |
+//! | labels | a first row or first column without numbers holds labels and is dropped; so are labels numbered from 0 or 1, if only the corner cell is empty |
 //! | `sep=;` | Excel's first line, which names the separator |
-//! | remarks | empty lines, and those that begin with `#`, but for what spreadsheets write where a formula failed |
-//! | what is empty | rows and last columns without anything in them are left out |
+//! | comments | empty lines and lines that begin with `#` are skipped, except for spreadsheet errors such as `#N/A` |
+//! | empty cells | empty rows and empty trailing columns are dropped |
 //!
-//! `1,9` in a table without semicolons is 1.9 for some and two columns for others. Where nothing
-//! tells which it is, nothing is guessed ([`Table::ambiguity`]).
+//! In a table without semicolons, `1,9` can mean 1.9 or two columns. If nothing settles that, the
+//! table is reported as ambiguous ([`Table::ambiguity`]).
 
 mod names;
 
@@ -22,14 +22,14 @@ use peerglass_core::text;
 
 pub(crate) use names::is_title;
 
-/// A table of a file.
+/// A parsed table.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Table {
-    /// The rows, names left out.
+    /// The data rows, without labels.
     pub(crate) rows: Vec<Row>,
-    /// What stood in the first row, if it was one of names.
+    /// The header row, if there is one.
     titles: Option<Row>,
-    /// The first column, if it was one of names.
+    /// The first column, if it holds row labels.
     names: Vec<String>,
     separator: char,
 }
@@ -37,20 +37,20 @@ pub(crate) struct Table {
 /// A row of a table.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Row {
-    /// Its line in the file, from 1.
+    /// The row's line in the file, from 1.
     pub(crate) line: usize,
-    /// What stands in it.
+    /// The cells, trimmed and unquoted.
     pub(crate) cells: Vec<String>,
 }
 
-/// How Excel's and LibreOffice's own files begin: they are archives.
+/// The ZIP signature, with which Excel and LibreOffice workbooks begin.
 const WORKBOOK: &str = "PK\u{3}\u{4}";
 
 impl Table {
-    /// The table of a file.
+    /// Reads and parses `file`.
     ///
     /// # Errors
-    /// When the file cannot be read.
+    /// Fails if the file cannot be read, or is a workbook instead of CSV.
     pub(crate) fn read(file: &Path) -> io::Result<Self> {
         let text = text::decode_numbers(&std::fs::read(file)?);
         if text.starts_with(WORKBOOK) {
@@ -92,14 +92,14 @@ impl Table {
         table.leave_names_out();
         let has = |cells| table.rows.iter().any(|row| row.cells.len() == cells);
         if table.titles.is_none() && has(1) && has(2) {
-            // 12, and then 5,5: only one number can stand in a line.
+            // Lines such as `12` and `5,5` together imply one column with decimal commas.
             table.join_decimals(1);
         }
         table
     }
 
-    /// Leaves out what spreadsheets save of cells that were used once: empty rows, and empty columns at
-    /// the end.
+    /// Drops empty rows and empty trailing columns, which spreadsheets export for cells that were
+    /// once used.
     fn leave_nothing_out(&mut self) {
         let is_used = |row: &Row| row.cells.iter().any(|cell| !cell.is_empty());
         self.rows.retain(is_used);
@@ -110,8 +110,9 @@ impl Table {
             .for_each(|row| row.cells.truncate(columns));
     }
 
-    /// Puts `12` and `5` together again, which were 12,5, if the row of names says that there are half as
-    /// many columns.
+    /// Rejoins numbers that were split at a decimal comma, such as `12` and `5`. Applies only if
+    /// every row has twice the expected number of `columns`, or is a lone integer in a one-column
+    /// table.
     fn join_decimals(&mut self, columns: usize) {
         let is_whole = |cell: &String| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
         let is_split = |row: &Row| {
@@ -136,7 +137,7 @@ impl Table {
             return;
         }
         let has_number = |row: &Row| !row.cells.iter().all(is_name);
-        // A time of day is no number, and no name either.
+        // A time of day is neither a number nor a label.
         let has_digit = |row: &Row| {
             let mut cells = row.cells.iter();
             cells.any(|cell| cell.starts_with(|c: char| c.is_ascii_digit()))
@@ -160,15 +161,15 @@ impl Table {
         }
     }
 
-    /// Whether nothing is empty but the cell between a row and a column of names, as programs write
-    /// that number their rows.
+    /// Returns whether the top left cell is the only empty one, as in the output of programs that
+    /// number their rows.
     fn has_empty_corner(&self) -> bool {
         let mut cells = self.rows.iter().flat_map(|row| &row.cells);
         let is_table = self.rows.len() > 1 && self.rows.iter().all(|row| row.cells.len() > 1);
         is_table && cells.next().is_some_and(String::is_empty) && !cells.any(String::is_empty)
     }
 
-    /// The column whose title has one of these words in it, if only one has.
+    /// Returns the column whose title contains one of `words`, if there is exactly one.
     pub(crate) fn column(&self, words: &[&str]) -> Option<usize> {
         let is_meant = |at: &usize| {
             let title = self.words_of(*at);
@@ -181,19 +182,19 @@ impl Table {
     /// Returns the line of the header and the title of a column, if the table has a header.
     pub(crate) fn title(&self, column: usize) -> Option<(usize, &str)> {
         let titles = self.titles.as_ref()?;
-        // Titles of names that were left out stand before the others.
+        // The title of a dropped label column precedes the others.
         let columns = self.rows.first().map_or(0, |row| row.cells.len());
         let at = titles.cells.len().saturating_sub(columns) + column;
         Some((titles.line, titles.cells.get(at)?))
     }
 
-    /// The words in the title of a column, in small letters.
+    /// Returns the words in the title of a column, in lower case.
     pub(crate) fn words_of(&self, column: usize) -> Vec<String> {
         words(self.title(column).map_or("", |(_, title)| title))
     }
 
-    /// Returns the first cell of the column that was left out as names, if its title has one of
-    /// the `wanted` words and the cell begins like a number.
+    /// Returns the first cell of the column that was dropped as labels, if its title has one of the
+    /// `wanted` words and the cell begins with a digit.
     pub(crate) fn damaged_column(&self, wanted: &[&str]) -> Option<&str> {
         let title = words(self.titles.as_ref()?.cells.first()?);
         let is_meant = title.iter().any(|word| wanted.contains(&&word[..]));
@@ -201,9 +202,8 @@ impl Table {
         (is_meant && cell.starts_with(|c: char| c.is_ascii_digit())).then_some(cell)
     }
 
-    /// Why it is not clear what the numbers are, if it is not. A table of so many columns may be one
-    /// of half as many: whole numbers with commas between them are numbers with decimal commas as
-    /// well.
+    /// Returns an error if the table can be read in more than one way. For example, rows of
+    /// `columns` comma-separated integers may be half as many numbers with decimal commas.
     pub(crate) fn ambiguity(&self, columns: usize) -> Option<io::Error> {
         self.unclear_row()
             .or_else(|| self.unclear_number())
@@ -282,7 +282,7 @@ impl Table {
     /// Finds a row whose commas may separate either columns or decimals.
     fn unclear_commas(&self, columns: usize) -> Option<io::Error> {
         let is_whole = |cell: &str| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
-        // 1.234,5 is 1234.5 for some.
+        // In some locales 1.234,5 means 1234.5.
         let is_grouped = |cell: &str| {
             let mut groups = cell.split('.');
             groups.next().is_some_and(is_whole) && groups.all(|g| g.len() == 3 && is_whole(g))
@@ -301,7 +301,7 @@ impl Table {
             && self.rows.iter().all(is_all_whole)
             && let Some(uneven) = others.find(|row| row.cells.len() != first.cells.len())
         {
-            // Of two rows the longer one has the commas.
+            // Reports the longer of the two rows, which has the extra commas.
             let row = Some(uneven).filter(is_longer).unwrap_or(first);
             return Some(unclear(format!(
                 "line {}, `{}`, has more columns than others: if its numbers have decimal commas, write \
@@ -323,8 +323,9 @@ impl Table {
         })
     }
 
-    /// The first number with a comma, if commas separate columns as well, and all numbers with one have
-    /// three digits behind it: so spreadsheets save thousands where decimals have a point.
+    /// Returns the first number with a comma, and its line, if its comma may be a thousands
+    /// separator. That is the case if commas also separate columns, and every number with a comma
+    /// has three digits after it.
     fn grouped(&self) -> Option<(usize, &str)> {
         let cells = self.rows.iter().flat_map(|row| {
             let cells = row.cells.iter();
@@ -339,8 +340,8 @@ impl Table {
         is_grouped.then_some(first)
     }
 
-    /// The numbers as plain CSV, each row on its own line of the file; what is no number stays as
-    /// it is.
+    /// Formats the data as plain CSV. Each row keeps its original line number, and non-numeric
+    /// cells keep their text.
     pub(crate) fn to_csv(&self) -> String {
         let (mut csv, mut line) = (String::new(), 1);
         for row in &self.rows {
@@ -362,14 +363,14 @@ fn unclear(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-/// The words of a title, in lower case.
+/// Returns the words of a title, in lower case.
 fn words(title: &str) -> Vec<String> {
     let words = title.split(|c: char| !c.is_alphabetic());
     let words = words.filter(|word| !word.is_empty());
     words.map(str::to_lowercase).collect()
 }
 
-/// The number in a cell, with a decimal point or a decimal comma.
+/// Parses a finite number with a decimal point or a decimal comma.
 pub(crate) fn number(cell: &str) -> Option<f64> {
     let plain = |cell: &str| cell.parse().ok().filter(|number: &f64| number.is_finite());
     match cell.matches([',', '.']).count() {
@@ -378,7 +379,7 @@ pub(crate) fn number(cell: &str) -> Option<f64> {
     }
 }
 
-/// Whether a cell is a number like 1.234,5 or 1,234.5.
+/// Returns whether a cell is a number like 1.234,5 or 1,234.5.
 fn has_thousands(cell: &str) -> bool {
     let is_digit = |c: char| c.is_ascii_digit();
     cell.contains(',')
@@ -386,8 +387,8 @@ fn has_thousands(cell: &str) -> bool {
         && cell.chars().all(|c| is_digit(c) || ",.".contains(c))
 }
 
-/// The cells of a line, without blanks and quotes around them. A separator between quotes is none,
-/// and two quotes stand for one.
+/// Splits a line into trimmed, unquoted cells. Inside quotes, a separator is literal and two quotes
+/// stand for one.
 fn split(line: &str, separator: char) -> Vec<String> {
     let (mut cells, mut cell, mut quoted) = (Vec::new(), String::new(), false);
     let mut letters = line.chars().peekable();
@@ -508,7 +509,7 @@ mod tests {
     #[test]
     fn names_that_are_numbers_are_no_names_and_nothing_is_no_table() {
         assert_eq!(numbers("1,2\n3,4\n").len(), 2);
-        // Nobody's distance to itself was measured: that is no corner between names.
+        // The whole diagonal is empty, so the first cell is not a corner between labels.
         assert_eq!(numbers(",2\n3,\n").len(), 2);
         assert!(
             numbers("").is_empty() && numbers("\n#\n").is_empty() && numbers("ms\n").is_empty()

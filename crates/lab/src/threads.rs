@@ -1,4 +1,4 @@
-//! [`Threads`]: how many of the allowed threads compute the next slice of a run.
+//! [`Threads`]: chooses the number of threads for the next slice of a run.
 //!
 //! Threads synchronize after every window of virtual time, which costs as much as a few events.
 //! They are therefore used only while windows hold enough events. The result is the same for any
@@ -12,11 +12,11 @@ use peerglass_sim::Stats;
 
 use crate::Scenario;
 
-/// The events that a window must hold for each thread.
+/// The minimum number of events per thread in a window.
 const EVENTS_PER_THREAD: u64 = 16;
 
 impl Scenario {
-    /// Returns it for a run on every allowed thread, so that a small test exercises them.
+    /// Makes runs use every allowed thread, so that a small test exercises parallel execution.
     #[doc(hidden)]
     #[must_use]
     pub fn on_all_threads(mut self) -> Self {
@@ -25,17 +25,17 @@ impl Scenario {
     }
 }
 
-/// The number of threads that suits the slices so far.
+/// Adapts the number of threads to the event density of recent slices.
 #[derive(Debug, Default)]
 pub(crate) struct Threads {
-    /// Zero before the first slice.
+    /// The current number of threads, or zero before the first change.
     suitable: usize,
-    /// The events since another number became better.
+    /// The events executed since another number of threads became better.
     unsuited: u64,
     cores: Option<usize>,
 }
 
-/// What happened in a slice.
+/// The statistics of a finished slice.
 pub(crate) struct Slice {
     pub(crate) events: u64,
     pub(crate) length: Duration,
@@ -44,7 +44,7 @@ pub(crate) struct Slice {
 }
 
 impl Threads {
-    /// Returns the number for the next slice.
+    /// Returns the number of threads for the next slice.
     pub(crate) fn next(&self, allowed: usize) -> usize {
         self.suitable.min(allowed).max(1)
     }
@@ -53,7 +53,7 @@ impl Threads {
         self.suitable > 1
     }
 
-    /// Takes a slice, and the counters at its end.
+    /// Updates the choice after `slice`. `stats` are the counters at its end.
     pub(crate) fn adapt(&mut self, allowed: usize, slice: &Slice, stats: &Stats) {
         if allowed > 1 {
             // With more threads than cores, every window waits for the scheduler.
@@ -63,8 +63,9 @@ impl Threads {
         }
     }
 
-    /// Another number moves every peer and pending event to a new shard, at about the cost of an
-    /// event each. So it is taken only once it would have been better for that many events.
+    /// Changes the number of threads, with hysteresis. A change moves every peer and pending event
+    /// to a new shard, at about the cost of one event each. It is therefore made only after another
+    /// number would have been better for more than `moved` events.
     fn choose(&mut self, most: usize, slice: &Slice, moved: u64) {
         let windows = slice.length.as_nanos() / slice.lookahead.as_nanos().max(1);
         let busy = u128::from(slice.events / EVENTS_PER_THREAD) / windows.max(1);

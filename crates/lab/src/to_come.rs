@@ -19,21 +19,21 @@ use crate::formula::{Formula, FormulaError, Numbers};
 use crate::scenario::{Scenario, ScenarioError, Table};
 use crate::watch::Watched;
 
-/// So many peers show which messages there are.
+/// The maximum number of peers in the trial run that discovers message types.
 const FEW: u32 = 10;
-/// What is counted of messages of each name.
+/// The metrics of each message type.
 const OF_MESSAGES: [&str; 3] = ["sent", "delivered", "bytes"];
 
-/// The names of all numbers that a run of a scenario will have.
+/// The names of all metrics that a run of a scenario will have.
 pub struct ToCome<'a> {
     scenario: &'a Scenario,
     names: BTreeSet<String>,
-    /// Of messages that few peers send each other. Asked for when needed.
+    /// The message names seen in the trial run, which is made on first use.
     messages: OnceCell<BTreeSet<String>>,
 }
 
 impl<'a> ToCome<'a> {
-    /// The names for `scenario`.
+    /// Lists the metrics of `scenario`.
     #[must_use]
     pub fn of(scenario: &'a Scenario) -> Self {
         let mut summary = scenario.about().to_come(scenario);
@@ -51,19 +51,19 @@ impl<'a> ToCome<'a> {
         }
     }
 
-    /// The same with numbers of these names, which are added to what came of each run.
+    /// Adds the names of metrics that the caller attaches to the results of each run.
     #[must_use]
     pub fn with(mut self, added: &BTreeSet<String>) -> Self {
         self.names.extend(added.iter().cloned());
         self
     }
 
-    /// Whether a formula can be computed from them.
+    /// Checks that `formula` uses only metrics that a run will have.
     ///
     /// # Errors
     ///
-    /// The first name that no run will have, with the one that was probably meant, or with what the
-    /// scenario lacks.
+    /// Returns the first unknown name, with a suggested correction or the setting that the scenario
+    /// lacks.
     pub fn check(&self, formula: &Formula) -> Result<(), FormulaError> {
         formula
             .names()
@@ -99,7 +99,7 @@ impl<'a> ToCome<'a> {
         })
     }
 
-    /// What a scenario has to say so that there are numbers of this kind, if it does not.
+    /// Returns the setting that the scenario lacks for metrics of this kind, if any.
     fn lacks(&self, name: &str) -> Option<&'static str> {
         let kind = name.split('.').next()?;
         let is_there = self.names.iter().any(|known| {
@@ -120,17 +120,18 @@ impl<'a> ToCome<'a> {
     }
 }
 
-/// The message in `messages.NAME.sent`.
+/// Extracts `NAME` from a metric such as `messages.NAME.sent`.
 fn message_of(name: &str) -> Option<&str> {
     let (message, what) = name.strip_prefix("messages.")?.rsplit_once('.')?;
     OF_MESSAGES.contains(&what).then_some(message)
 }
 
-/// The names of the messages that a few peers of `scenario` send; none if few cannot play it.
+/// Returns the names of the messages sent in a trial run with few peers. The set is empty if the
+/// scenario cannot start with so few.
 fn messages(scenario: &Scenario) -> BTreeSet<String> {
     let mut few = scenario.clone().with_peers(scenario.peers.min(FEW));
     few.watch = None;
-    // Where every question is lost, its answer is no slip.
+    // Disables loss. If every request were lost, the name of its response would look like a typo.
     few.network.loss = Default::default();
     let seed = few.seed;
     let Ok(mut run) = few.start(seed, Box::new(Off), None) else {

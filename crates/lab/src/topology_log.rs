@@ -1,9 +1,8 @@
-//! [`TopologyLog`]: the records from which the topology of a run follows, in 16 bytes each.
+//! [`TopologyLog`]: a log of the records that determine a run's topology, in 16 bytes each.
 //!
-//! An edge says since when it exists and what it has carried, so a topology depends on the whole
-//! past, which a checkpoint of the simulation does not hold. The first run therefore appends those
-//! few facts to a log. That is all it does: updating a [`Topology`] would miss the cache for every
-//! message.
+//! An edge has an age and a traffic count, so a topology depends on the whole history, which a
+//! checkpoint of the simulation does not hold. The first run therefore appends the relevant records
+//! to a log. It only appends: updating a [`Topology`] would cause a cache miss for every message.
 
 use peerglass_core::{Peer, Time};
 use peerglass_trace::internal::corrected;
@@ -13,12 +12,12 @@ use peerglass_trace::{Kind, Record, View, What};
 /// Entries in a chunk. A growing vector would copy them, and touch twice the memory.
 const CHUNK: usize = 1 << 12;
 
-/// An entry's `what` is the size of a sent message below this.
+/// Values of `Entry::what` below this are the size of a sent message.
 const CORRECTION: u32 = 1 << 30;
-/// From there to here, it is [`NO_CHANGE`] plus the signed bytes of a correction.
+/// Values from `CORRECTION` up to this are [`NO_CHANGE`] plus a signed correction in bytes.
 const STEP: u32 = 1 << 31;
 const NO_CHANGE: i64 = (CORRECTION + STEP) as i64 / 2;
-/// From [`STEP`] on it is a form of step, except for this, which stands for the next whole record.
+/// Values from [`STEP`] on index `forms`, except this one, which refers to the next whole record.
 const WHOLE: u32 = u32::MAX;
 
 /// Typical heap bytes of a whole record.
@@ -28,15 +27,15 @@ const CONTENTS: usize = 64;
 #[derive(Debug, Default)]
 pub struct TopologyLog {
     chunks: Vec<Vec<Entry>>,
-    /// The protocol and name of each form of step.
+    /// The distinct step types, as protocol and step name.
     forms: Vec<(&'static str, &'static str)>,
     /// The rare records, and those that do not fit into an entry.
     whole: Vec<Record>,
     /// The time of the last entry.
     last: Time,
-    /// The maximum of [`TopologyLog::memory`], give or take a chunk.
+    /// The limit on [`TopologyLog::memory`], which the last chunk may exceed.
     limit: usize,
-    /// The time of the first record that found no room.
+    /// The time of the first record that was dropped because the log was full.
     overflow: Option<Time>,
 }
 
@@ -93,14 +92,14 @@ impl TopologyLog {
         (admits || self.overflow.is_none()).then_some(admits)
     }
 
-    /// Estimates the bytes that it holds.
+    /// Estimates the log's size in bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
         self.chunks.len() * CHUNK * size_of::<Entry>()
             + self.whole.len() * (size_of::<Record>() + CONTENTS)
     }
 
-    /// Takes the next record of a run that is focused on its topology.
+    /// Appends the next record of a run that is focused on its topology.
     #[inline]
     pub(crate) fn add(&mut self, record: &Record) {
         match &record.what {
@@ -167,7 +166,7 @@ impl TopologyLog {
         true
     }
 
-    /// Returns the step of an entry, as far as a topology reads it.
+    /// Rebuilds the step record of an entry, with only the fields that a topology reads.
     fn step(&self, entry: &Entry, time: Time) -> View<'_> {
         let (protocol, name) = self.forms[(entry.what - STEP) as usize];
         View {

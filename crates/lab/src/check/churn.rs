@@ -1,4 +1,4 @@
-//! Rules about `[churn]`.
+//! Validation of `[churn]`.
 
 use std::time::Duration;
 
@@ -98,7 +98,7 @@ impl Rules<'_> {
         }
     }
 
-    /// A plan of churn is kept in memory.
+    /// Limits the number of sessions, because the whole churn schedule is kept in memory.
     fn not_too_many(
         &self,
         table: Table<'_>,

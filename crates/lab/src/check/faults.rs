@@ -1,4 +1,4 @@
-//! Rules about `[[fault]]` and `[[crash]]`.
+//! Validation of `[[fault]]` and `[[crash]]`.
 
 use super::Rules;
 use super::lives::Contradictions;
@@ -8,9 +8,9 @@ use crate::scenario::{
 };
 use crate::units::Share;
 
-/// The most repetitions of one fault.
+/// The maximum number of repetitions of one fault.
 const MOST_TIMES: usize = 100_000;
-/// The most sides of a partition: each pair of them is a rule.
+/// The maximum number of sides of a partition. Each pair of sides needs a link rule.
 const MOST_SIDES: usize = 16;
 
 /// The behaviours that a protocol has to define, as scenario files write them.
@@ -158,7 +158,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Some lies have to be told in the protocol's own words.
+    /// Checks that the protocol defines `behaviour`, if that is protocol-specific.
     fn behaviour(&self, table: Table<'_>, behaviour: Behaviour) -> Result<(), ScenarioError> {
         let needs_words = matches!(
             behaviour,
@@ -180,7 +180,7 @@ impl Rules<'_> {
         })
     }
 
-    /// Peers that are named one by one must have come in when they are struck.
+    /// Checks that explicitly named peers have joined by the time of the fault.
     fn come_in(
         &self,
         table: Table<'_>,
@@ -267,7 +267,7 @@ impl Rules<'_> {
         )
     }
 
-    /// Nobody is on two sides; members of the bridge are on none.
+    /// Checks that no peer is on two sides. Members of the bridge are exempt.
     fn apart(
         &self,
         table: Table<'_>,
@@ -345,7 +345,7 @@ impl Rules<'_> {
     }
 }
 
-/// What two lists of ranges have in common. Each is in ascending order.
+/// Returns the intersection of two ascending lists of ranges.
 fn shared<'a>(one: &'a [PeerRange], other: &'a [PeerRange]) -> impl Iterator<Item = PeerRange> {
     let (mut i, mut j) = (0, 0);
     let next = move || {

@@ -1,4 +1,4 @@
-//! Rules about groups, and about scopes wherever peers are named.
+//! Validation of groups, and of the scopes that select peers in other tables.
 
 use super::Rules;
 use crate::scenario::{ALL, FETCHERS, PUBLISHERS, ScenarioError, Scope, Table, size};
@@ -42,7 +42,8 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// Whoever is named must exist, and so many.
+    /// Checks that the groups and peers in `scope` exist, and that a count does not exceed its
+    /// group.
     pub(crate) fn scope(
         &self,
         table: Table<'_>,

@@ -1,31 +1,31 @@
-//! Crashes and restarts that contradict each other.
+//! Detects crashes and restarts that contradict each other.
 //!
-//! Where it is known which very peers a fault strikes and when (no dice, no stagger), their lives
-//! can be told before the run: a peer that is to crash must be up, one that is to restart must be
-//! down. Peers that live the same life, because the same faults name them, are judged once. Where
-//! dice or churn decide who is down, the plan sees to it that a crash is for who is up and a
-//! restart for who is down.
+//! If a fault's peers and times are known in advance (no random selection, no staggering), its
+//! effect can be checked before the run: a peer must be up to crash, and down to restart. Peers
+//! that the same faults name share a timeline (a *life*), which is checked once. Where random
+//! selection or churn decides which peers are down, the planner applies crashes only to peers that
+//! are up, and restarts only to peers that are down.
 
 use super::Rules;
 use crate::scenario::{Fault, FaultSpec, PeerRange, PeerTrouble, ScenarioError, Table, exact};
 use crate::units::Span;
 
-/// The most events that are told; more are not judged.
+/// The maximum number of events in all timelines. Beyond it, the whole check is skipped.
 const MOST_EVENTS: usize = 100_000;
 
-/// Something that takes a known peer down or brings it up.
+/// A crash or restart of a known peer.
 #[derive(Clone, Copy)]
 struct Event {
     at: Span,
-    /// When it lets go by itself; `None` for a restart.
+    /// The time at which a crash ends; `None` for a restart.
     until: Option<Span>,
     table: Table<'static>,
 }
 
-/// The known events of the peers that live alike.
+/// The checker of crash and restart timelines.
 pub(super) struct Contradictions<'a> {
     rules: &'a Rules<'a>,
-    /// Somebody may be down of whom it is not known.
+    /// True if some crashes or restarts cannot be predicted, so a peer that seems up may be down.
     dice: bool,
 }
 
@@ -42,7 +42,7 @@ impl<'a> Contradictions<'a> {
                 continue;
             }
             match exact(rules.scenario, who).filter(|_| fault.within.is_zero()) {
-                // A restart of all is for those that are down.
+                // A restart of all peers applies only to those that are down.
                 Some(_) if !crash && who.is_all() => dice = true,
                 Some(ranges) => known.push((ranges, fault, table)),
                 None => dice = true,
@@ -51,7 +51,7 @@ impl<'a> Contradictions<'a> {
         Self { rules, dice }.judge(&known)
     }
 
-    /// Between two neighbouring bounds of ranges, all peers live alike.
+    /// Builds and checks the timelines. All peers between two adjacent range bounds share one.
     fn judge(
         &self,
         known: &[(Vec<PeerRange>, FaultSpec, Table<'static>)],

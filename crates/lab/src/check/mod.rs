@@ -1,9 +1,9 @@
-//! What a scenario may not ask for, beyond what its types already exclude.
+//! Parses scenarios, and validates the constraints that their types cannot express.
 //!
-//! Each rule names the table and key it speaks of, so that the error can point at the line. Rules
-//! about times keep a scenario from quietly doing nothing: a crash planned for after the end is a
-//! mistake, not a wish. Rules about who keep a plan from being impossible: a fault for a peer that
-//! never exists, two faults that contradict each other.
+//! Each rule names its table and key, so that the error can point at the line. Rules about times
+//! catch settings that would silently do nothing, such as a crash scheduled after the end. Rules
+//! about peers catch impossible plans, such as a fault for a peer that never exists, or two faults
+//! that contradict each other.
 
 mod churn;
 mod faults;
@@ -23,8 +23,7 @@ use std::time::Duration;
 use crate::scenario::{DistributionSpec, LatencySpec, MAX_PEERS, Scenario, ScenarioError, Table};
 use crate::units::Span;
 
-/// Checks the rules in the order in which the file is usually written; the first that is broken is
-/// reported.
+/// Validates `scenario` in the usual order of a file's tables, and returns the first error.
 pub(crate) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rules = Rules { scenario };
     rules.top()?;
@@ -39,7 +38,7 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     scenario.check_model()
 }
 
-/// Checks that what the contents name is there, and traces and tables too.
+/// Checks that the paths of contents, churn traces and the latency table exist.
 pub(crate) fn check_paths(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rules = Rules { scenario };
     for (i, content) in scenario.content.iter().enumerate() {
@@ -66,7 +65,7 @@ pub(crate) fn check_paths(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-/// The rules, for one scenario.
+/// The validation rules, applied to one scenario.
 pub(crate) struct Rules<'a> {
     pub(crate) scenario: &'a Scenario,
 }
@@ -97,7 +96,7 @@ impl Rules<'_> {
         )
     }
 
-    /// The sum of these must lie within the run.
+    /// Checks that the sum of `spans` does not exceed the run's duration.
     pub(crate) fn times(
         &self,
         table: Table<'_>,
@@ -109,8 +108,8 @@ impl Rules<'_> {
         self.within_run(table, spans[0].0, end)
     }
 
-    /// Has a message of its own, because the default is too long for a short scenario, and then
-    /// there is no line to point at.
+    /// Checks `join.within`. It has its own message because the default is too long for a short
+    /// scenario, and then there is no line to point at.
     fn join(&self) -> Result<(), ScenarioError> {
         let (within, duration) = (self.scenario.join.within.0, self.scenario.duration.0);
         self.require(within <= duration, Table::only("join"), "within", || {

@@ -1,4 +1,4 @@
-//! Rules about `[network]` and `[[nat]]`.
+//! Validation of `[network]` and `[[nat]]`.
 
 use super::Rules;
 use crate::scenario::{LatencySpec, LossSpec, ScenarioError, Table};

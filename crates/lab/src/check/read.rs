@@ -1,4 +1,4 @@
-//! From a file to a scenario that is known to make sense.
+//! Loads a scenario from a file or from text, and validates it.
 
 use std::path::Path;
 
@@ -80,14 +80,14 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// Checks a scenario that was made or changed by a program, as files are checked when they are
-    /// read.
+    /// Validates a scenario that was built or changed by a program, with the same rules as for
+    /// parsed text.
     pub fn check(&self) -> Result<(), ScenarioError> {
         super::check(self)
     }
 }
 
-/// Says where the first letter is that is not UTF-8.
+/// Returns a syntax error that points at the first invalid UTF-8 sequence.
 fn not_utf8(bytes: &[u8], file: &Path) -> ScenarioError {
     let fine = str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
     let (line, column) = position(&String::from_utf8_lossy(&bytes[..fine]), fine);
@@ -104,7 +104,7 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
     let mut top = DeTable::parse(text)?;
     take_any_brackets(top.get_mut());
     short_forms::expand(top.get_mut())?;
-    // How a scenario is varied says nothing about one run of it.
+    // An experiment's tables describe variants, and do not affect a single run.
     for table in experiment::TABLES {
         top.get_mut().remove(table);
     }

@@ -1,4 +1,4 @@
-//! What was probably meant, where a file cannot be understood.
+//! Adds hints to parse errors, such as the key that was probably meant.
 
 use peerglass_trace::filter::nearest;
 use toml::Spanned;
@@ -7,18 +7,18 @@ use toml::de::{DeArray, DeTable, DeValue};
 use crate::runner::AnyProtocol;
 use crate::scenario::{MODEL, Wrong};
 
-/// Tables of which there may be several.
+/// Tables that may be repeated.
 const LISTS: [&str; 8] = [
     "nat", "group", "content", "lookup", "workload", "crash", "fault", "expect",
 ];
-/// Tables of which there is one.
+/// Tables that occur at most once.
 const SINGLE: [&str; 6] = ["network", "phases", "kademlia", "join", "watch", MODEL];
-/// What word processors make of quotes.
+/// The typographic quotes that word processors insert.
 const CURLY: [char; 6] = ['“', '”', '„', '‟', '‘', '’'];
-/// Spaces that programs for texts put where a line must not break.
+/// Non-breaking spaces.
 const WIDE: [char; 3] = ['\u{a0}', '\u{2007}', '\u{202f}'];
 
-/// Takes `[lookup]` for `[[lookup]]`, a list of one, and `[[network]]` for `[network]`.
+/// Accepts `[lookup]` as a one-element `[[lookup]]`, and `[[network]]` as `[network]`.
 pub(super) fn take_any_brackets(file: &mut DeTable<'_>) {
     for name in LISTS {
         if let Some(found) = file.get_mut(name)
@@ -42,7 +42,7 @@ pub(super) fn take_any_brackets(file: &mut DeTable<'_>) {
     }
 }
 
-/// What is expected where a table must stand, by the name that the parser has for it.
+/// The parser's names of table types, each with the description that replaces it in errors.
 const TABLES: [(&str, &str); 2] = [
     (
         "internally tagged enum LatencySpec",
@@ -54,22 +54,23 @@ const TABLES: [(&str, &str); 2] = [
     ),
 ];
 
-/// What the parser calls numbers.
+/// The parser's names of unsigned integer types.
 const WHOLE: [&str; 5] = ["u8", "u16", "u32", "u64", "usize"];
 
-/// The mistake, with what was probably meant.
+/// Rewords a parse error for users, and appends a hint if one applies.
 pub(super) fn explain(wrong: Wrong, text: &str, protocols: &[&dyn AnyProtocol]) -> Wrong {
     let Wrong { span, message } = wrong;
     let message = TABLES.iter().fold(message, |message, (name, table)| {
         message.replace(name, table)
     });
-    // The parser does not know these keys of `[[fault]]` and `[network]`, which were taken out.
+    // These keys of `[[fault]]` and `[network]` are removed before deserialization, so serde does
+    // not list them.
     let message = message.replace("`for`, `every`", "`for`, `until`, `every`");
     let message = message.replace(
         "`buffer`, `bandwidth`",
         "`buffer`, `bandwidth`, `transport`",
     );
-    // Nor this one of `[[content]]`.
+    // The same holds for this key of `[[content]]`.
     let message = message.replace("`swarm`, `order`", "`swarm`, `order`, `resume`");
     let start = text[..floor(text, span.start)]
         .rfind('\n')
@@ -124,7 +125,7 @@ fn floor(text: &str, at: usize) -> usize {
         .unwrap_or(0)
 }
 
-/// What stands after `=` if it is a word without quotes, and no value by itself.
+/// Returns the text after `=` if it is an unquoted word that is not a TOML literal.
 fn without_quotes(line: &str) -> Option<&str> {
     let (_, value) = line.split_once('=')?;
     let value = value.split('#').next()?.trim();
@@ -135,7 +136,7 @@ fn without_quotes(line: &str) -> Option<&str> {
     (is_word && !["true", "false", "inf", "nan"].contains(&value)).then_some(value)
 }
 
-/// The number after `=` if it has a decimal comma, with a point.
+/// If the number after `=` has a decimal comma, returns it with a decimal point.
 fn with_comma(line: &str) -> Option<String> {
     let (_, value) = line.split_once('=')?;
     let (whole, rest) = value.split_once(',')?;
@@ -144,7 +145,7 @@ fn with_comma(line: &str) -> Option<String> {
     (is_whole(whole) && is_whole(rest)).then(|| format!("{whole}.{rest}"))
 }
 
-/// The protocol whose table is unknown because the scenario does not say that it is about it.
+/// Returns the protocol whose table is reported as unknown because the `protocol` key is missing.
 fn without_protocol(
     message: &str,
     text: &str,
@@ -158,7 +159,7 @@ fn without_protocol(
     names.find(|name| *name == unknown && !is_said)
 }
 
-/// The word that is nearest to an unknown one: both stand between backticks in the message.
+/// Returns the known name closest to the unknown one. The message lists the names in backticks.
 fn meant(message: &str) -> Option<&str> {
     let mut words = message
         .strip_prefix("unknown ")?

@@ -18,7 +18,7 @@ at = "30 s"
 fraction = 0.2
 "#;
 
-/// A scenario whose first line of trouble is line 5.
+/// A valid scenario of four lines, so that appended text starts at line 5.
 const START: &str = "title = \"t\"\npeers = 10\nduration = \"60 s\"\njoin = { within = \"5 s\" }\n";
 
 fn parse(text: &str) -> Result<Scenario, String> {

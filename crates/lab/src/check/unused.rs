@@ -22,7 +22,7 @@ impl Scenario {
         unused.warnings
     }
 
-    /// Returns the same for a run by real peers ([`Scenario::live`]), whose network is not
+    /// Returns the warnings for a run on real peers ([`Scenario::live`]), whose network is not
     /// simulated.
     #[must_use]
     pub fn live_warnings(&self) -> Vec<String> {

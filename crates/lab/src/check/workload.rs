@@ -1,4 +1,4 @@
-//! Rules about `[[workload]]` that hold whatever it asks.
+//! Validation of the `[[workload]]` keys that all kinds of operation share.
 
 use super::Rules;
 use crate::plan::MOST;

@@ -1,5 +1,6 @@
-//! What a real network does not do when it is told to: lose messages, and fall into parts. The
-//! sender keeps them back instead, which for the receiver is the same.
+//! Emulates packet loss and partitions on a real network.
+//!
+//! The sender drops the affected messages, which looks the same to the receiver.
 
 use std::any::Any;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,14 +14,14 @@ use peerglass_wired::{AnyPeer, Frame, Note, Peers, Turn, World};
 use super::LiveError;
 use crate::scenario::{LossSpec, NetworkSpec};
 
-/// What befalls the messages of all peers, and when.
+/// The loss and link faults that apply to the messages of all peers.
 #[derive(Debug)]
 pub(super) struct Disturbances {
-    /// When the scenario began, by the clocks of the peers.
+    /// The start of the scenario, on the peers' clocks.
     began: OnceLock<Time>,
-    /// The share that the network loses.
+    /// The network's base loss probability.
     loss: f64,
-    /// Rules of links, from when until when.
+    /// The link rules, each with its start and end time.
     rules: Vec<(Time, Time, LinkRule)>,
 }
 
@@ -30,18 +31,18 @@ impl Disturbances {
         Self { began, loss, rules }
     }
 
-    /// The scenario begins now. Only the first call counts.
+    /// Starts the scenario's clock at `at`. Only the first call has an effect.
     pub(super) fn begin(&self, at: Time) {
         self.began.get_or_init(|| at);
     }
 
-    /// What the scenario's clock shows when those of its peers show `at`.
+    /// Converts a time on the peers' clocks to scenario time.
     pub(super) fn scenario_time(&self, at: Time) -> Time {
         let began = self.began.get().copied().unwrap_or(at);
         Time::ZERO + at.since(began)
     }
 
-    /// Why a message from one peer to another is lost, if it is.
+    /// Decides whether to drop a message, and returns the cause if so. `dice` is the RNG.
     fn befall(&self, now: Time, from: Peer, to: Peer, dice: &mut Rng) -> Option<DropCause> {
         let now = self.scenario_time(now);
         let holds = |(since, until, rule): &&(Time, Time, LinkRule)| {
@@ -58,7 +59,7 @@ impl Disturbances {
     }
 }
 
-/// The share of messages that this network loses.
+/// Returns the network's loss probability. Rejects burst loss, which only the simulator supports.
 pub(super) fn loss_of(network: &NetworkSpec) -> Result<f64, LiveError> {
     match network.loss {
         LossSpec::Bernoulli(share) => Ok(share.0),
@@ -66,7 +67,7 @@ pub(super) fn loss_of(network: &NetworkSpec) -> Result<f64, LiveError> {
     }
 }
 
-/// Whether a sender can do this to its own messages.
+/// Checks that a sender can emulate `fault` by dropping its own messages.
 pub(super) fn check(fault: &LinkFault) -> Result<(), LiveError> {
     match fault {
         LinkFault::Cut | LinkFault::Loss(_) => Ok(()),
@@ -76,11 +77,11 @@ pub(super) fn check(fault: &LinkFault) -> Result<(), LiveError> {
     }
 }
 
-/// A peer some of whose messages are lost.
+/// Wraps a peer to drop some of its outgoing messages and count the incoming ones.
 pub(super) struct Disturbed {
     peer: Box<dyn AnyPeer>,
     disturbances: Arc<Disturbances>,
-    /// How many messages reached it.
+    /// The number of messages that the peer received.
     received: Arc<AtomicU32>,
 }
 
@@ -145,7 +146,7 @@ impl AnyPeer for Disturbed {
     }
 }
 
-/// The world of a driver, in which some messages are lost.
+/// Wraps a driver's `World` to drop some of the messages sent through it.
 struct Lossy<'a>(&'a mut dyn World, &'a Disturbances);
 
 impl World for Lossy<'_> {

@@ -1,4 +1,4 @@
-//! Validation and reports that need no type of a subject, and so are compiled once for all.
+//! Validation and reporting code that is not generic over the subject, so it is compiled only once.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
@@ -15,7 +15,7 @@ pub(super) fn parameters_text(scenario: &Scenario) -> Option<String> {
     Some(toml::Value::Table(table.clone()).to_string())
 }
 
-/// Refuses the tables that only file sharing has.
+/// Rejects the tables that only file sharing has.
 pub(super) fn check_tables(scenario: &Scenario, protocol: &str) -> Result<(), ScenarioError> {
     for (name, is_there) in [
         ("kademlia", !scenario.kademlia.is_default()),
@@ -32,7 +32,7 @@ pub(super) fn check_tables(scenario: &Scenario, protocol: &str) -> Result<(), Sc
     Ok(())
 }
 
-/// Refuses a workload whose kind is not among `kinds`.
+/// Rejects a workload whose kind is not among `kinds`.
 pub(super) fn check_workloads(
     scenario: &Scenario,
     protocol: &str,
@@ -87,7 +87,8 @@ pub(super) fn operations(
     is_there: &dyn Fn(Peer, Time) -> bool,
     stays: &dyn Fn(Peer, Time) -> bool,
 ) -> BTreeMap<&'static str, OperationReport> {
-    // Several peers may report the end of one operation: the first success counts, or the first.
+    // Several peers may report the end of one operation. The first success counts, or else the
+    // first failure.
     let mut ends: HashMap<u64, (bool, Time)> = HashMap::new();
     for &(at, Ended { number, well }) in ended {
         let end = (!well, at);

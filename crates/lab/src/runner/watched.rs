@@ -13,11 +13,11 @@ use crate::stepping::Controls;
 use crate::summary::Findings;
 use crate::watch::{Counts, WatchSpec};
 
-/// A recorder through which all records go.
+/// A recorder that counts every record, and forwards to `inner` the part that it requested.
 struct Watching {
     counts: Rc<RefCell<Counts>>,
     inner: Box<dyn Recorder>,
-    /// How much of each record is for the inner one.
+    /// The capture level of `inner`.
     share: Capture,
     wants: Capture,
 }
@@ -45,7 +45,7 @@ impl Recorder for Watching {
     }
 }
 
-/// Has `start` begin a run whose records are watched.
+/// Calls `start` with a counting recorder, and returns a run that reports the `[watch]` metrics.
 pub(super) fn run<E>(
     spec: WatchSpec,
     inner: Box<dyn Recorder>,
@@ -64,7 +64,7 @@ pub(super) fn run<E>(
     Ok(Box::new(WatchedRun { run, counts }))
 }
 
-/// A run whose findings tell what was watched too.
+/// A run whose findings include the `[watch]` metrics.
 struct WatchedRun {
     run: Box<dyn Runner>,
     counts: Rc<RefCell<Counts>>,

@@ -1,4 +1,4 @@
-//! [`Report`]: what came of a run of any protocol but file sharing.
+//! [`Report`]: the metrics of a run of any protocol other than file sharing.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -89,12 +89,12 @@ pub enum Amount {
 }
 
 impl Amount {
-    /// The same kind of amount, of something that there was.
+    /// Returns a placeholder whose JSON form has all the numbers that this amount can have.
     pub(crate) fn at_its_fullest(self) -> Self {
         match self {
             Amount::Mean(_) => Amount::Mean(Some(0.0)),
             Amount::Seconds(_) => Amount::Seconds(Some(Quantiles::default())),
-            // No number would have no name either.
+            // A NaN would serialize as `null`, and the metric's name would be missing.
             Amount::Count(_) | Amount::Number(_) => Amount::Count(0),
         }
     }

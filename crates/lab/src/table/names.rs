@@ -1,16 +1,16 @@
-//! Tells the name of a column from a number that was damaged.
+//! Distinguishes column titles from malformed numbers.
 //!
 //! A first row without numbers is normally a header. If it is a mistyped or missing value instead,
 //! dropping it would change the data without any error.
 
 use super::number;
 
-/// What spreadsheets write in the place of a number that they could not compute.
+/// The error values that spreadsheets write for a failed formula.
 const FAILED: [&str; 10] = [
     "#N/A", "#DIV/0!", "#REF!", "#VALUE!", "#NAME?", "#NUM!", "#NULL!", "#NV", "#WERT!", "#BEZUG!",
 ];
 
-/// What programs write for a missing or infinite value, in lower case.
+/// Common spellings of a missing or infinite value, in lower case.
 const MISSING: [&str; 8] = ["na", "n/a", "nan", "null", "none", "nil", "inf", "infinity"];
 
 /// Returns whether `text` begins with a spreadsheet's error value.

@@ -28,8 +28,8 @@ const SPANS: [(&str, u64, Digits); 7] = [
     ("ns", 1, Digits::Whole),
 ];
 
-/// The nanoseconds of a duration's text. A century is more than any run lasts, and far from where
-/// 64 bits end.
+/// Parses a duration into nanoseconds. The limit of a century exceeds any run, and leaves room in
+/// 64 bits.
 fn nanos(text: &str) -> Result<u64, String> {
     const CENTURY: u128 = 100 * 366 * 86_400 * 1_000_000_000;
     let units: Vec<(&str, u64)> = SPANS
@@ -75,7 +75,7 @@ impl FromStr for Span {
 }
 
 impl fmt::Display for Span {
-    /// Exact to the nanosecond.
+    /// Formats the duration exactly, to the nanosecond.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_zero() {
             f.write_str("0 s")
@@ -153,7 +153,7 @@ impl Size {
 }
 
 impl fmt::Display for Size {
-    /// Rounded, for people; scenario files are written exactly.
+    /// Formats a rounded size for display. Serialization uses the exact value.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (value, unit) = match self.0 {
             n if n >= 1 << 30 => (n as f64 / (1u64 << 30) as f64, "GiB"),
@@ -165,8 +165,7 @@ impl fmt::Display for Size {
     }
 }
 
-/// Units of rates in bits a second, which no floating point spoils: eight of them are a byte a
-/// second.
+/// Rate units in bits per second, so that every factor is an integer.
 const RATES: [(&str, u64); 8] = [
     ("bit/s", 1),
     ("kbit/s", 1_000),
@@ -197,7 +196,7 @@ impl FromStr for Rate {
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits = self.0 * 8.0;
-        // The largest unit in which it is short and reads back as the same number.
+        // Uses the largest unit in which the text is short and parses to the same number.
         let short = |(unit, factor): &(&str, u64)| {
             Some(format!("{} {unit}", bits / *factor as f64))
                 .filter(|text| text.len() < 16 && text.parse() == Ok(*self))
@@ -219,7 +218,7 @@ impl FromStr for Frequency {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
         let units = [("/s", 86_400), ("/min", 1_440), ("/h", 24), ("/d", 1)];
-        // A unit that is no division of the day comes back with the rounding error of one division.
+        // Factors are per day. `/s` bypasses them to stay exact; other units incur rounding.
         let each = Scaled::read(text, "frequency", &units)?;
         let second = if text.trim_end().ends_with("/s") {
             each.real_of(1)
@@ -258,7 +257,7 @@ impl Share {
 
 impl fmt::Display for Share {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Rounded to what a person can use: 7 % and not 7.000000000000001 %.
+        // Rounds for display: 7 % instead of 7.000000000000001 %.
         write!(f, "{} %", (self.0 * 1e8).round() / 1e6)
     }
 }
@@ -276,7 +275,7 @@ impl<'de> Deserialize<'de> for Share {
     }
 }
 
-/// Reads text, and says what it should look like where there is none.
+/// A string visitor. It holds an example for the error about a value of another type.
 struct Text(&'static str);
 
 impl Text {

@@ -1,5 +1,5 @@
-//! Numbers with units, exactly: `"1.5 s"` is 1,500,000,000 nanoseconds and not a float near it, so
-//! that what is written back reads the same.
+//! Exact parsing and formatting of numbers with units. `"1.5 s"` is exactly 1,500,000,000
+//! nanoseconds, without floating-point error, so values round-trip.
 
 use peerglass_core::quantity::{Notation, Quantity};
 
@@ -12,7 +12,8 @@ pub(crate) struct Scaled {
 }
 
 impl Scaled {
-    /// Reads `"20 Mbit/s"` by a table of units and factors. The error says which units are allowed.
+    /// Parses text such as `"20 Mbit/s"` with a table of units and factors. The error lists the
+    /// allowed units.
     pub(crate) fn read(text: &str, what: &str, units: &[(&str, u64)]) -> Result<Self, String> {
         let allowed = || {
             units
@@ -51,24 +52,24 @@ impl Scaled {
         })
     }
 
-    /// The product, rounded to the nearest whole number.
+    /// Returns the product, rounded to the nearest integer.
     pub(crate) fn whole(&self) -> u128 {
         self.product
     }
 
-    /// The product as a real number.
+    /// Returns the product as a float.
     pub(crate) fn real(&self) -> f64 {
         self.real_of(self.factor)
     }
 
-    /// The product with another factor.
+    /// Returns the number multiplied by `factor` instead of its unit's factor.
     pub(crate) fn real_of(&self, factor: u64) -> f64 {
         self.number * factor as f64
     }
 }
 
-/// `value` in the largest of these units (largest first) of which it is at least one, with as many
-/// digits as it takes. `whole` units are used only where no digits behind the point are needed.
+/// Formats `value` exactly, in the first of `units` (largest first) that does not exceed it. A
+/// `Digits::Whole` unit is used only if it divides `value`.
 pub(crate) fn write(value: u64, units: &[(&str, u64, Digits)]) -> String {
     let fits = |(_, factor, digits): &&(&str, u64, Digits)| match digits {
         Digits::Whole => value >= *factor && value.is_multiple_of(*factor),
@@ -86,11 +87,11 @@ pub(crate) fn write(value: u64, units: &[(&str, u64, Digits)]) -> String {
     format!("{}.{} {unit}", value / factor, digits.trim_end_matches('0'))
 }
 
-/// How a unit is used when numbers are written.
+/// The values that may be formatted in a unit.
 #[derive(Clone, Copy)]
 pub(crate) enum Digits {
-    /// Only for whole multiples.
+    /// Whole multiples only.
     Whole,
-    /// With digits behind the point: the unit is a power of ten.
+    /// Decimal fractions too. The unit's factor must be a power of ten.
     Decimal,
 }
