@@ -156,7 +156,7 @@ mod tests {
     use crate::Rng;
     use crate::wire::{FieldReader, put_bytes_field};
 
-    /// Tells of a peer.
+    /// A codec whose only message names a peer.
     struct Wire;
 
     impl Codec for Wire {
@@ -211,7 +211,8 @@ mod tests {
         #[test]
         fn flipped_bits_name_nobody_who_exists(about in 3u32..1 << 31, seed: u64) {
             match Wire.damage(&packet(&Peer(about)), &mut Rng::new(seed)) {
-                // Field 2 may have become one that nobody knows, or the id that of a stranger.
+                // A bit error may turn field 2 into an unknown field, or the id into an unknown
+                // peer's.
                 Ok(peer) => prop_assert!(peer.0 >= 1 << 31, "{} became {}", about, peer),
                 Err(why) => prop_assert!(!why.is_empty()),
             }

@@ -66,8 +66,8 @@ impl<'a, P: Protocol> Cx<'a, P> {
         self.now
     }
 
-    /// Returns whether the handler has called [`Cx::now`]. The model checker asks, because it does
-    /// not try every time at which a handler can run.
+    /// Returns whether the handler has called [`Cx::now`]. The model checker needs this, because it
+    /// does not explore every time at which a handler can run.
     #[must_use]
     pub fn has_read_clock(&self) -> bool {
         self.has_read_clock.get()
@@ -368,7 +368,7 @@ mod tests {
     use super::*;
     use crate::Describe;
 
-    /// Counts what it hears and says so every second time.
+    /// Adds up the numbers that it receives, and sends and emits each new total.
     #[derive(Default)]
     struct Counter {
         heard: u32,
@@ -409,7 +409,7 @@ mod tests {
         fn peers(&self, _: &mut dyn FnMut(Peer)) {}
     }
 
-    /// Holds two counters of the same kind of message space and adds up their events.
+    /// Wraps a counter and adds up its events.
     #[derive(Default)]
     struct Parent {
         child: Counter,

@@ -38,7 +38,7 @@ impl Describe for () {
 /// store the values with one copy.
 #[derive(Clone, Default, PartialEq)]
 pub struct Fields {
-    /// Names, and where the value of each ends.
+    /// Each field's name and the end offset of its value.
     names: Vec<(&'static str, u32)>,
     values: Encoded,
 }
@@ -71,7 +71,7 @@ impl Fields {
     /// Appends a field, unless the values would then exceed 4 GiB in total.
     pub fn add(&mut self, name: &'static str, value: impl ToValue) {
         if self.names.capacity() == 0 {
-            // As much as most things tell.
+            // Enough for most descriptions.
             self.names.reserve(6);
             self.values.reserve(192);
         }
@@ -100,7 +100,7 @@ impl Fields {
         }
     }
 
-    /// Reads none of the values before it.
+    /// Decodes the field called `name` without decoding the fields before it.
     #[inline]
     fn value(&self, name: &str) -> Option<ValueRef<'_>> {
         let at = self.names.iter().position(|(known, _)| *known == name)?;

@@ -52,8 +52,7 @@ impl Default for Told {
     }
 }
 
-// By hand, because a derived one would ask the protocol itself to be `Debug`, of which an effect
-// holds nothing.
+// A derived impl would require `P: Debug`, although an effect contains no `P`.
 impl<P: Protocol> fmt::Debug for Effect<P>
 where
     P::Message: fmt::Debug,

@@ -1,4 +1,4 @@
-//! Makes untrusted text inert in markup and in shell commands. [`crate::plain`] does so for
+//! Escapes untrusted text for markup and for shell commands. [`crate::plain`] does so for
 //! terminals.
 
 use std::ffi::OsStr;
@@ -9,7 +9,7 @@ use crate::plain::is_obeyed;
 pub fn markup(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     let text = text.replace('<', "&lt;").replace('>', "&gt;");
-    // XML has no way to write these two.
+    // XML cannot represent these two characters.
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
@@ -31,14 +31,15 @@ pub fn word(value: impl AsRef<OsStr>) -> String {
     }
 }
 
-/// Uses double quotes, which cmd.exe reads too, as does the POSIX shell of a receiver.
+/// Quotes `text` for PowerShell. Double quotes also work in cmd.exe and in a receiver's POSIX
+/// shell.
 fn powershell_word(text: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || r"\/._-+:".contains(c);
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
     let escaped = text.char_indices().map(|(at, c)| match c {
-        // The program would read the end of such a path as an escaped quote.
+        // The program would parse a trailing backslash as escaping the closing quote.
         '\\' if at + 1 == text.len() => "/".to_owned(),
         // The usual escape is a backtick, which would end the command in a message.
         c if is_obeyed(c) || "$`\"“”„".contains(c) => format!("$([char]{})", u32::from(c)),
@@ -52,7 +53,8 @@ fn posix_word(start: &str, bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.is_empty() && text.chars().all(is_plain) => format!("{start}{text}"),
         Ok(text) if !text.contains(is_obeyed) => {
-            // Backticks leave the quotes too, so that no name reads as a suggested command.
+            // Backticks are escaped outside the quotes, so that no name looks like a suggested
+            // command.
             let text = text.replace('\'', r"'\''").replace('`', r"'\`'");
             format!("'{start}{text}'")
         }

@@ -143,12 +143,12 @@ pub fn own(parts: &[Part<'_>], at: usize) -> Range<usize> {
 
 struct Walk<'a> {
     bytes: &'a [u8],
-    /// How many bytes of the frame were not captured.
+    /// The number of bytes of the frame that were not captured.
     missing: u64,
     parts: Vec<Part<'a>>,
 }
 
-/// The head of a field: its number, its wire type, and where its value begins.
+/// A field's tag: its number, its wire type, and the offset of its value.
 struct Tag {
     number: u32,
     kind: u64,
@@ -193,7 +193,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Adds the field at `at`; gives where it ends, or `None` if there is none.
+    /// Adds the field at `at`. Returns its end offset, or `None` if it is malformed.
     fn field(&mut self, at: usize, end: usize, format: &Format, depth: usize) -> Option<usize> {
         let tag = self.tag(at, end)?;
         let known = format.0.iter().find(|known| known.0 == tag.number);
@@ -227,7 +227,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Adds the field with a length whose tag is at `at`.
+    /// Adds the length-delimited field whose tag is at `at`.
     fn delimited(
         &mut self,
         (at, name): (usize, Name),
@@ -241,7 +241,7 @@ impl<'a> Walk<'a> {
         let kind = match holds {
             Holds::Message(format) => {
                 self.push(at..next, depth, name, Holding::Parts);
-                // The tag and the length are part of the whole, and of nothing in it.
+                // The tag and the length belong to the embedded message's part, not to its fields.
                 self.message(value..next, format, depth + 1);
                 return Some(next);
             }
@@ -257,8 +257,8 @@ impl<'a> Walk<'a> {
         Some(next)
     }
 
-    /// Where `length` bytes from `at` on end, within `end`. They may end beyond what was captured,
-    /// if something is missing there.
+    /// Returns the end offset of `length` bytes at `at`, or `None` if they exceed `end`. Bytes that
+    /// extend into the uncaptured end of the frame are cut off at `end` instead.
     fn end_of(&self, at: usize, length: u64, end: usize) -> Option<usize> {
         let left = (end - at) as u64;
         let short = length.checked_sub(left).filter(|short| *short > 0);
@@ -279,7 +279,7 @@ impl<'a> Walk<'a> {
         })
     }
 
-    /// The number at `at`, and where it ends.
+    /// Returns the varint at `at` and its end offset.
     fn varint(&self, at: usize, end: usize) -> Option<(u64, usize)> {
         let mut rest = self.bytes.get(at..end)?;
         let number = take_varint(&mut rest).ok()?;
@@ -300,7 +300,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// How a number is meant.
+/// Returns the symbolic name of `number`, if the field's type defines one.
 fn meaning(holds: Holds, number: u64) -> Option<&'static str> {
     match holds {
         Holds::Choice(names) => usize::try_from(number)
@@ -420,7 +420,7 @@ mod tests {
     }
 
     proptest! {
-        /// Also of frames with a damaged byte, and of any bytes at all.
+        /// Also covers frames with a corrupt byte, and arbitrary bytes.
         #[test]
         fn every_byte_is_in_one_innermost_part(damage in prop::option::of((0usize..19, any::<u8>())), noise: Vec<u8>, is_noise: bool, cut in 0usize..20, whole in 0u64..64) {
             let mut frame = if is_noise { noise } else { example() };
@@ -432,7 +432,7 @@ mod tests {
             let mut at = 0;
             for (i, part) in parts.iter().enumerate() {
                 if part.value == Holding::Parts {
-                    // Its tag and length, then what it holds.
+                    // The tag and length come first, then the nested parts.
                     let inner = parts.get(i + 1).filter(|inner| inner.depth > part.depth);
                     prop_assert_eq!(part.range.start, at);
                     at = inner.map_or(part.range.end, |inner| inner.range.start);

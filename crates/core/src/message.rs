@@ -128,7 +128,7 @@ impl<M: Message> Codec for Derived<M> {
     }
 }
 
-/// What `peerglass::protocol` re-exports: the traits, with macros that expand to paths in that
+/// The re-exports of `peerglass::protocol`: the traits, with macros that expand to paths in that
 /// module.
 #[doc(hidden)]
 pub mod facade {
@@ -138,7 +138,7 @@ pub mod facade {
     pub use crate::describe::Describe;
 }
 
-/// What the macros' expansions name. Not part of the public API.
+/// Items that the macro expansions refer to. Not part of the public API.
 #[doc(hidden)]
 pub mod __private {
     pub use super::Message;

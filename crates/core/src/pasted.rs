@@ -5,7 +5,7 @@
 //!
 //! | function | for | removes |
 //! |---|---|---|
-//! | [`read`] | a token with a prefix, which its decoder verifies | all that no token contains |
+//! | [`read`] | a token with a prefix, which its decoder verifies | non-token characters |
 //! | [`trim`] | a code, key, CID or address | the marks around it |
 //! | [`unquote`] | a text that ends in a file name | only marks that enclose it |
 
@@ -17,8 +17,8 @@ const MAX_CLOSING: usize = 3;
 /// Calls `decode` on the text after `prefix` in a pasted token, or returns `None` if the token has
 /// another prefix. Tokens consist of letters, digits, `-` and `_`.
 ///
-/// Dashes and final underscores are ambiguous, so `decode` gets each reading until it accepts one.
-/// The error is that of the first reading.
+/// Dashes and trailing underscores are ambiguous, so `decode` is called on each interpretation
+/// until it accepts one. If all fail, the first error is returned.
 pub fn read<T, E>(
     text: &str,
     prefix: &str,
@@ -30,7 +30,7 @@ pub fn read<T, E>(
     Some(first.or_else(|error| results.find_map(Result::ok).ok_or(error)))
 }
 
-/// Returns whether `text` begins as a pasted token with this `prefix` does.
+/// Returns whether `text` starts like a pasted token with this `prefix`.
 #[must_use]
 pub fn has_prefix(text: &str, prefix: &str) -> bool {
     body(text, prefix, HYPHENS[0]).is_some()
@@ -99,7 +99,7 @@ fn is_enclosing(c: char) -> bool {
     "\"'`*<>()[]“”„‘’‚«»‹›「」".contains(c)
 }
 
-/// Returns the distinct texts that may follow `prefix`, the likeliest first.
+/// Returns the distinct interpretations of the text after `prefix`, the most likely first.
 fn readings(text: &str, prefix: &str) -> Vec<String> {
     let mut readings = Vec::new();
     for mut body in HYPHENS.into_iter().filter_map(|it| body(text, prefix, it)) {

@@ -52,7 +52,7 @@ impl<T: Display> Display for Plain<T> {
     }
 }
 
-/// Escapes what passes.
+/// A writer that escapes terminal control characters.
 struct Escaping<'a, 'b> {
     out: &'a mut fmt::Formatter<'b>,
     lines: bool,

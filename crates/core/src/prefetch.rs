@@ -25,7 +25,7 @@ pub enum Ahead<'a, P: Protocol> {
     Other,
 }
 
-/// What a cache holds is held in lines of so many bytes.
+/// The size of a cache line in bytes.
 const LINE: usize = 64;
 
 /// Prefetches `value` itself, not what it points to. The hint has no other effect and does not
@@ -39,7 +39,7 @@ pub fn prefetch<T: ?Sized>(value: &T) {
             line(start.wrapping_add(offset));
             offset += LINE;
         }
-        // What does not begin with a line ends in one more.
+        // An unaligned value may extend into one more line.
         line(start.wrapping_add(bytes - 1));
     }
 }
@@ -57,8 +57,8 @@ pub fn prefetch_lines<const LINES: usize, T: ?Sized>(value: &T) {
 #[inline(always)]
 fn line(at: *const u8) {
     use core::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-    // SAFETY: the instruction reads nothing that the program could see, and does nothing at
-    // addresses that cannot be read.
+    // SAFETY: a prefetch has no effect that the program can observe, and does not fault on an
+    // invalid address.
     unsafe { _mm_prefetch::<_MM_HINT_T0>(at.cast()) }
 }
 

@@ -21,8 +21,9 @@
 //!
 //! # Streams
 //!
-//! A protocol that moves bulk data names the messages that need an ordered, reliable stream
-//! ([`Protocol::streamed`]). A driver that has streams then reports two facts, and decides nothing:
+//! A protocol that moves bulk data marks the messages that need an ordered, reliable stream
+//! ([`Protocol::streamed`]). A driver that has streams then reports two facts, and leaves all
+//! decisions to the protocol:
 //!
 //! | fact | handler | lets the protocol |
 //! |---|---|---|
@@ -77,11 +78,10 @@ use core::time::Duration;
 pub use crate::prefetch::Ahead;
 use crate::{Cx, Describe, Saved, Show};
 
-/// The interval at which drivers report a message that is partly here
-/// ([`Protocol::on_arriving`]).
+/// The interval at which drivers report a partly received message ([`Protocol::on_arriving`]).
 pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The bytes that a stream takes beyond those in flight.
+/// The number of bytes that a stream buffers beyond those in flight.
 #[doc(hidden)]
 pub const SEND_BUFFER: u64 = 512 << 10;
 
@@ -100,10 +100,10 @@ pub trait Protocol: Sized {
     /// A notification to the local application.
     type Event: Describe;
 
-    /// Whether the topology can be followed without building other steps and without calling
+    /// `true` if the topology can be tracked without building other steps and without calling
     /// [`Protocol::show`]: every step that changes it is a [`Cx::link_step`], and
-    /// [`Protocol::shown_role`] returns the role. The same must hold for its host. Also, an
-    /// operation other than number 0 calls [`Cx::step`] whether or not it is [`Cx::watched`].
+    /// [`Protocol::shown_role`] returns the role. The same must hold for the protocol's host. Also,
+    /// an operation other than number 0 calls [`Cx::step`] whether or not it is [`Cx::watched`].
     #[doc(hidden)]
     const REPORTS_TOPOLOGY: bool = false;
 
@@ -151,24 +151,24 @@ pub trait Protocol: Sized {
         None
     }
 
-    /// Returns whether `message` is a packet whatever its size. Otherwise a simulator puts a large
-    /// one on a [stream](self#streams). [`Protocol::streamed`] takes precedence.
+    /// Returns whether `message` is sent as a packet regardless of its size. Otherwise a simulator
+    /// puts a large message on a [stream](self#streams). [`Protocol::streamed`] takes precedence.
     fn is_packet(_message: &Self::Message) -> bool {
         false
     }
 
-    /// Takes the simulator's report that only its size puts `message` on a stream, where
-    /// `fault` does not reach it: `loss`, `duplication`, `reordering` or `a partition`.
+    /// Handles the simulator's report that `message` is on a stream only because of its size, and
+    /// so is not affected by `fault`: `loss`, `duplication`, `reordering` or `a partition`.
     #[doc(hidden)]
     fn note_spared(_config: &Self::Config, _message: &Self::Message, _fault: &'static str) {}
 
-    /// Handles the report that the stream to `to` has taken or given up `bytes` of bulk data. Every
-    /// byte is reported once, unless `to` is reported [unreachable](Protocol::on_unreachable) or
-    /// this peer restarts.
+    /// Handles the report that the stream to `to` has accepted or discarded `bytes` of bulk data.
+    /// Every byte is reported once, unless `to` is reported [unreachable](Protocol::on_unreachable)
+    /// or this peer restarts.
     fn on_written(&mut self, _to: Peer, _bytes: u64, _cx: &mut Cx<'_, Self>) {}
 
-    /// Handles the report that `bytes` have arrived so far of a message with bulk data from
-    /// `from`. It comes every [`PROGRESS_INTERVAL`] for as long as the message grows.
+    /// Handles the report that `bytes` of a bulk message from `from` have arrived so far. The
+    /// report repeats every [`PROGRESS_INTERVAL`] while more bytes arrive.
     fn on_arriving(&mut self, _from: Peer, _bytes: u64, _cx: &mut Cx<'_, Self>) {}
 
     /// Calls `visit` with every peer handle in this state.

@@ -20,7 +20,7 @@ use crate::pasted::{is_dash, is_invisible};
 
 /// Minimum length of the secret in a covert listener's path: 128 bits in base64.
 pub const SHORTEST_SECRET: usize = 22;
-/// The prefixes of the tokens that admit their holder.
+/// The prefixes of the tokens that grant access.
 const TOKENS: [&str; 4] = ["pgw1", "pga1", "pgi1", "peerglass-invitation-1"];
 /// Minimum length of a token after its prefix. A peer's key may begin like one, but is shorter.
 const SHORTEST_TOKEN: usize = 43;
@@ -153,7 +153,7 @@ fn hide_tokens(mut rest: &str) -> String {
     shown + rest
 }
 
-/// A paste may capitalise the first letter of a token, or lose it.
+/// Returns whether `text` ends with `prefix`, whose first letter a paste may capitalise or drop.
 fn ends_with_prefix(text: &str, prefix: &str) -> bool {
     let before = text.strip_suffix(&prefix[1..]);
     before.is_some_and(|before| before.ends_with(['p', 'P']) || !before.ends_with(is_token_char))

@@ -1,10 +1,10 @@
 //! [`Rng`]: seeded randomness, eight bytes of state.
 //!
 //! The generator is SplitMix64 (Steele, Lea, Flood: *Fast Splittable Pseudorandom Number
-//! Generators*, OOPSLA 2014): one addition and a mixing function a number. It is small because a
-//! fresh one is made for every step of every simulated peer, from
-//! `(seed, peer, the peer's own counter)`: there is no global stream, so results do not depend on
-//! the order in which peers are computed.
+//! Generators*, OOPSLA 2014): each number costs one addition and one mixing function. It must be
+//! small because every step of every simulated peer gets a new one, seeded from
+//! `(seed, peer, the peer's own counter)`. There is no global stream, so results do not depend on
+//! the order in which peers are simulated.
 //!
 //! It is not a cryptographic generator. Keys, nonces and tokens that must be secret come from the
 //! operating system, outside protocols.
@@ -17,7 +17,7 @@ use core::time::Duration;
 use crate::Peer;
 
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
-/// Odd numbers without a pattern: small multiples of them meet nowhere.
+/// Arbitrary odd multipliers, so that small peer and step numbers do not produce equal seeds.
 const PEER: u64 = 0xd6e8_feb8_6659_fd93;
 const STEP: u64 = 0xa076_1d64_78bd_642f;
 

@@ -14,7 +14,7 @@
 //! | [`countdown`](Show::countdown) | an arc around the peer | election timeout, lease |
 //!
 //! Further methods, such as [`label`](Show::label), [`edges`](Show::edges) and
-//! [`plot`](Show::plot), draw the picture by which an algorithm is taught.
+//! [`plot`](Show::plot), draw the textbook diagram of an algorithm.
 //!
 //! ```
 //! use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
@@ -171,8 +171,9 @@ impl Show<'_> {
         group.is_given = true;
     }
 
-    /// Notes one entry, and returns the fields of its record if it changed. What the caller adds to
-    /// them is not compared, such as a time relative to now, which differs in every call.
+    /// Stores one entry, and returns the fields of its record if it changed. Fields that the caller
+    /// adds afterwards are not compared. That suits a time relative to now, which differs in every
+    /// call.
     fn put(
         &mut self,
         name: &str,
@@ -200,7 +201,7 @@ impl Show<'_> {
 /// The result of listing fields.
 #[derive(Clone, Debug, Default)]
 struct Listing {
-    /// The offset at which the given entries end. They are kept in front, in the order given.
+    /// The end offset of the entries listed so far. They are at the front, in listing order.
     given: usize,
     changes: Vec<Step>,
 }
@@ -213,8 +214,8 @@ pub struct Shown {
 }
 
 impl Shown {
-    /// Lets `show` list the peer's fields, and gives `record` a step of the operation [`STATE`] for
-    /// each that is new, changed or gone. `now` is the time on the peer's clock.
+    /// Calls `show` to list the peer's fields, then calls `record` with a step of the operation
+    /// [`STATE`] for each new, changed or removed field. `now` is the time on the peer's clock.
     pub fn update(
         &mut self,
         now: Time,
@@ -273,9 +274,9 @@ struct Group {
     /// The fingerprint of the state that `shown` was computed from.
     source: Option<u64>,
     shown: Shown,
-    /// Whether the current call has named it.
+    /// `true` if the current update has named this group.
     is_given: bool,
-    /// What the current call has given, if it listed the fields again.
+    /// The current update's listing, if it listed the fields again.
     listed: Option<Listing>,
 }
 

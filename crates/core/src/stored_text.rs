@@ -2,19 +2,19 @@
 //!
 //! A record describes a fault or a violation in text, and replays, topologies and invariants
 //! interpret that text. Recorded runs must stay readable, so the wording cannot change. Each
-//! sentence has one type here, which prints and parses it. What the user reads is worded elsewhere.
+//! sentence has one type here, which prints and parses it. User-facing text is defined elsewhere.
 
 use core::fmt::{self, Display};
 use core::time::Duration;
 
-/// A fault on links: "cut from {p0} to {p1-p4}", which ends in " is over" when the fault does.
+/// A link fault: "cut from {p0} to {p1-p4}". The suffix " is over" marks the end of the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkText<Effect, Side> {
-    /// What happens to messages: "cut", "loss of 0.1".
+    /// The effect on messages: "cut", "loss of 0.1".
     pub effect: Effect,
-    /// The senders and the receivers. The first release gave only their numbers.
+    /// The senders and the receivers. The first release recorded only their counts.
     pub sides: Option<[Side; 2]>,
-    /// Whether the record ends the fault.
+    /// `true` if the record ends the fault.
     pub is_over: bool,
 }
 
@@ -62,7 +62,7 @@ pub enum PeerText<'a> {
         /// The drift in parts per million.
         drift: f64,
     },
-    /// The peer's access links are those of the scenario again.
+    /// The peer's access links revert to the scenario's settings.
     OwnAccess,
     /// The peer's last write is undone.
     LostWrite,
@@ -129,7 +129,7 @@ fn duration(text: &str) -> Option<Duration> {
         .then(|| Duration::from_secs_f64(seconds))
 }
 
-/// The start of the line with which a consistency checker names an operation that fits into no
+/// The start of the line in which a consistency checker names an operation that fits no valid
 /// order: "✕ ask 3: p1 read(x) → 2".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Impossible<Operation>(pub Operation);

@@ -32,12 +32,12 @@ pub fn decode(bytes: &[u8]) -> Option<String> {
     text.map(with_lines)
 }
 
-/// Reads and decodes all of `input`. Its lines end in line feeds, so the copies of a text that
-/// different systems have saved are equal.
+/// Reads and decodes all of `input`. Line endings become line feeds, so copies of a text saved on
+/// different systems compare equal.
 ///
 /// # Errors
 ///
-/// Those of `input`, and `InvalidData` if the text is in another encoding.
+/// Returns the errors of `input`, and `InvalidData` if the text is in another encoding.
 #[doc(hidden)]
 pub fn read(mut input: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
@@ -130,7 +130,7 @@ impl<R: BufRead> Read for Decoder<R> {
 #[derive(Clone, Copy, Debug)]
 enum Encoding {
     Utf8,
-    /// With the function that reads a code unit in its byte order.
+    /// Holds the function that reads a code unit in the text's byte order.
     Utf16(fn([u8; 2]) -> u16),
 }
 
@@ -141,7 +141,7 @@ impl Encoding {
             [0xef, 0xbb, 0xbf, ..] => (Self::Utf8, 3),
             [0xff, 0xfe, ..] => (Self::Utf16(u16::from_le_bytes), 2),
             [0xfe, 0xff, ..] => (Self::Utf16(u16::from_be_bytes), 2),
-            // Without a mark, text begins with a letter that UTF-16 writes with a zero byte.
+            // Without a byte order mark, assume that the first character has a zero high byte.
             [_, 0, ..] => (Self::Utf16(u16::from_le_bytes), 0),
             [0, _, ..] => (Self::Utf16(u16::from_be_bytes), 0),
             _ => (Self::Utf8, 0),
@@ -182,7 +182,7 @@ mod tests {
             utf16(text, u16::to_be_bytes),
         ] {
             assert_eq!(decode(&bytes).as_deref(), Some(text), "{bytes:x?}");
-            // Characters cross the end of so small a buffer.
+            // The buffer is so small that characters straddle its end.
             let stream = Decoder::new(io::BufReader::with_capacity(3, &bytes[..]));
             assert_eq!(io::read_to_string(stream).unwrap(), text, "{bytes:x?}");
         }

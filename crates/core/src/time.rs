@@ -62,7 +62,7 @@ impl Time {
     }
 }
 
-/// A duration in nanoseconds, cut off at 584 years.
+/// Returns `duration` in nanoseconds, saturating at 584 years.
 #[inline]
 fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
@@ -92,7 +92,7 @@ impl Sub<Duration> for Time {
 }
 
 impl fmt::Display for Time {
-    /// Seconds with all nine digits, so that text sorts and nothing is lost: `12.000000345`.
+    /// Formats seconds with all nine decimals, so that text sorts and is lossless: `12.000000345`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -76,7 +76,7 @@ const PEER: u8 = 6;
 const TIME: u8 = 7;
 const DURATION: u8 = 8;
 const LIST: u8 = 9;
-/// A list of nothing but peers: the commonest, and a fifth shorter.
+/// A list of peers without a tag per element. It is the most common list, and a fifth shorter.
 const PEERS: u8 = 10;
 
 /// A buffer of consecutive encoded values.
@@ -93,7 +93,7 @@ impl Encoded {
         self.0.truncate(len);
     }
 
-    /// Room for so many bytes more, to be asked for once instead of bit by bit.
+    /// Reserves capacity for `bytes` more bytes, to avoid repeated reallocation.
     pub(crate) fn reserve(&mut self, bytes: usize) {
         self.0.reserve(bytes);
     }
@@ -106,7 +106,7 @@ impl Encoded {
         ValueRef::take(&mut self.0.get(start..end)?)
     }
 
-    /// Something of a fixed length. Type and content go in at once: there is one question for room.
+    /// Appends a fixed-size value. Tag and data are copied together, with one capacity check.
     #[inline]
     fn put<const N: usize>(&mut self, kind: u8, bytes: &[u8; N]) {
         let mut all = [[0; N]; 2];
@@ -116,8 +116,7 @@ impl Encoded {
         self.0.extend_from_slice(&all[..=N]);
     }
 
-    /// Something with its length in front. Nobody describes a thing of 4 GiB; if so, its end is cut
-    /// off.
+    /// Appends a length-prefixed value. A value of 4 GiB or more is truncated.
     fn put_long(&mut self, kind: u8, bytes: &[u8]) {
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         self.put(kind, &length.to_le_bytes());
@@ -131,7 +130,7 @@ impl Encoded {
         self.0.extend(peers.flat_map(|peer| peer.0.to_le_bytes()));
     }
 
-    /// The length in bytes is known only once all values have been put.
+    /// Appends a list. Its length in bytes is filled in after the values are encoded.
     fn put_list<T: ToValue>(&mut self, values: impl Iterator<Item = T>) {
         self.put(LIST, &[0; 4]);
         let start = self.0.len();
@@ -262,7 +261,7 @@ fn array<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*head)
 }
 
-/// What follows a length in units of so many bytes.
+/// Takes a length prefix that counts items of `unit` bytes, and returns those items.
 #[inline]
 fn long<'a>(bytes: &mut &'a [u8], unit: usize) -> Option<&'a [u8]> {
     let length = u32::from_le_bytes(array(bytes)?) as usize;
@@ -275,7 +274,7 @@ fn long<'a>(bytes: &mut &'a [u8], unit: usize) -> Option<&'a [u8]> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Values<'a> {
     bytes: &'a [u8],
-    /// Whether they are peers without their types.
+    /// `true` if the values are peers without type tags.
     peers: bool,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::Rng;
 
-/// The most bits that flip in one message.
+/// The maximum number of bit errors in one message.
 const MOST: u32 = 8;
 
 /// A set of bit errors, as bit offsets from the start of a frame.

@@ -1,22 +1,21 @@
 //! [`SimulatedPeers`]: ids and addresses for simulated peers, which have none.
 //!
-//! The id of a peer has the form of an Ed25519 key's, and there is one address, both of the lengths
-//! that messages between real peers have. The handle stands in both, so that nothing has to be
-//! stored to get back from them:
+//! Each peer gets an id in the form of an Ed25519 peer id, and one address. Both are as long as
+//! those of real peers. Both contain the handle, so no table is needed to map them back:
 //!
 //! ```text
 //!   id       00 24 08 01 12 20 │ handle, 4 bytes │ 28 bytes that follow from it          identity multihash of a protobuf key
 //!   address  04 │ handle, 4 bytes │ 06 0f a1                                             /ip4/handle/tcp/4001
 //! ```
 //!
-//! An id that was hit by a flipped bit is the id of nobody, as on a real network. What a real node
-//! does with such a peer: if the bytes are no peer id at all, its address book leaves it out;
-//! otherwise the peer gets a row, and who wants to talk to it dials an address where it is not, and
-//! learns that it cannot be reached. In the simulation it gets a handle that no peer has: what is
-//! sent there is lost to "no such peer", and the sender is told. The same for a right id with a
-//! wrong address. (A real node may know the right address from before; so this is the worse of the
-//! two cases.) Sender and receiver are connected, so they know each other whatever the address
-//! says.
+//! As on a real network, an id with a bit error belongs to no peer. If the bytes are not a valid
+//! peer id, a real node leaves them out of its address book. Otherwise it adds an entry, and a dial
+//! fails because no such peer is at the address. The simulation models this with a handle that no
+//! peer has: messages to it are dropped as "no such peer", and the sender is notified.
+//!
+//! A correct id with a wrong address is treated the same way. This is the worst case, since a real
+//! node may already know the correct address. The sender and the receiver are connected, so they
+//! recognise each other whatever the address is.
 
 use std::cell::OnceCell;
 
@@ -25,21 +24,21 @@ use crate::{Key, Peer};
 
 const ID: usize = 38;
 const ID_HEAD: [u8; 6] = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20];
-/// Sets the filling of ids apart from the keys of peers.
+/// Makes the padding of ids independent of the peers' keys.
 const SALT: u64 = 0x7065_6572_5f69_6473;
-/// Handles from here on are of peers that do not exist. A scenario has ten million peers at most.
+/// The first handle of the nonexistent peers. A scenario has at most ten million peers.
 const NOBODY: u32 = 1 << 31;
 
 /// The directory for one message between two simulated peers.
 #[derive(Debug, Default)]
 pub struct SimulatedPeers {
-    /// Who is connected.
+    /// The sender and the receiver, which are connected.
     between: Option<[Peer; 2]>,
-    /// The ids that were asked for.
+    /// The ids generated so far, kept so that `id` can return references.
     ids: OnceCell<Box<Id>>,
 }
 
-/// An id, and the next one that was asked for.
+/// A node of the linked list of generated ids.
 #[derive(Debug)]
 struct Id {
     peer: Peer,
@@ -120,14 +119,14 @@ fn address_of(peer: Peer) -> [u8; 8] {
     [0x04, a, b, c, d, 0x06, 0x0f, 0xa1]
 }
 
-/// The handle of a peer that does not exist: the same for the same bytes.
+/// Returns the handle of a nonexistent peer. Equal bytes give equal handles.
 fn stranger(id: &[u8], addresses: &[&[u8]]) -> Peer {
     let high = Key::of(&[&[id][..], addresses].concat().concat()).high();
     Peer(NOBODY + (high % u64::from(u32::MAX - NOBODY)) as u32)
 }
 
-/// Whether these bytes can be a peer id: a multihash, SHA2-256 or a key as it is of at most 42
-/// bytes (libp2p/specs, peer-ids).
+/// Returns whether `id` can be a peer id: a SHA2-256 multihash, or an identity multihash of at most
+/// 42 bytes (libp2p/specs, peer-ids).
 fn is_peer_id(id: &[u8]) -> bool {
     let mut digest = id;
     let (Ok(code), Ok(length)) = (

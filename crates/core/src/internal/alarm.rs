@@ -1,17 +1,17 @@
-//! [`Alarm`]: a timer that can be set again, built from timers that cannot be cancelled.
+//! [`Alarm`]: a resettable timer, built from timers that cannot be cancelled.
 
 use crate::{Cx, Protocol, Time};
 
 /// The earliest time at which some state needs attention.
 ///
-/// Setting it starts a timer only if none fires by then. A timer that an earlier one has replaced
-/// still fires, and [`Alarm::fire`] tells the two apart. The handler sets the alarm again for
-/// whatever is left.
+/// Setting the alarm starts a timer only if no pending timer fires by then. A superseded timer
+/// still fires, and [`Alarm::fire`] detects that it is stale. The handler must set the alarm again
+/// for any remaining deadlines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Alarm(Option<Time>);
 
 impl Alarm {
-    /// Has `timer` fire at `at`, unless the alarm is set for that time or an earlier one.
+    /// Schedules `timer` for `at`, unless the alarm is set for that time or an earlier one.
     pub fn set<P: Protocol>(&mut self, at: Time, timer: P::Timer, cx: &mut Cx<'_, P>) {
         if self.0.is_none_or(|set| at < set) {
             self.0 = Some(at);
@@ -24,7 +24,7 @@ impl Alarm {
         self.0.take_if(|set| *set <= now).is_some()
     }
 
-    /// Returns whether [`Alarm::fire`] would clear it.
+    /// Returns whether [`Alarm::fire`] would clear the alarm.
     #[must_use]
     pub fn is_due(&self, now: Time) -> bool {
         self.0.is_some_and(|set| set <= now)

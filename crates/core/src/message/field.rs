@@ -1,4 +1,4 @@
-//! How each field type of a derived message is described, laid out, encoded and decoded.
+//! The description, layout, encoding and decoding of each field type of a derived message.
 //!
 //! A [`Single`] is one protobuf value. A [`Field`] is a `Single` that occurs once, at most once
 //! (`Option`) or any number of times (`Vec`). Each field scans the body for its own number, so a
@@ -26,7 +26,7 @@ const BYTES: Holds = Holds::Bytes(Kind::Plain);
 pub trait Body: Describe + Sized {
     /// The layout of its fields or variants.
     const FORMAT: &'static Format;
-    /// Whether it is an enum.
+    /// `true` if the type is an enum.
     const IS_ENUM: bool;
     /// Appends the encoding, without a length prefix.
     fn put_body(&self, peers: &dyn Directory, out: &mut Vec<u8>);
@@ -54,13 +54,13 @@ pub trait Field: Sized {
 
 /// A type that is one protobuf value.
 pub trait Single: Sized {
-    /// Its layout.
+    /// The value's layout.
     const HOLDS: Holds;
     /// Returns the value for a record.
     fn value(&self) -> Value;
-    /// Appends it as field `number`.
+    /// Appends the value as field `number`.
     fn write(&self, number: u32, peers: &dyn Directory, out: &mut Vec<u8>);
-    /// Decodes it.
+    /// Decodes the value.
     fn read(value: FieldValue<'_>, peers: &mut dyn Directory) -> Result<Self>;
 }
 
@@ -131,7 +131,7 @@ impl<T: Element> Field for Vec<T> {
     }
 }
 
-/// Appends what `fill` writes as an embedded message in field `number`.
+/// Appends the output of `fill` as an embedded message in field `number`.
 pub fn put_embedded(out: &mut Vec<u8>, number: u32, fill: impl FnOnce(&mut Vec<u8>)) {
     let mut body = Vec::new();
     fill(&mut body);

@@ -8,12 +8,12 @@ use core::panic::Location;
 use super::{DRAWING, Show};
 use crate::{Fields, Peer, Time, Value};
 
-/// The most drawings of one peer, and the most peers in one drawing.
+/// The maximum number of drawings per peer, and of peers per drawing.
 const MAX_ELEMENTS: usize = 1000;
-/// The most characters of a name or label.
+/// The maximum length of a name or label, in characters.
 const MAX_TEXT: usize = 256;
 
-/// What the drawings of one call of `show` are checked against.
+/// The validation state for the drawings of one call of `show`.
 #[derive(Default)]
 pub(super) struct Checks {
     /// The number of peers, if the driver knows it.
@@ -152,7 +152,7 @@ impl Show<'_> {
         self.draw("linearization_point", name, "", &[]);
     }
 
-    /// States the number of peers of a simulation, so that a drawing cannot name another.
+    /// Sets the number of peers in a simulation, so that drawings of unknown peers are refused.
     #[doc(hidden)]
     pub fn set_peers(&mut self, peers: usize) {
         self.checks.peers = Some(peers);
@@ -166,15 +166,16 @@ impl Show<'_> {
         self.checks.peers.is_some()
     }
 
-    /// Returns why the first refused drawing was refused.
+    /// Returns the reason for the first refused drawing.
     #[doc(hidden)]
     #[must_use]
     pub fn refusal(&self) -> Option<&str> {
         self.checks.refusal.as_deref()
     }
 
-    /// Notes a drawing, and returns it if it changed. A mistake in a picture must not crash the
-    /// peer, or watching a run would change it: the first one is recorded in the drawing's place.
+    /// Stores a drawing, and returns its fields if it changed. An invalid drawing must not crash
+    /// the peer, or observing a run would change it. The first error is recorded instead of the
+    /// drawing.
     #[track_caller]
     fn draw(
         &mut self,

@@ -11,15 +11,16 @@
 
 use crate::prefetch;
 
-/// The bytes of each of the two lengths.
+/// The size in bytes of each of the two length fields.
 const LENGTH: usize = size_of::<u32>();
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entries(Vec<u8>);
 
 impl Entries {
-    /// Stores an entry at the offset `at`, in place of a later one with its key, and advances `at`.
-    /// The key is the first `key_len` bytes of `values`. Returns whether it is new or changed.
+    /// Stores an entry at the offset `at`, replacing any later entry with the same key, and
+    /// advances `at`. The key is the first `key_len` bytes of `values`. Returns whether the entry
+    /// is new or changed.
     pub(super) fn put(
         &mut self,
         at: &mut usize,
@@ -31,7 +32,7 @@ impl Entries {
         let len = values.len() + kind.len();
         *at += 2 * LENGTH + len;
         let is_same = |old: &[u8]| old.split_at_checked(values.len()) == Some((values, kind));
-        // Entries mostly come unchanged and in the order of the last call.
+        // Fast path: most entries are unchanged and in the order of the last call.
         let next = self.from(start).next();
         if next.is_some_and(|(key, old)| key.len() == key_len && is_same(old)) {
             return false;
@@ -53,13 +54,14 @@ impl Entries {
         is_changed
     }
 
-    /// Removes the entries from the offset `at` on, and gives `gone` the key of each.
+    /// Removes the entries from the offset `at` on, and calls `gone` with each key.
     pub(super) fn truncate(&mut self, at: usize, mut gone: impl FnMut(&[u8])) {
         self.from(at).for_each(|(key, _)| gone(key));
         self.0.truncate(at);
     }
 
-    /// Iterates from the offset `at` on, over each entry's key and all that follows its lengths.
+    /// Iterates over the entries from the offset `at` on. Yields each key, and the entry without
+    /// its length fields.
     fn from(&self, at: usize) -> impl Iterator<Item = (&[u8], &[u8])> {
         let mut rest = &self.0[at..];
         core::iter::from_fn(move || {
