@@ -27,12 +27,12 @@ pub struct Contact {
     pub(crate) stamp: Stamp,
 }
 
-/// When a contact was last seen, and how often it has failed to answer since.
+/// A contact's last-seen time and its number of failures since then, packed into 32 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp(pub(crate) u32);
 
 impl Stamp {
-    /// Seen now. Good until the year 2106 of the Unix epoch.
+    /// Creates a stamp for a contact seen at `now`. Unix times are representable until 2106.
     fn new(now: Time) -> Self {
         let ticks = (now.as_secs() / TICK_SECS).min(u64::from(u32::MAX >> 2));
         Self((ticks as u32) << 2)
@@ -42,8 +42,8 @@ impl Stamp {
         self.0 & FAILURES == 0
     }
 
-    /// What contacts are ordered by when a place is wanted: the smallest is the first to go. First
-    /// those that failed to answer, then by when they were seen.
+    /// Returns the eviction order: the contact with the smallest value is evicted first. Failed
+    /// contacts come first, then the least recently seen.
     pub(crate) const fn seniority(self) -> u32 {
         self.0 >> 2 | (self.is_healthy() as u32) << 31
     }

@@ -247,8 +247,8 @@ impl Config {
         }
     }
 
-    /// The shape of a lookup for the `k` closest. With fewer wanted than configured, beta shrinks
-    /// with it.
+    /// Returns the parameters of a lookup for the `k` closest peers. If the configured beta is at
+    /// least the configured k, beta becomes `k` too.
     pub(crate) fn shape(&self, k: usize) -> Shape {
         Shape {
             k,
@@ -264,7 +264,7 @@ impl Config {
         }
     }
 
-    /// How many contacts a bucket holds.
+    /// Returns the capacity of a bucket.
     pub(crate) fn bucket_size(&self) -> usize {
         self.k.clamp(1, 1000)
     }

@@ -1,9 +1,9 @@
 //! Joining a network.
 //!
-//! A newcomer knows one or a few peers. It looks up *its own key*: everybody on the way answers,
-//! and so becomes a contact, and hears of it in turn; and the peers closest to it, which its last
-//! buckets need most, are found. Then it looks up a random key in each bucket that still has room,
-//! so that it also knows peers far away (Kademlia, section 2.3).
+//! A new peer knows one or a few bootstrap peers. It first looks up *its own key*. Every peer that
+//! answers on the way becomes a contact, and learns of the new peer in turn. The lookup also finds
+//! the closest peers, which belong in the last buckets. The new peer then looks up a random key in
+//! each bucket that still has room, so that it also knows distant peers (Kademlia, section 2.3).
 //!
 //! ```text
 //!   contacts ──▶ lookup(own key) ──▶ lookup(random key in bucket 0) ──▶ … bucket 1 ──▶ … ──▶ joined
@@ -42,7 +42,8 @@ impl Kad {
         )
     }
 
-    /// A lookup of a join is over: on to the next bucket with room, or done.
+    /// Handles the end of one lookup of a join. Starts a lookup in the next bucket that has room,
+    /// or ends the join.
     pub(crate) fn joined(
         &mut self,
         mut running: Box<Running>,

@@ -1,4 +1,4 @@
-//! [`Kad`]: the state of one peer, and who handles what.
+//! [`Kad`]: the state of one peer, and the dispatch of its inputs.
 //!
 //! ```text
 //!              ┌───────────────────────────── Kad ─────────────────────────────┐
@@ -10,8 +10,8 @@
 //!              └────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! This file only holds the state and passes inputs on; each room of the crate adds its part as an
-//! `impl Kad` of its own.
+//! This file only holds the state and dispatches inputs. Each module in the diagram adds its own
+//! `impl Kad` block.
 
 use std::collections::VecDeque;
 
@@ -38,14 +38,14 @@ use crate::values::Values;
 #[repr(C)]
 pub struct Kad {
     pub(crate) mode: Mode,
-    /// Whether a lookup waits for room among the outstanding requests.
+    /// `true` if a lookup is blocked by the limit on outstanding requests.
     pub(crate) stalled: bool,
-    /// Whether the expiry timer is under way.
+    /// `true` if the expiry timer is pending.
     pub(crate) expiring: bool,
-    /// How many operations there have been.
+    /// The number of the most recent operation.
     pub(crate) operations: u32,
-    /// Who is known to serve nothing, the latest last. Apart, because every request asks for them,
-    /// and mostly there are none.
+    /// The peers known to be clients, oldest first. Boxed to keep the field small: every request
+    /// reads it, and it is usually empty.
     #[allow(
         clippy::box_collection,
         reason = "a word and not three in each of a million peers"
@@ -53,8 +53,9 @@ pub struct Kad {
     pub(crate) clients: Option<Box<Vec<Peer>>>,
     pub(crate) table: Table,
     pub(crate) requests: Requests,
-    /// With their numbers, so that finding one does not read the others. An operation is taken out
-    /// and put back at every answer: a pointer moves, not three kilobytes.
+    /// The running operations. Their numbers are stored inline, so that finding one does not read
+    /// the others. They are boxed because every response removes and reinserts one, which would
+    /// otherwise move three kilobytes.
     pub(crate) running: SmallVec<[(u32, Box<Running>); 1]>,
     pub(crate) isolation: Option<Box<Isolation>>,
     pub(crate) alarms: Alarms,
@@ -63,7 +64,7 @@ pub struct Kad {
     pub(crate) refresh: u32,
     /// Estimated number of peers in the network; 0 when unknown.
     pub(crate) size: f32,
-    /// Through whom to join again.
+    /// The bootstrap peers, kept for rejoining.
     #[allow(clippy::box_collection, reason = "as above")]
     pub(crate) bootstrap: Option<Box<Vec<Peer>>>,
     pub(crate) values: Option<Box<Values>>,
@@ -71,11 +72,11 @@ pub struct Kad {
     pub(crate) published: Option<Box<Published>>,
 }
 
-/// The timers under way for everything that may be due: requests, patience, operations.
+/// The due times of the pending timers that cover request, soft and operation timeouts.
 ///
-/// A new one is only set when none goes off before it, so there are hardly ever more than three;
-/// and as timers cannot be taken back, each of them counts when it goes off, instead of being
-/// replaced by another.
+/// A new timer is set only if no pending one fires by then, so there are rarely more than three.
+/// Timers cannot be cancelled, so a new one does not supersede the others: each is handled when it
+/// fires.
 pub(crate) type Alarms = SmallVec<[Time; 4]>;
 
 impl Kad {
@@ -139,13 +140,14 @@ impl Kad {
         self.queued
             .retain(|queued| queued.number != operation.number || queued.job.is_internal());
         match self.take(operation.number) {
-            // The sweep is nobody's to give up: the timer of the next one waits for its end.
+            // Internal operations cannot be cancelled. The republish timer is set only when the
+            // current sweep ends.
             Some(running) if running.job.is_internal() => self.put_back(running),
             _ => self.pump(cx),
         }
     }
 
-    /// Makes sure that the alarm goes off at `at` or earlier.
+    /// Ensures that an alarm fires at `at` or earlier.
     pub(crate) fn wake_at(&mut self, at: Time, cx: &mut Cx<'_, Self>) {
         if self.alarms.iter().all(|alarm| at < *alarm) {
             self.alarms.push(at);
@@ -153,13 +155,14 @@ impl Kad {
         }
     }
 
-    /// Whether an alarm that went off is one that was set in this life.
+    /// Removes the alarm due at `at`, and returns whether it was pending. Alarms that were set
+    /// before a restart are not.
     fn is_awaited(&mut self, at: Time) -> bool {
         let awaited = self.alarms.iter().position(|alarm| *alarm == at);
         awaited.map(|i| self.alarms.swap_remove(i)).is_some()
     }
 
-    /// Whatever is due, and when to look again.
+    /// Handles all expired timeouts, and sets the alarm for the next one.
     fn on_alarm(&mut self, cx: &mut Cx<'_, Self>) {
         while let Some(request) = self.requests.expire(cx.now()) {
             self.failed(request, "timeout", cx);
@@ -212,7 +215,7 @@ impl Protocol for Kad {
         match message {
             Message::Request { id, request } => self.serve(from, id, request, cx),
             Message::Response { id, response } => {
-                // Late, twice, forged: nothing is outstanding under that number with that peer.
+                // Drop late, duplicate and forged responses: they match no outstanding request.
                 let Some(request) = self.requests.settle(id, from) else {
                     return;
                 };
@@ -287,8 +290,8 @@ impl Protocol for Kad {
             }
             Message::Response { response, .. } => {
                 prefetch(response.closer());
-                // Whose operation it is stands among the requests, which may be far away: mostly
-                // there is one.
+                // Finding the response's operation means reading the requests, which may miss the
+                // cache. Usually only one is running, so prefetch the first few.
                 self.running
                     .iter()
                     .take(4)
@@ -321,7 +324,7 @@ impl Protocol for Kad {
 }
 
 impl Kad {
-    /// What came of a request.
+    /// Dispatches a response according to the purpose of its request.
     fn settled(
         &mut self,
         from: Peer,

@@ -137,23 +137,23 @@ enum Phase {
 
 /// An iterative lookup.
 #[derive(Clone, Debug)]
-// Released so.
+// The representation is part of the released API.
 #[repr(C)]
 pub struct Lookup {
     shape: Shape,
     me: Peer,
     phase: Phase,
-    /// Whether somebody had what is looked for.
+    /// `true` once a peer has returned the value or provider sought.
     has_found: bool,
-    /// Who holds a slot.
+    /// The queries that occupy one of the alpha slots.
     in_flight: SmallVec<[InFlight; 4]>,
-    /// How many were asked.
+    /// The number of candidates queried so far.
     asked: usize,
-    /// Where the reserve begins: whoever is as far as this belongs to it.
+    /// The lower bound of the reserve. New candidates at or beyond this distance go there.
     beyond: (u64, Peer),
-    /// Everybody asked, and the k closest of the others.
+    /// All queried candidates and the k closest of the others, sorted by distance.
     near: Near,
-    /// The others, unsorted: they are only needed when too many of the closer ones fail.
+    /// The remaining candidates, unsorted. They are needed only if too many closer ones fail.
     reserve: Vec<Reserved>,
 }
 
@@ -172,23 +172,23 @@ struct Reserved {
     depth: u8,
 }
 
-/// How a search stands, judged by the k closest candidates that are not known to be silent.
+/// The progress of a lookup, judged by its k closest candidates that are neither failed nor slow.
 #[derive(Clone, Copy, Debug, Default)]
 struct Outlook {
-    /// Whether the beta closest have all answered.
+    /// `true` if the beta closest have all answered.
     converged: bool,
-    /// The closest that was not asked.
+    /// The index of the closest candidate that has not been queried.
     unasked: Option<usize>,
-    /// Whether one of them, closer than that, has not answered yet.
+    /// `true` if a response is pending from a candidate closer than `unasked`.
     awaited: bool,
-    /// How many there are up to there.
+    /// The number of candidates closer than `unasked`, or of all (at most k) if it is `None`.
     reachable: usize,
 }
 
 /// The initial capacity of the reserve, which nearly every lookup fills.
 const RESERVE: usize = 16;
 
-/// Nobody is as far as this.
+/// A sentinel that sorts after every candidate.
 const NOWHERE: (u64, Peer) = (u64::MAX, Peer(u32::MAX));
 
 impl Lookup {
@@ -317,7 +317,7 @@ impl Lookup {
         (0..self.near.len()).map(|i| self.near.candidate(i))
     }
 
-    /// The `n` closest of them.
+    /// Iterates over the `n` closest candidates.
     pub(crate) fn nearest(&self, n: usize) -> impl Iterator<Item = Peer> {
         self.near
             .standing()
@@ -326,7 +326,7 @@ impl Lookup {
             .map(|standing| standing.peer)
     }
 
-    /// Where these stand.
+    /// Iterates over the states of the `n` closest candidates.
     pub(crate) fn states(&self, n: usize) -> impl Iterator<Item = State> {
         self.near
             .standing()
@@ -350,8 +350,9 @@ impl Lookup {
         self.in_flight.len()
     }
 
-    /// Whether no query has a slot left. Right after one was begun there is then nothing to do but
-    /// to wait: it is among the closest, so the search is not over.
+    /// Returns whether all alpha slots are occupied. Right after a query starts, this means that
+    /// the caller can only wait: that query is to one of the closest candidates, so the lookup has
+    /// not finished.
     pub(crate) fn is_full(&self) -> bool {
         self.in_flight.len() >= self.shape.alpha
     }
@@ -379,7 +380,7 @@ impl Lookup {
         }
     }
 
-    /// Whether more of those that were asked are slow than have answered.
+    /// Returns whether more queried candidates are slow than have answered.
     fn is_in_the_dark(&self) -> bool {
         let count = |state| {
             self.near
@@ -391,9 +392,9 @@ impl Lookup {
         count(State::Slow) > count(State::Answered)
     }
 
-    /// One pass over the closest, which is all that a step needs to know. It ends where the reserve
-    /// begins: whoever was asked and is farther is not among the closest as long as somebody waits
-    /// there.
+    /// Computes the lookup's progress in one pass over the closest candidates. The pass stops where
+    /// the reserve begins, because a queried candidate beyond that point may be farther than one in
+    /// the reserve.
     fn outlook(&self) -> Outlook {
         let mut outlook = Outlook {
             converged: true,
@@ -428,7 +429,8 @@ impl Lookup {
         outlook
     }
 
-    /// Settles what was asked of `peer` and returns its depth.
+    /// Records the outcome of the query to `peer`. Returns the peer's depth, or `None` if no query
+    /// to it was pending.
     fn settle(&mut self, peer: Peer, outcome: State) -> Option<u8> {
         let slot = self.in_flight.iter().position(|query| query.peer == peer);
         let at = match slot {
@@ -436,7 +438,7 @@ impl Lookup {
                 let query = self.in_flight.swap_remove(slot);
                 self.near.find(query.distance, peer).ok()?
             }
-            // Who has no slot has lost it, or was never asked.
+            // Without a slot, a query is pending only if the candidate is slow.
             None => self
                 .near
                 .position(peer)
@@ -445,7 +447,7 @@ impl Lookup {
         Some(self.near.set_state(at, outcome).depth)
     }
 
-    /// These were named; most of them are known already.
+    /// Adds the peers in `named` as candidates. Most of them are already known.
     fn hear(&mut self, named: &[Peer], depth: u8, distance: &impl Fn(Peer) -> u64) {
         let me = self.me;
         for peer in named.iter().copied().filter(|peer| *peer != me) {
@@ -466,7 +468,7 @@ impl Lookup {
         }
     }
 
-    /// Puts somebody among those in order who belongs there and may be there already.
+    /// Inserts a peer closer than `beyond` into the sorted candidates, unless it is there already.
     fn consider(&mut self, distance: u64, peer: Peer, depth: u8) {
         let Err(at) = self.near.find(distance, peer) else {
             return;
@@ -474,8 +476,8 @@ impl Lookup {
         if self.near.len() < self.shape.shortlist.min(self.asked + self.shape.k) {
             return self.near.insert(at, distance, peer, depth);
         }
-        // The farthest that was never asked goes into the reserve, which may be the one that was
-        // just named.
+        // The list is full. Move the farthest unqueried candidate, which may be the new one, to the
+        // reserve.
         let (distance, peer, depth) = match self.near.farthest_unasked() {
             Some(farthest) if at <= farthest => {
                 let out = self.near.replace(farthest, at, distance, peer, depth);
@@ -497,8 +499,8 @@ impl Lookup {
         self.reserve.truncate(room / 2);
     }
 
-    /// Takes everybody out of the reserve, the closest first. Whoever was in it twice comes once:
-    /// the shortest way counts.
+    /// Empties the reserve and returns its candidates, closest first. Of duplicates, the one with
+    /// the smallest depth is kept.
     fn sorted_reserve(&mut self) -> Vec<Reserved> {
         let mut all = std::mem::take(&mut self.reserve);
         all.sort_unstable_by_key(|reserved| (reserved.distance, reserved.peer, reserved.depth));
@@ -506,11 +508,11 @@ impl Lookup {
         all
     }
 
-    /// Fills the sorted candidates up from the reserve.
+    /// Moves up to k of the closest candidates from the reserve to the sorted list.
     #[cold]
     fn call_up(&mut self) {
         let mut called = self.sorted_reserve();
-        // Those who were asked since may have taken the last room: then whoever waits is forgotten.
+        // Queried candidates may have filled the shortlist. Drop those that no longer fit.
         called.truncate(self.shape.shortlist.saturating_sub(self.near.len()));
         self.reserve = called.split_off(called.len().min(self.shape.k.max(1)));
         self.beyond = self
@@ -523,7 +525,7 @@ impl Lookup {
             depth,
         } in called
         {
-            // Who was asked in the meantime is still here.
+            // Skip a candidate that is already in the sorted list, because it has been queried.
             if let Err(at) = self.near.find(distance, peer) {
                 self.near.insert(at, distance, peer, depth);
             }

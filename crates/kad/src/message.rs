@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | FIND_NODE | NODES: up to k closer peers | 4 |
 //! | GET_VALUE | VALUE: the record if held, and closer peers | 1 |
-//! | GET_PROVIDERS | PROVIDERS: who has the content, and closer peers | 3 |
+//! | GET_PROVIDERS | PROVIDERS: the content's providers, and closer peers | 3 |
 //! | PUT_VALUE | STORED (an echo), or REJECTED | 0 |
 //! | ADD_PROVIDER | none | 2 |
 //!
@@ -84,7 +84,7 @@ impl Request {
         !matches!(self, Request::AddProvider { .. })
     }
 
-    /// What the closest peers are to be named to, if it is a step of a lookup by a peer or a name.
+    /// Returns the target of a `FIND_NODE` request.
     pub(crate) const fn target(&self) -> Option<&Target> {
         match self {
             Request::FindNode { target } => Some(target),
@@ -137,7 +137,7 @@ impl Response {
         }
     }
 
-    /// The list of them, to use its memory again.
+    /// Returns the list of closer peers, so that its allocation can be reused.
     pub(crate) fn into_closer(self) -> Vec<Peer> {
         match self {
             Response::Nodes { closer }

@@ -24,7 +24,7 @@ use peerglass_core::{Acquaintances, Key, Peer, ToValue, prefetch};
 /// ordered by key.
 #[derive(Clone)]
 pub struct Name {
-    /// The first 64 bits of the key, for whoever asks before the rest is in the cache.
+    /// The first 64 bits of the key, available without a cache miss on `inner`.
     high: u64,
     inner: Arc<Inner>,
 }
@@ -68,8 +68,8 @@ impl Name {
     }
 }
 
-// The key is a collision-resistant digest of the bytes: comparing keys is comparing names, and
-// sorts a map of names by where they sit.
+// The key is a collision-resistant digest of the bytes, so comparing keys is equivalent to
+// comparing names. It also sorts a map of names by position in the key space.
 impl PartialEq for Name {
     fn eq(&self, other: &Self) -> bool {
         self.key() == other.key()

@@ -1,22 +1,22 @@
 //! [`Running`]: one operation, from its first query to its event.
 //!
-//! Every operation is a lookup with something done before, during or after it:
+//! Every operation is a lookup, with additional work during or after it:
 //!
-//! | operation | asks | during | after |
+//! | operation | request | during | after |
 //! |---|---|---|---|
-//! | find node | FIND_NODE | | tell the closest |
-//! | join | FIND_NODE for the own key | contacts come in | a lookup in each bucket with room |
-//! | refresh | FIND_NODE | contacts come in | |
-//! | find providers | GET_PROVIDERS | tell new ones | |
-//! | get value | GET_VALUE | keep the best | correct who had none or worse |
+//! | find node | FIND_NODE | | emit the closest peers |
+//! | join | FIND_NODE for the own key | add contacts | a lookup in each bucket with room |
+//! | refresh | FIND_NODE | add contacts | |
+//! | find providers | GET_PROVIDERS | emit new providers | |
+//! | get value | GET_VALUE | keep the best | send it to peers with no value or a worse one |
 //! | provide | FIND_NODE | | ADD_PROVIDER to the k closest |
 //! | put value | FIND_NODE | | PUT_VALUE to the k closest, count acknowledgements |
-//! | sweep | FIND_NODE | | publish all keys of a region again |
+//! | sweep | FIND_NODE | | republish the keys of a region |
 //!
 //! ```text
 //!            begin                launch               search over            all acknowledged
 //!   asked ────────▶ (waiting) ──────────▶ searching ─────────────▶ (storing) ────────────────▶ event
-//!                                             └── deadline: event with what there is ──▶
+//!                                             └── deadline: event with a partial result ──▶
 //! ```
 
 use peerglass_core::{Key, Operation, Peer, Time, prefetch_lines};
@@ -28,7 +28,7 @@ use crate::republish::Sweep;
 use crate::values::Get;
 use crate::{Name, Target};
 
-/// What the operation is for.
+/// The kind of an operation, with the state specific to that kind.
 #[derive(Clone, Debug)]
 pub(crate) enum Job {
     Find,
@@ -60,18 +60,18 @@ pub(crate) struct Storing {
     pub(crate) stored: u32,
 }
 
-/// An operation that has not begun.
+/// An operation that has not started.
 #[derive(Clone, Debug)]
 pub(crate) struct Queued {
     pub(crate) number: u32,
     pub(crate) job: Job,
     pub(crate) target: Target,
-    /// How many closest peers are wanted.
+    /// The number of closest peers to find.
     pub(crate) k: usize,
     pub(crate) asked: Time,
 }
 
-/// An operation under way. Every answer reads all of it ([`Running::prefetch`]).
+/// A running operation. Every response reads all of it ([`Running::prefetch`]).
 #[derive(Clone, Debug)]
 #[repr(align(64))]
 pub(crate) struct Running {
@@ -88,7 +88,7 @@ pub(crate) struct Running {
 }
 
 impl Job {
-    /// The field's word for it.
+    /// Returns the job's name in records.
     pub(crate) const fn name(&self) -> &'static str {
         match self {
             Job::Find => "find node",
@@ -104,13 +104,13 @@ impl Job {
 }
 
 impl Running {
-    /// Prefetches all of it.
+    /// Prefetches the whole operation.
     pub(crate) fn prefetch(&self) {
         const LINES: usize = size_of::<Running>().div_ceil(64);
         prefetch_lines::<LINES, _>(self);
     }
 
-    /// What the lookup asks of each peer.
+    /// Returns the request that the lookup sends to each peer.
     pub(crate) fn request(&self) -> Request {
         match &self.job {
             Job::Providers { key, .. } => Request::GetProviders { key: key.clone() },
@@ -123,7 +123,7 @@ impl Running {
         }
     }
 
-    /// Whether the search is over and acknowledgements are awaited.
+    /// Returns whether the lookup has ended and the operation is waiting for acknowledgements.
     pub(crate) const fn is_storing(&self) -> bool {
         matches!(
             self.job,
@@ -149,7 +149,7 @@ impl Running {
         }
     }
 
-    /// When something has to be done about it although nothing came.
+    /// Returns the time of the operation's next timeout.
     pub(crate) fn wakes(&self) -> Time {
         if self.is_storing() {
             self.deadline
@@ -160,7 +160,7 @@ impl Running {
         }
     }
 
-    /// Every handle it holds.
+    /// Calls `visit` with every peer handle in the operation.
     pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.search.peers().for_each(&mut *visit);
         self.job.peers(visit);
@@ -171,7 +171,7 @@ impl Running {
 }
 
 impl Job {
-    /// Whether nobody asked for it.
+    /// Returns whether the job is a refresh or a sweep, which the application did not request.
     pub(crate) const fn is_internal(&self) -> bool {
         matches!(self, Job::Refresh | Job::Sweep(_))
     }
@@ -186,8 +186,8 @@ impl Job {
     }
 }
 
-/// The operation with this number. Number 0 stands for the upkeep of the table, which belongs to no
-/// operation.
+/// Returns the id of the operation with this number. Number 0 is reserved for routing table
+/// maintenance.
 pub(crate) const fn operation(number: u32) -> Operation {
     Operation {
         protocol: crate::PROTOCOL,
@@ -195,5 +195,5 @@ pub(crate) const fn operation(number: u32) -> Operation {
     }
 }
 
-/// Under which steps of the table itself are recorded.
+/// The operation under which maintenance steps are recorded.
 pub(crate) const UPKEEP: Operation = operation(0);

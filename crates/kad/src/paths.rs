@@ -28,7 +28,7 @@ use crate::lookup::{Candidate, Lookup, Next, Shape};
 pub struct Paths {
     shape: Shape,
     paths: SmallVec<[Lookup; 1]>,
-    /// Whom some path has asked, and for which; unused with one path.
+    /// The peers queried so far, and the path that owns each query. Unused with one path.
     asked: Vec<Asked>,
 }
 
@@ -67,7 +67,7 @@ impl Paths {
         }
     }
 
-    /// A lookup that has not begun: it finds nobody.
+    /// Creates a placeholder for a lookup that has not started. It has no paths and no results.
     pub(crate) fn none(shape: Shape) -> Self {
         Self {
             shape,
@@ -97,13 +97,14 @@ impl Paths {
         }
     }
 
-    /// Whether, right after [`Next::Query`], the answer to one more [`Paths::next`] is known to be
-    /// [`Next::Waiting`].
+    /// Returns whether, right after [`Next::Query`], another call of [`Paths::next`] is certain to
+    /// return [`Next::Waiting`].
     pub(crate) fn is_full(&self) -> bool {
         matches!(&self.paths[..], [only] if only.is_full())
     }
 
-    /// The next of path `i`, answering for peers that another path has asked.
+    /// Returns the next action of path `i`. A peer that another path has queried is not queried
+    /// again: the outcome of that query is reused.
     fn next_on(&mut self, i: usize, now: Time, distance: &impl Fn(Peer) -> u64) -> Next {
         loop {
             let Next::Query(peer) = self.paths[i].next(now, distance) else {
@@ -122,7 +123,7 @@ impl Paths {
                     });
                     return Next::Query(peer);
                 }
-                // Still asked by the other path: its outcome will come to both.
+                // The other path's query is pending. Both paths will get its outcome.
                 Some(Asked { answered: None, .. }) => {}
                 Some(Asked {
                     answered: Some(true),
@@ -201,7 +202,7 @@ impl Paths {
             .iter()
             .for_each(|path| all.extend(path.closest()));
         if self.paths.len() > 1 {
-            // Of the same peer on two paths, the shorter way counts.
+            // If two paths found the same peer, keep the smaller depth.
             all.sort_by_key(|c| (c.distance, c.peer, c.depth));
             all.dedup_by_key(|c| c.peer);
             all.truncate(self.shape.k);
@@ -209,7 +210,7 @@ impl Paths {
         all
     }
 
-    /// The lookups of which it is made.
+    /// Returns the lookup of each path.
     pub(crate) fn paths(&self) -> &[Lookup] {
         &self.paths
     }

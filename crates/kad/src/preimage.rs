@@ -18,7 +18,7 @@ use peerglass_core::{Key, Rng};
 
 use crate::Name;
 
-/// The smallest counter for each prefix, big-endian. A test below computes the file again.
+/// The smallest counter for each prefix, big-endian. A test below recomputes the file.
 const COUNTERS: &[[u8; 4]] = include_bytes!("preimages.bin").as_chunks().0;
 
 /// The table of pre-images.
@@ -36,7 +36,7 @@ impl Preimages {
         if prefix >= Self::BITS {
             return None;
         }
-        // Own bits, the bit after them flipped, random bits for the rest.
+        // Keep `prefix` bits of `own`, flip the next bit, and randomise the rest.
         let rest = Self::BITS - prefix - 1;
         let wanted = (own.high() >> (64 - Self::BITS) ^ (1 << rest)) & !((1 << rest) - 1)
             | rng.below(1 << rest);

@@ -1,9 +1,9 @@
-//! Providers: who has which content.
+//! Provider records: which peers have which content.
 //!
-//! A provider record says "this peer can give you the content with this multihash". PROVIDE looks
-//! up the content's key and tells the k closest peers with ADD_PROVIDER, which nobody answers. FIND
-//! PROVIDERS walks towards the key with GET_PROVIDERS, and tells the application of each provider
-//! as soon as somebody names it, because fetching can begin with the first.
+//! A provider record states that a peer can supply the content with a given multihash. A provider
+//! looks up the content's key and sends ADD_PROVIDER, which has no response, to the k closest
+//! peers. A search is a lookup with GET_PROVIDERS. It reports each provider to the application as
+//! soon as a response lists it, because fetching can start with the first.
 //!
 //! ```text
 //!                         key of the content
@@ -12,9 +12,10 @@
 //!      └────────────────── fetches the content ──────────────┘
 //! ```
 //!
-//! Bounds: keys in all, providers per key, keys per provider. A full list refuses newcomers, as
-//! full buckets do: a provider that keeps renewing its record is not pushed out by fresh
-//! identities. When the keys are full, the one farthest from the holder makes way for a nearer one.
+//! The number of keys, of providers per key and of keys per provider are bounded. Like a full
+//! bucket, a full provider list rejects new entries, so fresh identities cannot displace a provider
+//! that keeps renewing its record. At the limit on keys, the key farthest from this peer is evicted
+//! for a closer one.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -27,18 +28,18 @@ use crate::message::{Message, Request};
 use crate::operation::{Job, Running};
 use crate::{Config, Name, Target};
 
-/// The provider records held for others.
+/// The provider records stored for other peers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Providers {
     held: BTreeMap<Name, Vec<Provider>>,
-    /// How many keys each provider is held for.
+    /// The number of keys stored for each provider.
     keys_of: BTreeMap<Peer, u32>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Provider {
     peer: Peer,
-    /// When it said so, by our clock.
+    /// The time of the provider's last announcement, on the local clock.
     since: Time,
 }
 
@@ -58,7 +59,7 @@ impl Providers {
             .map(|provider| provider.peer)
     }
 
-    /// Says whether the record is held now.
+    /// Adds or renews a record. Returns `false` if a limit rejects it.
     fn add(&mut self, own: Key, key: &Name, peer: Peer, now: Time, config: &Config) -> bool {
         if let Some(known) = self
             .held
@@ -115,7 +116,7 @@ impl Providers {
         }
     }
 
-    /// Drops what is too old. Says how many keys are left.
+    /// Removes expired records, and returns the number of remaining keys.
     pub(crate) fn expire(&mut self, now: Time, config: &Config) -> usize {
         let keys_of = &mut self.keys_of;
         self.held.retain(|_, list| {
@@ -197,8 +198,8 @@ impl Kad {
         held.is_some_and(|list| list.iter().any(|known| known.peer == provider))
     }
 
-    /// Who provides `key` as far as is known here, for `from`: oneself included if one does, `from`
-    /// not.
+    /// Returns the known providers of `key` for a response to `from`. The list includes this peer
+    /// if it is a provider, and excludes `from`.
     pub(crate) fn held_providers(&self, key: &Name, from: Peer, cx: &Cx<'_, Self>) -> Vec<Peer> {
         let mut providers: Vec<Peer> = self.providers.as_ref().map_or(Vec::new(), |held| {
             held.get(key, cx.now(), cx.config()).collect()
@@ -225,7 +226,7 @@ impl Kad {
         held
     }
 
-    /// Takes the providers that an answer names.
+    /// Adds the providers from a response to the search's result, and emits the new ones.
     pub(crate) fn collect_providers(
         running: &mut Running,
         providers: &[Peer],
@@ -258,7 +259,7 @@ impl Kad {
         }
     }
 
-    /// The lookup of a PROVIDE is over: tell the closest.
+    /// Sends the provider record to the closest peers, once the lookup of a provide has ended.
     pub(crate) fn announce(
         &mut self,
         running: &Running,
@@ -281,7 +282,7 @@ impl Kad {
         });
     }
 
-    /// Sends ADD_PROVIDER, which has no answer.
+    /// Sends ADD_PROVIDER, which has no response.
     pub(crate) fn tell_provider(&mut self, peer: Peer, key: Name, cx: &mut Cx<'_, Self>) {
         let id = self.requests.unanswered();
         cx.send(
@@ -296,7 +297,7 @@ impl Kad {
         );
     }
 
-    /// Sets the expiry timer if it is not under way.
+    /// Sets the expiry timer, unless it is pending.
     pub(crate) fn expect_expiry(&mut self, cx: &mut Cx<'_, Self>) {
         if !self.expiring {
             self.expiring = true;
@@ -304,7 +305,7 @@ impl Kad {
         }
     }
 
-    /// Drops expired records, and looks again later if any are left.
+    /// Removes expired records, and sets the timer again if any records remain.
     pub(crate) fn on_expire(&mut self, cx: &mut Cx<'_, Self>) {
         self.expiring = false;
         let values = self

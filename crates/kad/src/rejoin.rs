@@ -1,10 +1,10 @@
-//! Rejoining: how a peer that has lost the network finds it again.
+//! Rejoining the network after losing all contact with it.
 //!
 //! A peer is *isolated* once a join gets no response, or its last responsive contact is evicted. It
 //! cannot tell whether the others are gone or its own link is down, so it keeps trying its
 //! bootstrap peers and the contacts that it lost:
 //!
-//! | when | it |
+//! | when | the peer |
 //! |---|---|
 //! | the backoff has passed: 1 s, 2 s, 4 s … 2 min by default | joins again |
 //! | an operation begins | queries those peers, without waiting for the backoff |
@@ -18,7 +18,7 @@ use crate::Target;
 use crate::kad::Kad;
 use crate::operation::Job;
 
-/// The first pause is [`Config::rejoin_interval`](crate::Config::rejoin_interval), halved this
+/// The first backoff is [`Config::rejoin_interval`](crate::Config::rejoin_interval), halved this
 /// many times.
 const HALVINGS: u32 = 7;
 
@@ -27,13 +27,13 @@ const HALVINGS: u32 = 7;
 pub(crate) struct Isolation {
     /// The number of joins that were scheduled.
     attempts: u32,
-    /// The first contacts that were evicted once none responded. The first peer of a network has
-    /// no bootstrap peers.
+    /// The first contacts that were evicted while no contact responded. They are needed because the
+    /// first peer of a network has no bootstrap peers.
     lost: Vec<Peer>,
 }
 
 impl Kad {
-    /// Returns the peers through which this one can get back into the network.
+    /// Returns the entry peers for rejoining: the bootstrap peers and the lost contacts.
     pub(crate) fn entry_peers(&self) -> impl Iterator<Item = Peer> {
         let lost = self.isolation.iter().flat_map(|it| &it.lost);
         self.bootstrap().iter().chain(lost).copied()
@@ -59,7 +59,7 @@ impl Kad {
         self.begin(job, Target::Peer(cx.me()), cx.config().k, cx);
     }
 
-    /// Schedules the next join, later with each call, unless there is no peer to join through.
+    /// Schedules the next join with exponential backoff, unless there are no entry peers.
     pub(crate) fn back_off(&mut self, cx: &mut Cx<'_, Self>) {
         if self.entry_peers().next().is_none() {
             return;
@@ -74,12 +74,14 @@ impl Kad {
     /// Ends the isolation, because a peer has answered a join.
     pub(crate) fn end_isolation(&mut self, cx: &mut Cx<'_, Self>) {
         if self.isolation.take().is_some() {
-            // As early as after the first join: the peers that answered may be isolated too.
+            // Refresh as early as after the first join: the peers that answered may be isolated
+            // too.
             self.refresh_in(cx.config().rejoin_interval, cx);
         }
     }
 
-    /// Notes that `peer` was evicted for its failures, if all other contacts have failed too.
+    /// Handles the eviction of the failed contact `peer`. If no healthy contact remains, this peer
+    /// becomes isolated and keeps `peer` for rejoining.
     pub(crate) fn on_contact_lost(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let most = cx.config().bootstrap;
         if most == 0 || self.table.contacts().any(|contact| contact.is_healthy()) {

@@ -1,4 +1,4 @@
-//! What earlier versions called otherwise. It works as it did.
+//! Deprecated names from earlier releases. Their behaviour is unchanged.
 
 // Not a type alias: variants cannot be imported through one.
 #[deprecated(note = "use `Membership`")]

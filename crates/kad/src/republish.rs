@@ -1,10 +1,10 @@
-//! Publishing again, by region instead of by key.
+//! Republishing, by region instead of by key.
 //!
-//! Records expire, and the peers that held them leave, so whoever published must do it again every
-//! 22 hours or so. One lookup per key does not scale: ten thousand keys would be ten thousand
-//! lookups, usually in one burst. But keys that are near each other belong to the same peers. So
-//! the key space is *swept*, as a lighthouse does, once per interval (the idea of
-//! go-libp2p-kad-dht's sweeping provider):
+//! Records expire and the peers that store them leave, so a publisher must republish about every 22
+//! hours. One lookup per key does not scale: ten thousand keys would need ten thousand lookups,
+//! usually in one burst. But nearby keys are stored on the same peers. The publisher therefore
+//! *sweeps* the key space once per interval, region by region, like go-libp2p-kad-dht's sweeping
+//! provider:
 //!
 //! ```text
 //!   key space  0 ─────────────────────────────────────────────── 2^256
@@ -13,15 +13,15 @@
 //!                   └─region─┘  one lookup finds all its peers; each key goes to its own k closest of them
 //! ```
 //!
-//! * *When*: each key has its natural moment in the interval, proportional to where it sits, from a
-//!   beginning that each peer chooses by dice. So the load is even over time, and differs between
-//!   peers.
-//! * *Region*: a lookup finds the k closest peers to its centre, the farthest of which shares, say,
-//!   9 bits with it. The subtree of these 9 bits therefore holds k peers or more, so the k closest
-//!   of *every* key in it are in it. The lookup knows the near half of it completely. If other keys
-//!   are due in the subtree, further lookups (hardly ever more than one), each around a peer
-//!   already known, learn the far half, and all keys of the subtree are published, up to
-//!   [`Config::republish_batch`](crate::Config::republish_batch).
+//! * *Schedule*: each key has a *natural* time in the interval, proportional to its position in the
+//!   key space. Each peer starts its interval at a random offset. The load is therefore even over
+//!   time, and not synchronised between peers.
+//! * *Region*: a lookup finds the k peers closest to its centre. Suppose that the farthest of them
+//!   shares 9 bits with the centre. The subtree with that 9-bit prefix then has at least k peers,
+//!   so it contains the k closest peers of *every* key in it. The lookup has found all peers in the
+//!   near half. If other keys in the subtree are due, further lookups (rarely more than one), each
+//!   for an already known peer, explore the far half. All keys of the subtree are then published,
+//!   up to [`Config::republish_batch`](crate::Config::republish_batch).
 //!
 //! ```text
 //!      the subtree of 9 bits, with k to 2k peers
@@ -46,22 +46,22 @@ use crate::operation::{Job, Running};
 use crate::requests::Purpose;
 use crate::{Name, Target};
 
-/// How many lookups may be made for one region.
+/// The maximum number of lookups per region.
 const MAX_LOOKUPS: u32 = 8;
 
-/// The keys and values of our own that are kept alive.
+/// The provider records and values that this peer republishes.
 #[derive(Clone, Debug)]
 pub(crate) struct Published {
-    /// When the first interval began.
+    /// The start of the first interval.
     epoch: Time,
     entries: BTreeMap<Key, Entry>,
-    /// The entries by when they are due.
+    /// The keys of the entries, ordered by due time.
     schedule: BTreeSet<(Time, Key)>,
     /// The current generation of the timer.
     generation: u32,
-    /// When the timer goes off.
+    /// The time at which the timer fires, if it is set.
     armed: Option<Time>,
-    /// Whether a sweep is under way.
+    /// `true` while a sweep is in progress.
     sweeping: bool,
 }
 
@@ -72,25 +72,24 @@ struct Entry {
     value: Option<Arc<[u8]>>,
     last: Time,
     due: Time,
-    /// How many publications in a row reached too few peers.
+    /// The number of consecutive under-replicated publications.
     thin: u32,
 }
 
-/// A region that is being published again.
+/// The state of republishing one region.
 #[derive(Clone, Debug)]
 pub(crate) struct Sweep {
-    /// The key around which the first lookup went.
+    /// The target of the first lookup.
     pub(crate) center: Key,
-    /// How many bits the keys of the region share with it.
+    /// The length of the prefix that the region's keys share with `center`.
     prefix: u32,
-    /// Whom the lookups have found.
+    /// The peers that the lookups have found.
     pub(crate) near: Vec<Peer>,
-    /// Subtrees of the region that are not known yet: a peer in each, and how many bits their peers
-    /// share with it.
+    /// The unexplored subtrees of the region, each as one of its peers and its prefix length.
     unknown: Vec<(Peer, u32)>,
-    /// How many bits the subtree has that the present lookup is to make known.
+    /// The prefix length of the subtree that the current lookup explores.
     inside: u32,
-    /// How many lookups there have been.
+    /// The number of completed lookups.
     lookups: u32,
 }
 
@@ -106,16 +105,16 @@ impl Sweep {
         }
     }
 
-    /// The lookup around `key`, somewhere in the subtree of `prefix` bits, found `found`. Every
-    /// sibling subtree on the way down from `prefix` to the last bit that its farthest peer shares
-    /// may hold more.
+    /// Records that a lookup for `key`, in the subtree of `prefix` bits, returned `found`. The
+    /// sibling subtrees from depth `prefix` down to the common prefix of `key` and the farthest
+    /// result may hold more peers, so those with a known peer are marked as unexplored.
     fn learn(&mut self, key: Key, prefix: u32, found: &[Candidate], cx: &Cx<'_, Kad>) {
         self.lookups += 1;
         self.near.extend(found.iter().map(|c| c.peer));
         self.near.sort_unstable();
         self.near.dedup();
         if found.len() < cx.config().k {
-            // It ran out of peers: these are all there are.
+            // The lookup ran out of peers, so there are no others.
             return;
         }
         let shared = found.last().map_or(0, |c| c.distance.leading_zeros());
@@ -141,7 +140,7 @@ impl Published {
         }
     }
 
-    /// The first natural moment of `key` at `after` or later.
+    /// Returns the first time at or after `after` at which the sweep passes `key`.
     fn natural(&self, key: Key, after: Time, interval: Duration) -> Time {
         let interval = interval.as_nanos().clamp(1, u128::from(u64::MAX >> 1)) as u64;
         let phase = ((u128::from(key.high()) * u128::from(interval)) >> 64) as u64;
@@ -170,8 +169,8 @@ impl Published {
         }
     }
 
-    /// The keys that share `prefix` bits with `center` and were not published within the last half
-    /// interval.
+    /// Iterates over the entries that share `prefix` bits with `center`, and are due or were not
+    /// published within the last half interval.
     fn region(
         &self,
         center: Key,
@@ -187,8 +186,8 @@ impl Published {
     }
 }
 
-/// The keys that share `prefix` bits with `center`. Prefixes beyond 64 bits do not occur: they
-/// would need 2^64 peers.
+/// Returns the range of keys that share `prefix` bits with `center`. Prefixes longer than 64 bits
+/// do not occur, because they would need 2^64 peers.
 fn subtree(center: Key, prefix: u32) -> core::ops::RangeInclusive<Key> {
     let rest = u64::MAX.checked_shr(prefix).unwrap_or(0);
     let word = |high: u64, fill: u8| {
@@ -302,11 +301,11 @@ impl Kad {
         }
     }
 
-    /// The record under `key` is out at so many peers.
+    /// Records that `key` was published to `replicas` peers, and schedules its next publication.
     ///
-    /// With fewer than half of k it is *thin*, as when the first peer of a network shares something
-    /// before anybody has come: it is published again soon, and then less and less often, so that
-    /// newcomers come to keep it too. A network that stays small costs a sweep every
+    /// A record with fewer than k/2 replicas is under-replicated (*thin*), as when the first peer
+    /// of a network publishes before others have joined. It is republished with exponential
+    /// backoff, so that new peers receive it too. A network that stays small costs one sweep every
     /// [`Config::republish_retry`].
     ///
     /// [`Config::republish_retry`]: crate::Config::republish_retry
@@ -341,7 +340,7 @@ impl Kad {
         self.arm_republish(cx);
     }
 
-    /// After a restart no sweep and no timer is under way.
+    /// Sets the timer again after a restart, which loses both the timer and any running sweep.
     pub(crate) fn resume_republishing(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(published) = &mut self.published {
             (published.sweeping, published.armed) = (false, None);
@@ -349,8 +348,8 @@ impl Kad {
         self.arm_republish(cx);
     }
 
-    /// Sets the timer for the first key that is due, unless a sweep is under way, which will do it
-    /// when it ends.
+    /// Sets the timer for the next key that is due. During a sweep it does nothing, because the end
+    /// of the sweep sets the timer.
     fn arm_republish(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(published) = &mut self.published else {
             return;
@@ -371,7 +370,7 @@ impl Kad {
         );
     }
 
-    /// Begins the sweep of the region around the first key that is due.
+    /// Starts a sweep of the region around the first key that is due.
     pub(crate) fn on_republish(&mut self, generation: u32, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(published) = &mut self.published else {
@@ -393,7 +392,8 @@ impl Kad {
         }
     }
 
-    /// A lookup of a region is over: the second half of the region, or its keys.
+    /// Handles the end of a sweep's lookup. Explores another subtree of the region if necessary,
+    /// and otherwise publishes the region's keys.
     pub(crate) fn swept(
         &mut self,
         mut running: Box<Running>,

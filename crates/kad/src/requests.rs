@@ -1,17 +1,17 @@
-//! [`Requests`]: what has been asked and not been answered yet.
+//! [`Requests`]: the outstanding requests of one peer.
 //!
-//! One timer event per request would double the events of a simulation. All requests have the same
-//! timeout and clocks do not go back, so requests in the order of asking are also in the order of
-//! their deadlines, and of their numbers:
+//! One timer per request would double the number of events in a simulation. All requests have the
+//! same timeout and the clock is monotonic, so a queue in sending order is also sorted by deadline
+//! and by id:
 //!
 //! ```text
 //!   front ─▶ │ 17 → p4, due 10.0 s │ 19 → p9, due 10.1 s │ 20 → p2, due 10.4 s │ ◀─ push
 //! ```
 //!
-//! One armed timer for the front is enough; whoever answers is found by binary search.
+//! One timer for the front is enough. A response finds its request by binary search.
 //!
-//! An answer counts only if it carries the number of an outstanding request and comes from the peer
-//! that was asked. Anything else (late, twice, forged) finds nothing here and is dropped.
+//! A response is accepted only if it carries the id of an outstanding request and comes from the
+//! peer that the request was sent to. Late, duplicate and forged responses are dropped.
 
 use peerglass_core::{Peer, Time, prefetch_lines};
 
@@ -24,20 +24,21 @@ pub(crate) struct Outstanding {
     pub(crate) deadline: Time,
 }
 
-/// Why something was asked.
+/// The reason why a request was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A step of the lookup of this operation.
+    /// A query of the lookup of the operation with this number.
     Lookup(u32),
-    /// To store a value, for this operation.
+    /// A PUT_VALUE of the operation with this number.
     Store(u32),
-    /// To repair a replica that a GET found missing or stale (entry correction).
+    /// A PUT_VALUE that no operation waits for. It repairs a replica that a GET found missing or
+    /// stale (entry correction), or republishes a value.
     Correct,
-    /// To see whether a peer serves the protocol, before it becomes a contact.
+    /// An admission probe, which checks that a peer is a server before it becomes a contact.
     Probe,
-    /// To see whether a contact is alive.
+    /// A liveness check of a contact.
     Check,
-    /// To hear, from a peer it once joined through, of peers nearby that it does not know.
+    /// A query to a bootstrap peer for this peer's neighbours, to heal a partition (see `upkeep`).
     Knock,
 }
 
@@ -45,17 +46,16 @@ pub(crate) enum Purpose {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requests {
     last_id: u64,
-    /// A plain list: with so few of them it costs nothing to close a gap, and the next has its
-    /// place where the cache already looks.
+    /// A plain `Vec`: it is so short that removal from the middle is cheap, and the next free slot
+    /// is in a cache line that is read anyway.
     queue: Vec<Outstanding>,
 }
 
-/// For how many there is room at first: for a lookup and some that were lost, in three lines of the
-/// cache.
+/// The initial capacity: enough for one lookup and a few lost requests, in three cache lines.
 const ROOM: usize = 6;
 
 impl Requests {
-    /// Notes a request to `peer` and returns its number.
+    /// Registers a request to `peer` and returns its id.
     pub(crate) fn push(&mut self, peer: Peer, deadline: Time, purpose: Purpose) -> u64 {
         self.last_id += 1;
         if self.queue.capacity() == 0 {
@@ -70,13 +70,13 @@ impl Requests {
         self.last_id
     }
 
-    /// A number for a request that gets no answer.
+    /// Allocates an id for a request that has no response.
     pub(crate) fn unanswered(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
     }
 
-    /// Takes out the request `id` if it was put to `peer`.
+    /// Removes and returns the request `id`, if it was sent to `peer`.
     pub(crate) fn settle(&mut self, id: u64, peer: Peer) -> Option<Outstanding> {
         let at = self.queue.binary_search_by_key(&id, |o| o.id).ok()?;
         let settled = (self.queue[at].peer == peer).then(|| self.queue.remove(at));
@@ -84,28 +84,28 @@ impl Requests {
         settled
     }
 
-    /// Gives the memory of a busy time back, once nothing is outstanding: of a million peers few
-    /// are busy at a time.
+    /// Frees the queue if it is empty and has outgrown its initial capacity. Few of a million peers
+    /// are busy at once.
     fn rest(&mut self) {
         if self.queue.is_empty() && self.queue.capacity() > ROOM {
             self.queue = Vec::new();
         }
     }
 
-    /// Takes out the first request that is due.
+    /// Removes and returns the oldest request, if it has timed out.
     pub(crate) fn expire(&mut self, now: Time) -> Option<Outstanding> {
         let due = (self.queue.first()?.deadline <= now).then(|| self.queue.remove(0));
         self.rest();
         due
     }
 
-    /// Returns whether a lookup waits for an answer of `peer`.
+    /// Returns whether a lookup is waiting for a response from `peer`.
     pub(crate) fn is_looked_up_at(&self, peer: Peer) -> bool {
         let mut asked = self.queue.iter().filter(|request| request.peer == peer);
         asked.any(|request| matches!(request.purpose, Purpose::Lookup(_)))
     }
 
-    /// Takes out all that was asked of `peer`.
+    /// Removes and returns all requests to `peer`.
     pub(crate) fn take(&mut self, peer: Peer) -> Vec<Outstanding> {
         let taken: Vec<Outstanding> = self
             .queue
@@ -118,22 +118,21 @@ impl Requests {
         taken
     }
 
-    /// Forgets all of them. Their numbers are not used again, so late answers find nothing.
+    /// Drops all requests. Their ids are not reused, so late responses match nothing.
     pub(crate) fn forget(&mut self) {
         self.queue = Vec::new();
     }
 
-    /// When the first is due.
+    /// Returns the earliest deadline.
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         self.queue.first().map(|o| o.deadline)
     }
 
-    /// How many there are.
     pub(crate) fn len(&self) -> usize {
         self.queue.len()
     }
 
-    /// How many probes and checks there are, and whether one of them goes to `peer`.
+    /// Returns the number of outstanding probes and liveness checks, and whether one is to `peer`.
     pub(crate) fn probes(&self, peer: Peer) -> (usize, bool) {
         let probes = self
             .queue
@@ -149,7 +148,7 @@ impl Requests {
         prefetch_lines::<3, _>(&self.queue[..]);
     }
 
-    /// Whom something has been asked of.
+    /// Iterates over the peer of each outstanding request.
     pub(crate) fn peers(&self) -> impl Iterator<Item = Peer> {
         self.queue.iter().map(|o| o.peer)
     }

@@ -1,10 +1,10 @@
-//! Driving lookups: from the pure iterator ([`crate::lookup`]) to messages, and from answers back
-//! to it.
+//! Drives lookups: turns the actions of the pure iterator ([`crate::lookup`]) into requests, and
+//! feeds it the responses.
 //!
-//! An operation is taken out of the list of running ones, worked on, and put back unless it is
-//! over; so it and the rest of the state can be used side by side. Operations beyond
-//! [`Config::operations`](crate::Config::operations) wait in a queue; [`Kad::pump`] begins them
-//! when others end, in a loop and not by recursion, because thousands may end at once when there
+//! An operation is removed from the running list while it is handled, and put back unless it has
+//! ended. It can thus be borrowed alongside the rest of the state. Operations beyond
+//! [`Config::operations`](crate::Config::operations) are queued, and [`Kad::pump`] starts them when
+//! others end. It uses a loop rather than recursion, because thousands may end at once when there
 //! are no peers.
 
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ use crate::operation::{Job, Queued, Running, operation};
 use crate::paths::Paths;
 use crate::requests::{Outstanding, Purpose};
 
-/// How much of the shortlist is shown at each step.
+/// The number of candidates per path that each step records.
 const SHOWN: usize = 20;
 
 impl Kad {
@@ -31,7 +31,7 @@ impl Kad {
         self.begin(Job::Find, target, cx.config().k, cx)
     }
 
-    /// Begins an operation, or lets it wait, or ends it at once when too many wait already.
+    /// Starts or queues an operation. If the queue is full, ends it at once with `Outcome::Busy`.
     pub(crate) fn begin(
         &mut self,
         job: Job,
@@ -63,7 +63,7 @@ impl Kad {
         operation(self.operations)
     }
 
-    /// Begins what waits, as far as there is room.
+    /// Resumes stalled lookups and starts queued operations, as far as the limits allow.
     pub(crate) fn pump(&mut self, cx: &mut Cx<'_, Self>) {
         if self.stalled && self.requests.len() < cx.config().outstanding {
             self.stalled = false;
@@ -73,8 +73,8 @@ impl Kad {
             && let Some(queued) = self.queued.pop_front()
         {
             if self.queued.is_empty() {
-                // Every operation comes through here, so every idle peer would keep the queue's
-                // memory: half a kilobyte, even if none ever waited.
+                // Every operation passes through the queue. Free it, or every idle peer would keep
+                // half a kilobyte, even if no operation ever had to wait.
                 self.queued = VecDeque::new();
             }
             let mut running = Box::new(self.prepare(queued, cx));
@@ -108,8 +108,8 @@ impl Kad {
         }
     }
 
-    /// Gives the lookup of `running` its first candidates: the closest contacts, and the peers to
-    /// join through if it is a join or no contact responds.
+    /// Seeds the lookup of `running` with the closest contacts. Adds the bootstrap peers if the
+    /// operation is a join or no contact responds.
     pub(crate) fn seed(&mut self, running: &mut Running, cx: &mut Cx<'_, Self>) {
         let (config, acquaintances, me) = (cx.config(), cx.acquaintances(), cx.me());
         let shape = running.search.shape();
@@ -118,7 +118,7 @@ impl Kad {
             .closest(running.key, shape.k, me, acquaintances, &mut seeds);
         let needs_entry = seeds.is_empty() || self.is_alone();
         if seeds.is_empty() {
-            // Better a contact that failed lately than none.
+            // Fall back to contacts that have failed recently.
             seeds.extend(self.table.contacts().map(|c| c.peer).take(shape.k));
         }
         match &running.job {
@@ -147,7 +147,7 @@ impl Kad {
         });
     }
 
-    /// Takes a running operation out of the list.
+    /// Removes and returns the running operation with this number.
     pub(crate) fn take(&mut self, number: u32) -> Option<Box<Running>> {
         let at = self
             .running
@@ -156,12 +156,12 @@ impl Kad {
         Some(self.running.swap_remove(at).1)
     }
 
-    /// Puts an operation back among the running ones.
+    /// Returns an operation to the running list.
     pub(crate) fn put_back(&mut self, running: Box<Running>) {
         self.running.push((running.number, running));
     }
 
-    /// Asks whoever is next, and ends the operation when nobody is.
+    /// Sends the lookup's next queries. Ends the operation if it has finished or timed out.
     pub(crate) fn advance(&mut self, mut running: Box<Running>, cx: &mut Cx<'_, Self>) {
         if cx.now() >= running.deadline {
             return self.conclude(running, Outcome::Deadline, cx);
@@ -206,12 +206,12 @@ impl Kad {
                 .with("peer", peer)
                 .with("distance", &distance(peer).to_be_bytes()[..])
         });
-        // The nearer alarm first: the farther one then needs no timer of its own.
+        // Set the earlier alarm first, so that the later one needs no timer of its own.
         self.wake_at(cx.now() + cx.config().patience, cx);
         self.ask(peer, running.request(), Purpose::Lookup(running.number), cx);
     }
 
-    /// Sends a request that is answered.
+    /// Sends a request that expects a response, and starts its timeout.
     pub(crate) fn ask(
         &mut self,
         peer: Peer,
@@ -225,7 +225,7 @@ impl Kad {
         self.wake_at(deadline, cx);
     }
 
-    /// `from` answered a step of a lookup.
+    /// Handles the response of `from` to a query of the operation `number`.
     pub(crate) fn answered(
         &mut self,
         number: u32,
@@ -236,7 +236,7 @@ impl Kad {
         let Some(mut running) = self.take(number) else {
             return;
         };
-        // For the next request, which names it again.
+        // The next request will clone the target.
         running.target.prefetch(cx.acquaintances());
         running.answers += 1;
         if matches!(response, Response::Rejected) {
@@ -263,7 +263,7 @@ impl Kad {
         self.advance(running, cx);
     }
 
-    /// A request came to nothing.
+    /// Handles a request that timed out or whose peer is unreachable.
     pub(crate) fn failed(
         &mut self,
         request: Outstanding,
@@ -287,7 +287,7 @@ impl Kad {
         }
     }
 
-    /// The lookup of `running` is over: whatever comes after it.
+    /// Records the end of the lookup of `running`, and continues according to its job.
     fn conclude(&mut self, running: Box<Running>, outcome: Outcome, cx: &mut Cx<'_, Self>) {
         let outcome = if outcome == Outcome::Done && running.answers == 0 {
             Outcome::NoPeers
@@ -337,7 +337,7 @@ impl Kad {
         }
     }
 
-    /// The report of an operation that never began.
+    /// Returns the report of an operation that never started.
     pub(crate) const fn empty_report(outcome: Outcome, now: Time) -> Report {
         Report {
             outcome,
@@ -349,8 +349,8 @@ impl Kad {
         }
     }
 
-    /// Estimates the size of the network from how close the k-th closest peer is: N = (k - 1) / d -
-    /// 1.
+    /// Updates the estimate of the network's size from the distance `d` of the k-th closest peer,
+    /// as a fraction of the key space: `N = (k - 1) / d - 1`.
     fn learn_size(&mut self, running: &Running) {
         let k = running.search.shape().k;
         if let Some(last) = running.search.closest().get(k.wrapping_sub(1))
@@ -368,13 +368,12 @@ impl Kad {
     }
 }
 
-/// How far each peer is from `key`: the first 64 bits of the distance.
+/// Returns a function that computes the first 64 bits of a peer's distance to `key`.
 fn distances(key: Key, acquaintances: Acquaintances<'_>) -> impl Fn(Peer) -> u64 {
     move |peer| acquaintances.key_high(peer) ^ key.high()
 }
 
-/// The step with what an answer of `from` brings besides closer peers: the value that counts so far,
-/// or who has the thing.
+/// Adds to `step` whether `from` returned the best value so far, or which providers it returned.
 fn with_what_it_had(step: Step, from: Peer, response: &Response, running: &Running) -> Step {
     match (&running.job, response) {
         (Job::Get(get), _) if get.holders().any(|holder| holder == from) => {
@@ -387,7 +386,7 @@ fn with_what_it_had(step: Step, from: Peer, response: &Response, running: &Runni
     }
 }
 
-/// The step with what a lookup was for: who had the value that counts, or who has the thing.
+/// Adds the lookup's result to `step`: the holders of the best value, or the providers found.
 fn with_result(step: Step, running: &Running, me: Peer) -> Step {
     match &running.job {
         Job::Get(get) => {
@@ -402,8 +401,8 @@ fn with_result(step: Step, running: &Running, me: Peer) -> Step {
     }
 }
 
-/// The step with the closest candidates and, letter by letter, where they stand: `[p17 p4]`, `aw`:
-/// one has answered, one is waited for.
+/// Adds the closest candidates to `step`, with one letter for the state of each. For example,
+/// `[p17 p4]` and `aw` mean that p17 has answered and p4 is pending.
 fn with_shortlist(step: Step, running: &Running) -> Step {
     let (mut peers, mut states) = (
         SmallVec::<[Peer; SHOWN]>::new(),

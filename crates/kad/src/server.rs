@@ -1,12 +1,12 @@
-//! Answering requests: a peer's share of the work.
+//! The server side: answering requests.
 //!
-//! FIND_NODE names up to k closest servers that are known, without the requester and without
-//! oneself, *even if none is closer than oneself*. One exception: if the target itself is known it
-//! is always named, also when it is oneself, the requester or a client; otherwise nobody could find
-//! the addresses of a peer that is not in a table (reference section 3).
+//! FIND_NODE returns the k closest known servers, excluding the requester and this peer, *even if
+//! none is closer than this peer*. There is one exception: the target itself is included if it is
+//! this peer, the requester or a known client. Otherwise the addresses of a peer that is in no
+//! routing table could not be found (reference section 3).
 //!
-//! A client rejects everything. What is stored must pass its validator, is bounded, and expires
-//! ([`crate::values`], [`crate::providers`]).
+//! A client rejects every request. Stored values must pass their validator. All stored records are
+//! bounded in number and expire ([`crate::values`], [`crate::providers`]).
 
 use peerglass_core::{Cx, Key, Peer};
 
@@ -66,7 +66,7 @@ impl Kad {
         Response::Nodes { closer }
     }
 
-    /// The target, where [`Kad::closer`] would leave it out.
+    /// Returns the peer whose key is the target, if it is one that [`Kad::closer`] omits.
     fn target_itself(
         &self,
         from: Peer,
@@ -145,7 +145,7 @@ impl Kad {
     }
 
     fn add_provider(&mut self, from: Peer, key: Name, provider: Peer, cx: &mut Cx<'_, Self>) {
-        // Nobody speaks for others: the driver authenticated the sender, not what it says.
+        // A peer may announce only itself: the driver authenticates the sender, not the content.
         let held = provider == from && self.hold_provider(&key, provider, cx);
         cx.step(UPKEEP, |step| {
             step.named(if held {

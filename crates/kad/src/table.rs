@@ -62,7 +62,7 @@ use contacts::Contacts;
 use sketch::{SKETCHED, Sketch, first, places};
 use spares::Spare;
 
-/// How many of the last buckets must be complete, and therefore take whoever comes.
+/// The number of buckets closest to the owner that must be complete, and so have no spread limit.
 const NEAR: usize = 5;
 
 /// The routing table of one peer. As in [`Kad`](crate::Kad), the fields that every message needs
@@ -72,20 +72,20 @@ const NEAR: usize = 5;
 pub struct Table {
     own: Key,
     contacts: Contacts,
-    /// Where the contacts of each bucket end; they begin where the previous bucket's end. Here and
-    /// not behind a pointer, because every request needs it.
+    /// The end index of each bucket's contacts. A bucket starts where the previous one ends. Stored
+    /// inline because every request reads it.
     ends: SmallVec<[u16; 24]>,
     spares: Vec<Spare>,
 }
 
-/// Where a peer stands, or would stand, in a table that does not change meanwhile.
+/// The location of a peer in the table, or where it would go. Valid until the table changes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Spot {
     peer: Peer,
-    /// The first 64 bits of its key.
+    /// The first 64 bits of the peer's key.
     key: u64,
     bucket: usize,
-    /// Its place among all contacts, if it is one.
+    /// The peer's index among all contacts, if it is a contact.
     at: Option<usize>,
 }
 
@@ -214,10 +214,11 @@ impl Table {
         self.contacts.heap_bytes() + ends + self.spares.capacity() * size_of::<Spare>()
     }
 
-    /// Prefetches the contacts closest to `key` (its first 64 bits): its bucket and part of the next.
+    /// Prefetches the contacts closest to `key` (its first 64 bits), from the bucket before its
+    /// own.
     pub(crate) fn prefetch_towards(&self, key: u64) {
-        // Those who are asked most are near the key, and name their last buckets: so from the one
-        // before.
+        // Most requests go to peers near the key, which answer from their last buckets, so start
+        // one bucket earlier.
         let before = self.home(key).saturating_sub(1);
         self.contacts.prefetch::<3, 4>(before, self.start(before));
     }
@@ -235,8 +236,9 @@ impl Table {
         self.find(peer, acquaintances).is_some()
     }
 
-    /// How many leading bits all contacts of a bucket share with each other. They differ from the
-    /// owner in the bit after those that they share with it; of the last bucket, that is not known.
+    /// Returns the length of the prefix that all contacts of `bucket` share with each other. It
+    /// includes the first bit in which they differ from the owner, except in the last bucket, where
+    /// that bit is not fixed.
     fn shared_bits(&self, bucket: usize) -> u32 {
         (bucket as u32 + u32::from(bucket + 1 < self.ends.len())).min(60)
     }
@@ -253,7 +255,7 @@ impl Table {
         self.see_at(self.spot(peer, acquaintances), now, acquaintances, config)
     }
 
-    /// The same of the peer at `spot`.
+    /// Like `see`, for a peer whose location is already known.
     pub(crate) fn see_at(
         &mut self,
         spot: Spot,
@@ -401,8 +403,8 @@ impl Table {
             .map_or(Time::ZERO, |sketch| sketch.refreshed())
     }
 
-    /// Whether `bucket` is far and holds its share of peers as near to a key with these first 64
-    /// bits as a sixteenth of the bucket.
+    /// Returns whether `bucket` is a far bucket that has reached its limit of contacts in the
+    /// sixteenth of its range that contains `key` (its first 64 bits).
     fn is_crowded(
         &self,
         bucket: usize,
@@ -423,7 +425,8 @@ impl Table {
         sketched + peers.skip(SKETCHED).filter(same).count() >= config.per_sixteenth
     }
 
-    /// How many bits `peer`, whose key has these first 64 bits, shares with the owner.
+    /// Returns the length of the common prefix of the owner and `peer`, whose key starts with
+    /// `key`.
     fn prefix(&self, peer: Peer, key: u64, acquaintances: Acquaintances<'_>) -> u32 {
         match key ^ self.own.high() {
             0 => self.own.common_prefix(acquaintances.key(peer)),
@@ -431,23 +434,23 @@ impl Table {
         }
     }
 
-    /// Which bucket a peer belongs to that shares `prefix` bits with the owner.
+    /// Returns the bucket of a peer that shares `prefix` bits with the owner.
     fn index(&self, prefix: u32) -> usize {
         (prefix as usize).min(self.ends.len().saturating_sub(1))
     }
 
-    /// The bucket of a key with these first 64 bits.
+    /// Returns the bucket of `key` (its first 64 bits).
     fn home(&self, key: u64) -> usize {
         self.index((key ^ self.own.high()).leading_zeros())
     }
 
-    /// Where the contacts of a bucket stand.
+    /// Returns the index range of a bucket's contacts.
     fn places(&self, bucket: usize) -> Range<usize> {
         let start = self.start(bucket);
         start..self.ends.get(bucket).map_or(start, |end| usize::from(*end))
     }
 
-    /// Where the contacts of a bucket begin.
+    /// Returns the index of a bucket's first contact.
     #[inline]
     fn start(&self, bucket: usize) -> usize {
         bucket
@@ -465,7 +468,7 @@ impl Table {
         Some((bucket, at?))
     }
 
-    /// Where `peer` stands, or would stand.
+    /// Locates `peer` in the table, whether or not it is a contact.
     #[inline]
     pub(crate) fn spot(&self, peer: Peer, acquaintances: Acquaintances<'_>) -> Spot {
         let key = acquaintances.key_high(peer);
@@ -478,8 +481,8 @@ impl Table {
         }
     }
 
-    /// Where `peer`, whose key has these first 64 bits, stands among all contacts, if it is in
-    /// `bucket`.
+    /// Returns the index of `peer` among all contacts, if it is in `bucket`. `key` is the first 64
+    /// bits of its key.
     #[inline]
     fn position(&self, bucket: usize, peer: Peer, key: u64) -> Option<usize> {
         let Range { start, end } = self.places(bucket);
@@ -495,7 +498,7 @@ impl Table {
             .or_else(|| (start + SKETCHED..end).find(is_here))
     }
 
-    /// The contact at `at` gave a sign of life.
+    /// Marks the contact at `at` as seen at `now`, and resets its failure count.
     fn freshen(&mut self, bucket: usize, at: usize, now: Time) {
         self.contacts
             .set(at, Contact::new(self.contacts.peer(at), now));
@@ -528,7 +531,7 @@ impl Table {
         self.sketch(last + 1, 0, acquaintances);
     }
 
-    /// Sketches the contacts of `bucket` from the one at `place` on.
+    /// Rebuilds the sketch of `bucket` for its contacts from position `place` on.
     fn sketch(&mut self, bucket: usize, place: usize, acquaintances: Acquaintances<'_>) {
         let shared = self.shared_bits(bucket);
         for (place, at) in self
@@ -545,7 +548,7 @@ impl Table {
         }
     }
 
-    /// Puts a contact, whose key has these first 64 bits, into `bucket`.
+    /// Appends a contact to `bucket`. `key` is the first 64 bits of its key.
     fn add(&mut self, bucket: usize, contact: Contact, key: u64, now: Time) {
         if self.ends.is_empty() {
             self.ends.push(0);
@@ -560,8 +563,8 @@ impl Table {
         });
     }
 
-    /// Takes the contact at `at` out, and lets the replacement that was seen last take its place,
-    /// as the first to be replaced itself.
+    /// Removes the contact at `at`, and promotes the bucket's most recently seen replacement,
+    /// unless its address group is full. Returns the promoted peer.
     fn evict(
         &mut self,
         bucket: usize,
@@ -581,7 +584,8 @@ impl Table {
         if crowded || self.group_is_full(group, acquaintances, config) {
             return None;
         }
-        // It answered some time ago: it begins as the one to be checked first.
+        // The replacement answered some time ago, so mark it as least recently seen: it is checked
+        // first.
         let contact = Contact::new(spare.peer, Time::ZERO);
         self.add(
             bucket,
@@ -607,7 +611,7 @@ impl Table {
 #[allow(deprecated, reason = "released items stay")]
 pub use crate::released::Sight;
 
-/// Whether a peer that was just heard from is in the table, or could be.
+/// The status in the table of a peer that was just heard from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Membership {
     /// The peer is a contact.

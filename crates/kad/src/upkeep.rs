@@ -1,33 +1,34 @@
-//! Keeping the table true: who is admitted, checked, demoted, evicted; and the periodic refresh.
+//! Routing table maintenance: admission, liveness checks, demotion, eviction and periodic refresh.
 //!
-//! Only a peer that has *answered* becomes a contact: hearsay does not count, and neither does a
-//! request, because clients ask too. There are three ways to answer: as a step of a lookup; to an
-//! *admission probe*, FIND_NODE for the peer's own key, sent when the driver says that a peer
-//! serves ([`Kad::contact`]) or when an unknown requester would find room; and to a *liveness
-//! check*, the same request sent to a contact.
+//! A peer becomes a contact only by *answering* a request. Being listed in a response is not
+//! enough, and neither is sending a request, because clients send requests too. The request may be
+//! a query of a lookup, an *admission probe* or a *liveness check*. A probe is a FIND_NODE for the
+//! peer's own key. It is sent when the driver reports that a peer is a server ([`Kad::contact`]),
+//! or when an unknown requester's bucket has room. A liveness check is the same request, sent to a
+//! contact.
 //!
 //! ```text
 //!              answers                        bucket full                    oldest is questionable
-//!   stranger ───────────▶ room? ─ no ──▶ replacement cache ─────────▶ check the oldest
+//!   new peer ───────────▶ room? ─ no ──▶ replacement cache ─────────▶ check the oldest
 //!                          │ yes                                          │ answers: stays, now freshest
 //!                          ▼                                              ▼ fails
 //!                       contact ◀──────── takes its place ─────────── demoted ─ fails again ─▶ evicted
 //! ```
 //!
-//! A table with k contacts or more admits nobody who names nobody (go-libp2p-kad-dht's rule against
-//! peers that take and do not give), and a contact that names nobody has failed as if it had been
-//! silent. It is no way to anywhere: a bucket full of such contacts is a half of the network that
-//! cannot be reached, and they would keep their places for ever.
+//! A table with k or more contacts does not admit a peer that returns no closer peers
+//! (go-libp2p-kad-dht's rule against free riders). From a contact, such a response counts as a
+//! failure. These contacts are useless for routing: a bucket full of them makes up to half of the
+//! network unreachable, and they would otherwise never be evicted.
 //!
-//! Refresh, every ten minutes or so: contacts that have been silent are checked, buckets where no
-//! lookup went are looked up at a random key, then the own key. An isolated peer joins again
-//! instead (see `rejoin`).
+//! A refresh runs about every ten minutes. It checks silent contacts, looks up a random key in each
+//! bucket that no recent lookup has covered, and then looks up the peer's own key. An isolated peer
+//! joins again instead (see `rejoin`).
 //!
-//! A network that is split while its peers join becomes two, each with full tables that know nobody
-//! beyond. When the split is over, no lookup leads from one to the other: the only ones who
-//! remember anybody there are those who were to join through them. So at each refresh a peer
-//! *knocks* at the peers it once joined through and does not know: it asks them for the peers
-//! closest to itself, and probes those that it has never heard of.
+//! A network that is partitioned while its peers join becomes two networks, with full tables and no
+//! contacts in common. After the partition heals, no lookup crosses between them. Only the peers
+//! whose bootstrap peers were on the other side know of it. At each refresh, a peer therefore
+//! queries those of its bootstrap peers that are not contacts for its own closest peers (a
+//! *knock*), and probes the unknown peers in the response.
 //!
 //! ```text
 //!   one half   ● ● ● ● ── knock ──▶ ○ ○ ○ ○   the other
@@ -66,14 +67,14 @@ impl Kad {
             .table
             .see(peer, cx.now(), cx.acquaintances(), cx.config())
             != Membership::Contact
-            // The answer to a lookup admits it just as well.
+            // A response to a pending lookup query will admit the peer too.
             && !self.requests.is_looked_up_at(peer)
         {
             self.probe(peer, Purpose::Probe, cx);
         }
     }
 
-    /// `from` answered a request.
+    /// Updates the routing table after `from` has responded to a request.
     pub(crate) fn heard(
         &mut self,
         from: Peer,
@@ -87,7 +88,7 @@ impl Kad {
         }
         if response.closer().is_empty() && self.table.len() >= cx.config().bucket_size() {
             if acknowledges {
-                // It was not asked for anybody.
+                // An acknowledgement never lists closer peers, so this is no failure.
                 self.table
                     .see(from, cx.now(), cx.acquaintances(), cx.config());
             } else if self.table.contains(from, cx.acquaintances()) {
@@ -148,8 +149,8 @@ impl Kad {
         }
     }
 
-    /// Sees whether `peer` answers FIND_NODE for its own key, unless that is under way or too many
-    /// such requests are.
+    /// Sends `peer` a FIND_NODE for its own key, unless one is pending or a limit on probes or
+    /// requests is reached.
     pub(crate) fn probe(&mut self, peer: Peer, purpose: Purpose, cx: &mut Cx<'_, Self>) {
         let (probes, asked) = self.requests.probes(peer);
         if asked
@@ -175,7 +176,8 @@ impl Kad {
         );
     }
 
-    /// An unknown peer asked us something: it may be worth a place.
+    /// Updates the table after a request from `from`: marks a contact as seen, or probes an unknown
+    /// peer whose bucket has room.
     pub(crate) fn met(&mut self, from: Peer, spot: Spot, cx: &mut Cx<'_, Self>) {
         let membership = self
             .table
@@ -188,7 +190,7 @@ impl Kad {
         }
     }
 
-    /// `peer` failed to answer, or cannot be reached.
+    /// Handles a failure of `peer`: a timeout, a failed connection or a response without peers.
     pub(crate) fn demote(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         match self.table.fail(peer, cx.acquaintances(), cx.config()) {
             Failure::Unknown => {}
@@ -241,7 +243,7 @@ impl Kad {
         self.bootstrap.as_deref().map_or(&[], |bootstrap| bootstrap)
     }
 
-    /// The client at `target`, if one is remembered.
+    /// Returns the known client whose key is `target`, if any.
     pub(crate) fn client_at(&self, target: Key, cx: &Cx<'_, Self>) -> Option<Peer> {
         self.clients()
             .iter()
@@ -300,7 +302,7 @@ impl Kad {
         self.arm_refresh(cx);
     }
 
-    /// Asks those it once joined through, and does not know, for the peers closest to itself.
+    /// Asks each bootstrap peer that is not a contact for the peers closest to this one.
     fn knock(&mut self, cx: &mut Cx<'_, Self>) {
         let strangers: Vec<Peer> = self
             .bootstrap()
@@ -323,11 +325,10 @@ impl Kad {
         }
     }
 
-    /// Somebody at whom it knocked named these: it makes the acquaintance of those that it does not
-    /// know.
+    /// Handles the response to a knock: probes the unknown peers whose buckets have room.
     pub(crate) fn let_in(&mut self, closer: &[Peer], cx: &mut Cx<'_, Self>) {
         for peer in closer {
-            // Being named is no sign of life: a contact is not made fresher by it.
+            // Being listed in a response does not prove liveness, so skip `see` for contacts.
             let stranger = !self.table.contains(*peer, cx.acquaintances());
             if stranger
                 && self
@@ -340,7 +341,7 @@ impl Kad {
         }
     }
 
-    /// Checks contacts that failed or have been silent, the longest silent first.
+    /// Sends liveness checks to failed contacts, then to those that have been silent longest.
     fn check_silent(&mut self, cx: &mut Cx<'_, Self>) {
         let (now, config) = (cx.now(), cx.config());
         let mut silent: Vec<_> = self

@@ -1,19 +1,19 @@
-//! Values: putting, getting, holding, correcting.
+//! Value records: PUT, GET, local storage and entry correction.
 //!
-//! PUT looks up the key and sends the record to the k closest peers. GET walks the same way and may
-//! meet several versions: every version is validated, the best is kept, and the walk ends when
-//! [`Config::quorum`](crate::Config::quorum) valid ones have been seen. Then comes *entry
-//! correction*: of the closest peers that were asked, those that had nothing or something worse are
-//! sent the best, so that reading repairs.
+//! PUT looks up the key and sends the record to the k closest peers. GET performs the same lookup
+//! and may find several versions. It validates each, keeps the best, and ends once it has seen
+//! [`Config::quorum`](crate::Config::quorum) valid values. *Entry correction* (read repair)
+//! follows: the best value is sent to those of the closest peers that returned no value or a worse
+//! one.
 //!
 //! ```text
 //!   GET /v/x     p4: v7   p9: –   p2: v7   p5: v6          ──▶ result v7
 //!                         └─────────────────┴──── PUT v7 ──▶ corrected
 //! ```
 //!
-//! What is held for others is bounded in number and bytes. When there is no room, the record
-//! farthest from the holder makes way for a nearer one and never the other way round: the near ones
-//! are those that others will look for here.
+//! The store is bounded in records and in bytes. When it is full, the record farthest from this
+//! peer is evicted for a closer one, never the reverse, because other peers look for the close ones
+//! here.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,13 +62,13 @@ pub enum PutError {
 pub(crate) struct Get {
     pub(crate) key: Name,
     best: Option<Arc<[u8]>>,
-    /// How many valid values were seen.
+    /// The number of valid values seen.
     seen: usize,
-    /// Who answered, and whether with the best.
+    /// The peers that responded, and whether each returned the best value.
     holders: Vec<(Peer, bool)>,
 }
 
-/// The values held for others.
+/// The locally stored values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Values {
     held: BTreeMap<Name, Held>,
@@ -78,7 +78,7 @@ pub(crate) struct Values {
 #[derive(Clone, Debug)]
 struct Held {
     value: Arc<[u8]>,
-    /// By our own clock: no sender can extend a record's life.
+    /// The time of receipt on the local clock, so that no sender can extend a record's lifetime.
     received: Time,
 }
 
@@ -94,7 +94,7 @@ impl Values {
             .held
             .get(key)
             .filter(|held| held.is_alive(now, config))?;
-        // Some values expire by what is in them (IPNS): checked again whenever one is served.
+        // Some values carry their own expiry (IPNS), so validate again on every read.
         config
             .validators
             .validate(key.bytes(), &held.value, now)
@@ -151,7 +151,7 @@ impl Values {
         }
     }
 
-    /// Drops what is too old. Says how much is left.
+    /// Removes expired values, and returns the number of remaining ones.
     pub(crate) fn expire(&mut self, now: Time, config: &Config) -> usize {
         self.held.retain(|_, held| held.is_alive(now, config));
         self.bytes = self.held.values().map(|held| held.value.len()).sum();
@@ -251,7 +251,7 @@ impl Kad {
         Ok(())
     }
 
-    /// Takes what an answer to GET_VALUE holds into account.
+    /// Handles a response to GET_VALUE: validates its record, and ends the lookup at the quorum.
     pub(crate) fn collect_value(
         running: &mut Running,
         from: Peer,
@@ -280,8 +280,8 @@ impl Kad {
         }
     }
 
-    /// The walk of a GET is over: tell the result, and correct the entries of those that had none
-    /// or worse.
+    /// Handles the end of a GET's lookup: emits the result, and sends the best value to the closest
+    /// peers that returned none or a worse one.
     pub(crate) fn got(&mut self, running: Box<Running>, outcome: Outcome, cx: &mut Cx<'_, Self>) {
         let Job::Get(get) = &running.job else { return };
         cx.emit(Event::Value {
@@ -313,8 +313,8 @@ impl Kad {
         }
     }
 
-    /// The lookup of a PUT is over: send the record. Or the acknowledgements are in, or the time is
-    /// up: tell the result.
+    /// Handles the end of a PUT's lookup by sending the record to the closest peers. Emits the
+    /// result if no acknowledgement is pending or the operation has timed out.
     pub(crate) fn store(
         &mut self,
         mut running: Box<Running>,
@@ -348,7 +348,7 @@ impl Kad {
         self.stored(running, outcome, cx);
     }
 
-    /// `peer` took a record, or did not.
+    /// Handles the outcome of a PUT_VALUE to `peer`.
     pub(crate) fn acknowledged(
         &mut self,
         number: u32,
@@ -397,18 +397,18 @@ impl Kad {
 }
 
 impl Get {
-    /// Who answered with the value that is the best so far.
+    /// Iterates over the peers that returned the best value so far.
     pub(crate) fn holders(&self) -> impl Iterator<Item = Peer> {
         let best = self.holders.iter().filter(|(_, holds_best)| *holds_best);
         best.map(|(peer, _)| *peer)
     }
 
-    /// Whether there is a value, be it the one that was held here.
+    /// Returns whether a value has been found, including one from the local store.
     pub(crate) const fn has_found(&self) -> bool {
         self.best.is_some()
     }
 
-    /// A valid value came. Says whether it is (equal to) the best so far.
+    /// Records a valid value. Returns whether it is, or equals, the best so far.
     fn see(&mut self, value: &Arc<[u8]>, now: Time, config: &Config) -> bool {
         self.seen += 1;
         match &self.best {
@@ -432,7 +432,7 @@ impl Get {
 }
 
 impl Kad {
-    /// Collects what an answer brings besides closer peers.
+    /// Collects the value or the providers from a response.
     pub(crate) fn collect(
         &mut self,
         running: &mut Running,

@@ -1,4 +1,4 @@
-//! The candidates that a lookup keeps in order.
+//! The sorted candidate list of a lookup.
 
 use peerglass_core::Peer;
 use smallvec::{SmallVec, smallvec};
@@ -7,22 +7,22 @@ use super::{Candidate, State};
 
 /// Candidates, sorted by distance.
 ///
-/// Nine of ten peers named are candidates already, so the question is mostly whether a peer is one.
-/// Distances stand apart from the rest because only they are searched.
+/// Nine in ten peers in a response are already candidates, so the most common operation is a
+/// membership test. Distances are stored separately because a search reads only them.
 #[derive(Clone, Debug)]
 pub(super) struct Near {
-    /// Nobody from here on is unasked.
+    /// An upper bound: every candidate at or after this index has been queried.
     unasked: usize,
-    /// Filled up with [`NOWHERE`] to a multiple of [`ROOM`].
+    /// Padded with [`NOWHERE`] to a multiple of [`ROOM`].
     distances: SmallVec<[u64; ROOM]>,
     standing: SmallVec<[Standing; ROOM]>,
 }
 
-/// So many candidates stand in place, and are searched by quarters without a branch: those of a
-/// search with k = 20.
+/// The number of candidates that are stored inline and searched without branches. It is enough for
+/// a lookup with k = 20.
 const ROOM: usize = 64;
 
-/// Nobody is as far as this.
+/// A sentinel: the maximum distance.
 const NOWHERE: u64 = u64::MAX;
 
 #[derive(Clone, Copy, Debug)]
@@ -59,11 +59,12 @@ impl Near {
         }
     }
 
-    /// Where `peer` stands, which is at `distance`, or else how many candidates are closer.
+    /// Returns the index of `peer`, which is at `distance`, or else the index at which to insert
+    /// it.
     #[inline(always)]
     pub(super) fn find(&self, distance: u64, peer: Peer) -> Result<usize, usize> {
         let mut at = self.closer_than(distance);
-        // Two peers at the same distance are ordered by handle, and next to impossible.
+        // Peers at the same distance are extremely unlikely. They are ordered by handle.
         while self.distances.get(at) == Some(&distance)
             && let Some(known) = self.standing.get(at).filter(|known| known.peer <= peer)
         {
@@ -75,14 +76,14 @@ impl Near {
         Err(at)
     }
 
-    /// How many candidates are closer than `distance`.
+    /// Returns the number of candidates closer than `distance`.
     #[inline]
     fn closer_than(&self, distance: u64) -> usize {
         match self.distances.first_chunk::<ROOM>() {
             Some(front) if front[ROOM - 1] >= distance => {
-                // Who is named is as good as random, so a processor would guess half of all
-                // branches wrong: there are none. And a search by quarters waits for memory half as
-                // often as one by halves.
+                // A branchless 4-ary search. Distances are effectively random, so half of all
+                // branches would be mispredicted. It also has half as many dependent loads as a
+                // binary search.
                 let mut at = 0;
                 for quarter in [16, 4, 1] {
                     let is_beyond = |quarters: usize| {
@@ -96,19 +97,19 @@ impl Near {
         }
     }
 
-    /// Where `peer` stands, whose distance is not at hand.
+    /// Returns the index of `peer` by linear search, for callers that do not have its distance.
     pub(super) fn position(&self, peer: Peer) -> Option<usize> {
         self.standing.iter().position(|known| known.peer == peer)
     }
 
-    /// Gives the candidate back that was changed.
+    /// Sets the state of the candidate at `at`, and returns the updated candidate.
     #[inline]
     pub(super) fn set_state(&mut self, at: usize, state: State) -> Candidate {
         self.standing[at].state = state;
         self.candidate(at)
     }
 
-    /// Puts a candidate that was not asked yet where [`Near::find`] says that it belongs.
+    /// Inserts an unqueried candidate at the index that [`Near::find`] returned.
     pub(super) fn insert(&mut self, at: usize, distance: u64, peer: Peer, depth: u8) {
         let len = self.len();
         if len == self.distances.len() {
@@ -127,7 +128,7 @@ impl Near {
         self.unasked = self.unasked.max(at) + 1;
     }
 
-    /// Where the farthest candidate stands that was not asked yet.
+    /// Returns the index of the farthest unqueried candidate.
     pub(super) fn farthest_unasked(&mut self) -> Option<usize> {
         let farthest = self.standing[..self.unasked]
             .iter()
@@ -136,8 +137,8 @@ impl Near {
         farthest
     }
 
-    /// Takes out who stands at `from`, and puts a candidate that was not asked yet where it
-    /// belongs, which is `at` and not behind.
+    /// Removes and returns the candidate at `from`, and inserts an unqueried candidate at `at`,
+    /// which must not be after `from`.
     pub(super) fn replace(
         &mut self,
         from: usize,

@@ -21,12 +21,12 @@ fn distance(peer: Peer, target: u64) -> u64 {
     (Key::derived(1, peer) ^ Key::derived(2, Peer(target as u32))).high()
 }
 
-/// How far peers are from `target`.
+/// Returns the distance function for `target`.
 fn from(target: u64) -> impl Fn(Peer) -> u64 + Copy {
     move |peer| distance(peer, target)
 }
 
-/// These peers, the closest to `target` first.
+/// Returns `peers` sorted by distance to `target`, closest first.
 fn sorted(peers: impl IntoIterator<Item = Peer>, target: u64) -> Vec<Peer> {
     let mut peers: Vec<Peer> = peers.into_iter().collect();
     peers.sort_by_key(|peer| distance(*peer, target));
@@ -37,7 +37,7 @@ fn first(peers: u32) -> Vec<Peer> {
     (0..peers).map(Peer).collect()
 }
 
-/// A made-up network: whom each peer names, and who never answers.
+/// A generated network: the peers that each peer returns, and the peers that never answer.
 struct World {
     target: u64,
     knows: BTreeMap<Peer, Vec<Peer>>,
@@ -68,7 +68,8 @@ impl World {
         }
     }
 
-    /// Runs the lookup to its end, checking what must hold at every step. Returns who was asked.
+    /// Runs the lookup to its end, checking the invariants at every step. Returns the queried
+    /// peers.
     fn run(&self, lookup: &mut Lookup, rng: &mut Rng) -> Vec<Peer> {
         let (mut asked, mut in_flight, mut now) = (Vec::new(), Vec::new(), Time::ZERO);
         loop {
@@ -83,7 +84,8 @@ impl World {
                 Next::Waiting => {
                     assert!(!in_flight.is_empty(), "it waits for nobody");
                     let peer = in_flight.swap_remove(rng.index(in_flight.len()));
-                    // So little that nobody is given up, however long the dice let one wait.
+                    // Short enough that no query reaches the soft timeout, however long the RNG
+                    // delays it.
                     now += Duration::from_millis(5);
                     if self.silent.contains(&peer) {
                         assert!(lookup.on_failure(peer));
@@ -106,8 +108,8 @@ impl World {
     }
 }
 
-/// A lookup that keeps everybody it hears of in order, and forgets nobody: the rules, without the
-/// ways to be fast.
+/// A reference model of the lookup without optimisations: it keeps every candidate sorted and drops
+/// none.
 struct Plain {
     shape: Shape,
     everybody: BTreeMap<(u64, Peer), State>,
@@ -182,7 +184,7 @@ proptest! {
 
     #[test]
     fn under_full_knowledge_it_finds_exactly_the_closest(k in 1usize..25, alpha in 1usize..12, beta in 1usize..25, peers in 1u32..400, seed: u64) {
-        // Everybody knows the k closest to the target; the search begins with one random peer.
+        // Every peer knows the k closest to the target. The lookup starts from one random peer.
         let mut best = sorted(first(peers), seed);
         best.truncate(k);
         let world = World { target: seed, knows: (0..peers).map(|p| (Peer(p), best.clone())).collect(), silent: BTreeSet::new() };
@@ -237,8 +239,8 @@ proptest! {
 
     #[test]
     fn hostile_answers_do_no_harm(seed: u64, flood in 0usize..5000, repeats in 1usize..5) {
-        // One peer names thousands, the same again and again, the searcher itself, and who has
-        // answered already.
+        // Each response is repeated, and lists thousands of peers, the initiator, and peers that
+        // have already answered.
         let mut lookup = Lookup::new(SHAPE, ME, &first(5), from(seed));
         let mut rng = Rng::new(seed);
         let mut queries = 0;
@@ -258,7 +260,7 @@ proptest! {
 
     #[test]
     fn slow_peers_do_not_hold_it_up_and_late_answers_count(peers in 25u32..200, seed: u64) {
-        // Nobody answers until patience has ended; then the answers come in, late.
+        // No peer answers before the soft timeout. The responses then arrive late.
         let mut lookup = Lookup::new(SHAPE, ME, &first(peers), from(seed));
         let mut asked = Vec::new();
         while let Next::Query(peer) = lookup.next(Time::ZERO, from(seed)) {
@@ -298,7 +300,7 @@ fn amino_stops_after_the_three_closest_and_then_follows_up_without_hearing_more(
     for peer in &seeds[..3] {
         lookup.on_answer(*peer, &[], |_| 0);
     }
-    // The follow-up: the other 17 of the 20 closest are asked too, but nobody they name comes in.
+    // The follow-up queries the other 17 of the 20 closest, but adds no candidates.
     let mut asked = 3;
     loop {
         match lookup.next(Time::ZERO, from(1)) {
@@ -316,7 +318,7 @@ fn amino_stops_after_the_three_closest_and_then_follows_up_without_hearing_more(
 
 #[test]
 fn whoever_waits_in_the_reserve_is_asked_when_the_closer_ones_fail() {
-    // 150 peers heard of, of whom the 100 closest are dead: more than are kept in order.
+    // The 100 closest of 150 known peers are dead, which is more than the sorted list holds.
     let mut lookup = Lookup::new(SHAPE, ME, &first(150), from(1));
     assert!(lookup.candidates().len() < 150 && lookup.peers().count() == 150);
     let all = sorted(first(150), 1);
@@ -356,7 +358,7 @@ fn a_search_whose_only_contacts_are_late_waits_for_them_and_goes_on_from_there()
     assert!(lookup.on_answer(Peer(0), &[Peer(2)], from(1)));
     assert_eq!(lookup.next(late, from(1)), Next::Query(Peer(2)));
     lookup.on_answer(Peer(2), &[], |_| 0);
-    // One is silent and two have answered: it need not wait for the last.
+    // One peer is silent and two have answered, so the lookup does not wait for it.
     assert_eq!(
         (lookup.next(late, from(1)), lookup.closest().count()),
         (Next::Finished, 2)
@@ -375,7 +377,7 @@ fn a_search_whose_only_contacts_are_late_waits_for_them_and_goes_on_from_there()
 fn what_is_found_is_not_held_up_by_peers_that_have_gone() {
     let mut lookup = Lookup::new(SHAPE, ME, &first(1), from(1));
     assert_eq!(lookup.next(Time::ZERO, from(1)), Next::Query(Peer(0)));
-    // The only one that lives has it, and names two that do not.
+    // The only live peer has the value, and returns two dead peers.
     lookup.on_answer(Peer(0), &[Peer(1), Peer(2)], from(1));
     let mut without = lookup.clone();
     lookup.found();

@@ -1,4 +1,4 @@
-//! Choosing the contacts closest to a target, for the answer to every request.
+//! Selects the contacts closest to a target. Every lookup request needs them.
 
 use core::ops::Range;
 
@@ -28,7 +28,7 @@ impl Table {
         );
     }
 
-    /// The same without the peer at `skip`.
+    /// Like `closest`, for an excluded peer whose location is already known.
     pub(crate) fn closest_beside(
         &self,
         target: Key,
@@ -73,7 +73,7 @@ impl Table {
         }
     }
 
-    /// The same for one bucket that is larger than its sketch.
+    /// Appends the `n` closest healthy contacts of a bucket that is too large for its sketch.
     #[cold]
     fn closest_of_many(
         &self,
@@ -97,13 +97,12 @@ impl Table {
         out.extend(near.iter().map(|(_, peer)| *peer));
     }
 
-    /// The buckets from the nearest to `target` to the farthest.
+    /// Iterates over the bucket indices, from the closest to `target` to the farthest.
     ///
-    /// Bit *j* of the distance between owner and target says on which side of bucket *j* the target
-    /// is: where it is set, the bucket is nearer than everything that shares more bits with the
-    /// owner; where it is clear, farther. So: up over the set bits, the last bucket, down over the
-    /// clear ones. The configuration allows at most 64 buckets, so the first word of the distance
-    /// is enough.
+    /// Bit *j* of the distance between owner and target orders bucket *j*. If the bit is set, the
+    /// bucket is closer to the target than all later buckets; if it is clear, farther. The order is
+    /// therefore: the set bits ascending, the last bucket, then the clear bits descending. There
+    /// are at most 64 buckets, so the first word of the distance is enough.
     fn nearest_first(&self, target: Key) -> impl Iterator<Item = usize> + use<> {
         let last = self.ends.len().saturating_sub(1);
         let below_last = !(u64::MAX.checked_shr(last as u32).unwrap_or(0));
@@ -125,7 +124,7 @@ impl Table {
     }
 }
 
-/// The few of whom a sketch does not tell who is closer, the closest first.
+/// Sorts the few peers that a sketch cannot order by their full keys, closest first.
 #[inline]
 fn by_whole_keys(
     peers: impl Iterator<Item = Peer>,

@@ -1,14 +1,14 @@
-//! [`Contacts`]: the contacts of all buckets, and a sketch of each bucket, in one piece of memory.
+//! [`Contacts`]: the contacts and sketches of all buckets, in one allocation.
 //!
 //! ```text
 //!   ├ sketch 0 ┼ sketch 1 ┼ … ┤ room ├ p4 ┼ p17 ┼ p9 ┼ … ┤ room ├ stamp of p4 ┼ stamp of p17 ┼ … ┤ room ┤
 //!     8 words each                     a word each                  a word each
 //! ```
 //!
-//! Where a simulated network is larger than the cache, a request waits for each place in memory
-//! that it reads, and longest for the first of a page. So all that it reads of a table stands
-//! together. Every request reads who the contacts are, and hardly any reads when they were seen:
-//! apart, what requests read takes half of the cache lines.
+//! When a simulated network exceeds the CPU cache, each memory location that a request reads is a
+//! cache miss, and the first read of a page costs most. Everything that a request reads from a
+//! table is therefore contiguous. Every request reads the handles, but few read the last-seen
+//! stamps. Storing the two separately halves the cache lines that a request touches.
 
 use core::ops::Range;
 
@@ -17,8 +17,8 @@ use peerglass_core::{Peer, Rng, prefetch_lines};
 use super::sketch::{Sketch, WORDS};
 use crate::bucket::{Contact, Stamp};
 
-/// By how many contacts, and by how many sketches, the room grows: doubling would waste up to half
-/// of it in each of a million peers.
+/// The number of contacts and of sketches by which the capacity grows. Doubling would waste up to
+/// half of it in each of a million peers.
 const GROWTH: usize = 32;
 const SKETCH_GROWTH: usize = 3;
 
@@ -26,10 +26,10 @@ const SKETCH_GROWTH: usize = 3;
 pub(super) struct Contacts {
     words: Box<[u32]>,
     history: u64,
-    /// How many contacts there are, and for how many there is room.
+    /// The number of contacts, and the capacity for them.
     len: u16,
     room: u16,
-    /// The same of sketches.
+    /// The number of sketches, and the capacity for them.
     sketches: u16,
     sketch_room: u16,
 }
@@ -40,13 +40,13 @@ impl Contacts {
         usize::from(self.len)
     }
 
-    /// Where the first contact stands.
+    /// Returns the offset in `words` of the first handle.
     #[inline]
     fn start(&self) -> usize {
         usize::from(self.sketch_room) * WORDS
     }
 
-    /// Where the stamp of the first contact stands.
+    /// Returns the offset in `words` of the first stamp.
     #[inline]
     fn stamps(&self) -> usize {
         self.start() + usize::from(self.room)
@@ -68,8 +68,8 @@ impl Contacts {
             .map(|word| Peer(*word))
     }
 
-    /// Returns a hash of all insertions, removals and splits, which reveals a change without a read
-    /// of the contacts. Unlike a counter, it also tells apart two tables that have diverged.
+    /// Returns a hash of all insertions, removals and splits, which detects a change without
+    /// reading the contacts. Unlike a counter, it also distinguishes two tables that have diverged.
     pub(super) fn history(&self) -> u64 {
         self.history
     }
@@ -86,8 +86,8 @@ impl Contacts {
         }
     }
 
-    /// Leaves the [history](Self::history) as it is, so only an insertion or a split may change the
-    /// peer at `at`.
+    /// Overwrites the contact at `at`. It does not update the [history](Self::history), so only an
+    /// insertion or a split may use it to change the peer.
     #[inline]
     pub(super) fn set(&mut self, at: usize, contact: Contact) {
         let (start, stamps) = (self.start(), self.stamps());
@@ -118,14 +118,14 @@ impl Contacts {
         self.len -= 1;
     }
 
-    /// What bucket `index` looks like.
+    /// Returns the sketch of bucket `index`.
     #[inline]
     pub(super) fn sketch(&self, index: usize) -> Option<Sketch> {
         let words = self.words.get(index * WORDS..)?.first_chunk()?;
         (index < usize::from(self.sketches)).then(|| Sketch::from_words(*words))
     }
 
-    /// Changes what bucket `index` looks like.
+    /// Modifies the sketch of bucket `index`, if it exists.
     #[inline]
     pub(super) fn change(&mut self, index: usize, change: impl FnOnce(&mut Sketch)) {
         if let Some(mut sketch) = self.sketch(index) {
@@ -134,7 +134,7 @@ impl Contacts {
         }
     }
 
-    /// Adds a bucket that looks like this.
+    /// Appends the sketch of a new bucket.
     pub(super) fn push_sketch(&mut self, sketch: Sketch) {
         if self.sketches == self.sketch_room {
             self.resize(
@@ -147,7 +147,7 @@ impl Contacts {
         self.change(usize::from(self.sketches) - 1, |fresh| *fresh = sketch);
     }
 
-    /// Moves to a piece of memory with so much room.
+    /// Reallocates with capacity for `room` contacts and `sketch_room` sketches.
     #[cold]
     fn resize(&mut self, room: usize, sketch_room: usize) {
         let mut words = Vec::with_capacity(sketch_room * WORDS + 2 * room);
@@ -165,8 +165,8 @@ impl Contacts {
         size_of_val(&*self.words)
     }
 
-    /// Has so many lines of the cache brought in, from the sketch of bucket `index` on, and from
-    /// the contact at `at` on.
+    /// Prefetches `SKETCHES` cache lines from the sketch of bucket `index`, and `PEERS` cache lines
+    /// from the handle at `at`.
     #[inline]
     pub(super) fn prefetch<const SKETCHES: usize, const PEERS: usize>(
         &self,
@@ -177,7 +177,7 @@ impl Contacts {
         prefetch_lines::<PEERS, _>(self.words.get(self.start() + at..).unwrap_or_default());
     }
 
-    /// The same of when contacts were seen.
+    /// Prefetches two cache lines of stamps, from the contact at `at` on.
     #[inline]
     pub(super) fn prefetch_stamps(&self, at: usize) {
         prefetch_lines::<2, _>(self.words.get(self.stamps() + at..).unwrap_or_default());

@@ -1,44 +1,44 @@
-//! [`Sketch`]: what requests ask about a bucket, in half a line of the cache.
+//! [`Sketch`]: a bit-sliced index of a bucket's keys, in half a cache line.
 //!
-//! The bits of the contacts' keys stand here as columns, one word for each of the first bits that
-//! the contacts do not share, one bit of each word for each contact:
+//! A sketch stores the first key bits after the bucket's common prefix. It has one word per key
+//! bit, and each word has one bit per contact:
 //!
 //! ```text
 //!   contact        0 1 2 3 4 …
 //!   first bit      1 0 0 1 1
-//!   second bit     0 0 1 1 0          who shares its first bits with the target?  a few ANDs
-//!   …                                 are these more than are wanted?             count the ones
+//!   second bit     0 0 1 1 0          match a prefix of the target:  a few ANDs
+//!   …                                 count the matches:             a popcount
 //!   healthy        1 1 0 1 1
 //! ```
 //!
-//! So the closest to a target, a peer in its bucket, and how crowded a part of the bucket is, are
-//! all found without working out the key of a single contact, and without a branch that a processor
-//! could guess wrong.
+//! A sketch finds the contacts closest to a target, locates a peer, and counts the contacts in a
+//! part of the bucket. It does so without computing any contact's key, and without unpredictable
+//! branches. Contacts whose sketched bits are equal are left to the caller.
 
 use peerglass_core::Time;
 
-/// How many contacts of a bucket are sketched: more than k = 20. What larger buckets hold beyond is
-/// looked at one by one.
+/// The number of contacts per bucket that a sketch covers, which exceeds k = 20. Any further
+/// contacts are scanned linearly.
 pub(super) const SKETCHED: usize = 32;
 
-/// How many bits of each key.
+/// The number of bits stored per key.
 const BITS: usize = 6;
 
-/// How many words a sketch takes.
+/// The size of a sketch in 32-bit words.
 pub(super) const WORDS: usize = BITS + 2;
 
-/// What a bucket looks like.
+/// The index of one bucket. Sets of contacts are bit masks, with one bit per position.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sketch {
-    /// Who answered whatever was asked last.
+    /// The contacts that have not failed since they were last seen.
     pub(super) healthy: u32,
     keys: [u32; BITS],
-    /// When a lookup last went here, in seconds.
+    /// The time at which a lookup last refreshed the bucket, in seconds.
     refreshed: u32,
 }
 
 impl Sketch {
-    /// That of a bucket without contacts.
+    /// Creates the sketch of an empty bucket.
     pub(super) fn new(refreshed: Time) -> Self {
         Self {
             refreshed: seconds(refreshed),
@@ -69,8 +69,8 @@ impl Sketch {
         Time::from_secs(u64::from(self.refreshed))
     }
 
-    /// Whose keys begin with the first `bits` bits of `key`. Keys are given without the bits that
-    /// the bucket shares.
+    /// Returns the mask of contacts whose keys start with the first `bits` bits of `key`. All keys
+    /// are passed with the bucket's common prefix shifted out.
     #[inline]
     pub(super) fn alike(&self, key: u64, bits: usize) -> u32 {
         self.keys
@@ -82,16 +82,17 @@ impl Sketch {
             })
     }
 
-    /// Of `among`, who is for certain one of the `n` closest to `key`; and, where the bits here do
-    /// not tell, who else may be, and for how many there is room.
+    /// Selects the `n` contacts in `among` that are closest to `key`. Returns the mask of those
+    /// that are certainly selected, the mask of those that the sketched bits cannot decide, and the
+    /// number of undecided ones still to select.
     #[inline]
     pub(super) fn closest(&self, key: u64, n: u32, among: u32) -> (u32, u32, u32) {
         let (mut closest, mut open, mut left) = (0, among, n);
         for (column, bit) in self.keys.iter().zip(0..) {
             let nearer = open & !(column ^ everywhere(key, bit));
             let count = nearer.count_ones();
-            // All ones if the whole nearer half has room, and then the farther is open; if not, the
-            // nearer is.
+            // All ones if the whole nearer half fits, which leaves the farther half undecided.
+            // Otherwise the nearer half stays undecided.
             let fits = u32::from(count <= left).wrapping_neg();
             closest |= nearer & fits;
             left -= count & fits;
@@ -101,7 +102,7 @@ impl Sketch {
         (closest | open & fits, open & !fits, left)
     }
 
-    /// Writes down who stands at `at`.
+    /// Stores the key bits and health of the contact at position `at`.
     pub(super) fn set(&mut self, at: usize, key: u64, healthy: bool) {
         let place = bit(at);
         for (column, bit) in self.keys.iter_mut().zip(0..) {
@@ -115,8 +116,8 @@ impl Sketch {
         self.healthy = self.healthy & !bit(at) | if healthy { bit(at) } else { 0 };
     }
 
-    /// Whoever stands behind `at` comes one place forward. Who comes into the last place that is
-    /// sketched has to be set.
+    /// Removes the contact at `at` and shifts the later ones down. The caller must `set` any
+    /// contact that moves into the last sketched position.
     pub(super) fn remove(&mut self, at: usize) {
         let before = first(at);
         for column in self.keys.iter_mut().chain([&mut self.healthy]) {
@@ -125,19 +126,19 @@ impl Sketch {
     }
 }
 
-/// The bit of the contact at `at`: none, if it is not sketched.
+/// Returns the mask of the contact at `at`, which is zero if the sketch does not cover it.
 #[inline]
 pub(super) fn bit(at: usize) -> u32 {
     1u32.checked_shl(at as u32).unwrap_or(0)
 }
 
-/// The bits of the first `n` contacts.
+/// Returns the mask of the first `n` contacts.
 #[inline]
 pub(super) fn first(n: usize) -> u32 {
     bit(n).wrapping_sub(1)
 }
 
-/// The places of the set bits, in order.
+/// Iterates over the positions of the set bits, in ascending order.
 #[inline]
 pub(super) fn places(mut bits: u32) -> impl Iterator<Item = usize> {
     core::iter::from_fn(move || {
@@ -147,7 +148,7 @@ pub(super) fn places(mut bits: u32) -> impl Iterator<Item = usize> {
     })
 }
 
-/// A bit of `key`, counted from the first, in all places.
+/// Broadcasts one bit of `key`, counted from the most significant, to all 32 positions.
 #[inline]
 fn everywhere(key: u64, bit: u32) -> u32 {
     ((key << bit) as i64 >> 63) as u32

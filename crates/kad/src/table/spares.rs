@@ -9,21 +9,20 @@ use crate::Config;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Spare {
     pub(super) peer: Peer,
-    /// How many bits it shares with the owner, which says to which bucket it belongs, also after
-    /// splits.
+    /// The length of the prefix shared with the owner. It identifies the bucket, even after splits.
     pub(super) prefix: u16,
 }
 
 impl Table {
-    /// Which of a bucket's replacements was seen last.
+    /// Returns the index of the most recently seen replacement for `bucket`.
     pub(super) fn newest_spare(&self, bucket: usize) -> Option<usize> {
         self.spares
             .iter()
             .rposition(|spare| self.index(u32::from(spare.prefix)) == bucket)
     }
 
-    /// Puts a peer at the fresh end of the replacement cache, where the least recently seen of its
-    /// bucket makes room.
+    /// Adds a peer to the replacement cache as the most recently seen. If its bucket's cache is
+    /// full, the least recently seen entry is dropped.
     pub(super) fn keep_spare(&mut self, spare: Spare, config: &Config) {
         let bucket = self.index(u32::from(spare.prefix));
         let mut same = 0;

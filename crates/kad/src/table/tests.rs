@@ -31,7 +31,7 @@ fn members(table: &Table) -> Vec<Vec<Peer>> {
     (0..table.buckets()).map(bucket).collect()
 }
 
-/// What must hold of every table.
+/// Asserts the invariants of a table.
 fn check(table: &Table, config: &Config) {
     assert_eq!(
         (0..table.buckets())
@@ -71,8 +71,8 @@ fn a_full_network_of_ten_thousand_gives_the_table_size_of_theory() {
 
 #[test]
 fn the_table_of_a_million_peers_stays_under_four_kilobytes() {
-    // A table of a million-peer network: 16 full buckets and a thinning end. Filling each bucket
-    // needs peers of its own, so they are picked.
+    // In a million-peer network, a table has about 16 full buckets and a sparse end. Every peer is
+    // offered to it, so that the deep buckets fill too.
     let config = Config::default();
     let mut table = table();
     for peer in 0..1_000_000 {
@@ -270,7 +270,7 @@ fn a_group_has_only_so_many_places_and_no_group_has_no_cap() {
     }
 }
 
-/// The obvious way: sort everybody.
+/// The reference implementation: sorts all contacts.
 fn closest_by_sorting(table: &Table, target: Key, n: usize, skip: Peer) -> Vec<Peer> {
     let healthy = table
         .contacts()

@@ -1,11 +1,12 @@
-//! [`Alone`]: Kademlia's messages in frames that need no stream to be understood.
+//! [`Alone`]: self-contained Kademlia frames, which can be decoded without knowing their stream.
 //!
-//! libp2p opens a stream for each question, and the answer comes back on it. So its messages say
-//! neither whether they ask or answer, nor which question they answer. Where all messages share one
-//! stream they must say both, in two more fields, which libp2p's own readers skip:
+//! libp2p opens a stream for each request, and the response returns on it. Its messages therefore
+//! carry neither a request id nor a flag that distinguishes requests from responses. When all
+//! messages share one stream, they need both. Two extra fields hold them, which libp2p's own
+//! decoders skip:
 //!
 //! ```text
-//!   libp2p's message │ number=14 varint │ role=15 varint: 0 asks, 1 answers, 2 refuses
+//!   libp2p's message │ number=14 varint │ role=15 varint: 0 request, 1 response, 2 rejection
 //! ```
 
 use peerglass_core::codec::Codec;
@@ -45,7 +46,7 @@ impl Codec for Alone {
     }
 
     fn encode(&self, message: &Message, peers: &dyn Directory, out: &mut Vec<u8>) {
-        // A refusal has nothing but its number and role.
+        // A rejection consists of only its request id and role.
         if let Some(message) = to_wire(message, peers) {
             message.encode(out);
         }
@@ -81,7 +82,7 @@ impl Codec for Alone {
     }
 }
 
-/// The number of the question, and what is done with it.
+/// Returns the request id and the role of `message`.
 const fn place(message: &Message) -> (u64, u64) {
     match message {
         Message::Request { id, .. } => (*id, ASKS),
@@ -93,7 +94,8 @@ const fn place(message: &Message) -> (u64, u64) {
     }
 }
 
-/// Whoever serves an ADD_PROVIDER holds the provider against the sender, whom a codec does not know.
+/// Decodes a request. A codec does not know the sender, so the server checks that an ADD_PROVIDER's
+/// provider is the sender.
 fn request(message: WireMessage, id: u64, peers: &mut dyn Directory) -> Result<Message, WireError> {
     let request = request_by(message, id, |providers| {
         let provider = providers.first().and_then(|peer| intern(peer, peers));
@@ -133,7 +135,7 @@ mod tests {
     use crate::Target;
     use crate::message::{Record, Request};
 
-    /// Everything that Kademlia says.
+    /// Returns one message of every kind.
     fn everything() -> Vec<Message> {
         let key = Name::new(b"/lab/a film").unwrap();
         let value: Arc<[u8]> = b"where it is"[..].into();
@@ -195,7 +197,7 @@ mod tests {
     #[test]
     fn what_means_nothing_is_refused() {
         let mut peers = SimulatedPeers::default();
-        // No key; a role that there is not; an answer to a question that has none.
+        // A request without a key, an unknown role, and a response to ADD_PROVIDER.
         for body in [&[][..], &[0x78, 3], &[0x08, 2, 0x78, 1]] {
             assert!(Alone.decode(body, &mut peers).is_err(), "{body:?}");
         }

@@ -7,8 +7,8 @@ use peerglass_core::wire::{
 
 /// The maximum length of an accepted frame: 4 MiB, as in Go, Nim and Python.
 pub const MAX_FRAME: usize = 4 << 20;
-/// Frames that are sent stay below this whenever leaving addresses out makes it possible: the limit
-/// of rust-libp2p.
+/// The frame limit of rust-libp2p. Outgoing frames stay within it if omitting addresses makes that
+/// possible.
 pub(super) const MAX_SENT: usize = 16 << 10;
 /// The maximum number of closer peers taken from a message: 2k, as in Go.
 pub const MAX_CLOSER: usize = 40;
@@ -144,8 +144,8 @@ impl WireMessage {
         kind + key + record + peers.sum::<usize>()
     }
 
-    /// Leaves addresses out, the last of each peer first and at least one kept, until the frame is
-    /// short enough or no address can be spared.
+    /// Drops addresses from the end of the longest lists until the frame fits `MAX_SENT`. Each peer
+    /// keeps at least one address.
     pub(super) fn trim(&mut self) {
         let mut most = self
             .peers_mut()
@@ -221,7 +221,7 @@ impl WirePeer {
                 1 => peer.id = value.bytes()?.to_vec(),
                 2 => {
                     let address = value.bytes()?;
-                    // Trailing addresses are cut: once one does not fit, none after it counts.
+                    // Once an address exceeds the limit, all later ones are dropped too.
                     used += address.len();
                     if used <= MAX_PEER_BYTES && !address.is_empty() {
                         peer.addresses.push(address.to_vec());

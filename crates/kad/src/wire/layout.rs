@@ -1,4 +1,4 @@
-//! [`FORMAT`]: the fields of a message, for whoever looks at its bytes.
+//! [`FORMAT`]: the field layout of a message, for dissecting its bytes.
 
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 
@@ -26,7 +26,7 @@ pub const FORMAT: Format = Format(&[
     Known(15, "role", Holds::Choice(&["ASKS", "ANSWERS", "REFUSES"])),
 ]);
 
-// One address for both fields that hold it.
+// A `static`, so that both fields refer to the same address.
 static PEER: Format = Format(&[
     Known(1, "id", Holds::Bytes(Kind::PeerId)),
     Known(2, "address", Holds::Bytes(Kind::Address)),

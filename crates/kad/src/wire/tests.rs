@@ -20,7 +20,7 @@ const PEER: &str = "0024080112209e3b433cbd31c2b8a6ebbdca998bd0f4c2141c9c9af5422e
 const CONTENT: &str = "1220e536c7f88d731f374dccb568aff6f56e838a19382e488039b1ca8ad2599e82fe";
 const ADDRESS: &str = "04c0000201060fa1";
 
-/// An address book for tests: ids by handle, in the order met.
+/// An address book for tests. Handles are assigned in insertion order.
 #[derive(Default)]
 struct Book {
     rows: Vec<(Vec<u8>, Vec<Vec<u8>>)>,
@@ -143,7 +143,7 @@ fn the_golden_frames_are_understood() {
         let body = take_frame(&mut &bytes[..], MAX_FRAME).unwrap();
         let understood =
             request_from_wire(WireMessage::decode(body).unwrap(), Peer(0), 1, &mut book).unwrap();
-        // A target comes as a name: whether it is a peer id is nobody's business.
+        // A target is always decoded as a name, even if it is a peer id.
         let expected = match message {
             Message::Request {
                 request: Request::FindNode { .. },
@@ -456,7 +456,7 @@ proptest! {
     }
 }
 
-/// What the layout says of the fields called `name`, as bytes.
+/// Returns the bytes of the dissected fields called `name`.
 fn laid_out<'a>(parts: &[Part<'a>], name: &'static str) -> Vec<&'a [u8]> {
     let named = parts.iter().filter(|part| part.name == Label::Field(name));
     named

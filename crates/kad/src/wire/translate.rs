@@ -1,4 +1,5 @@
-//! Between [`WireMessage`]s, which hold ids and addresses, and [`Message`]s, which hold handles.
+//! Converts between [`WireMessage`]s, which hold ids and addresses, and [`Message`]s, which hold
+//! handles.
 
 use peerglass_core::Peer;
 use peerglass_core::wire::{Directory, WireError, bytes_field_len, put_frame, varint_len};
@@ -83,7 +84,7 @@ fn request_to_wire(request: &Request, directory: &dyn Directory) -> WireMessage 
     }
 }
 
-/// PUT_VALUE, and its echo.
+/// Builds a PUT_VALUE or its echo, which are identical on the wire.
 fn stored(record: &Record) -> WireMessage {
     WireMessage {
         kind: Kind::PutValue,
@@ -154,7 +155,7 @@ pub fn request_from_wire(
     })
 }
 
-/// The same, where `provider` finds the peer that an ADD_PROVIDER speaks of.
+/// Like `request_from_wire`, but `provider` selects the provider of an ADD_PROVIDER.
 pub(super) fn request_by(
     wire: WireMessage,
     id: u64,
@@ -162,8 +163,8 @@ pub(super) fn request_by(
 ) -> Result<Message, TranslateError> {
     let key = Name::new(&wire.key).ok_or(TranslateError::Key(wire.key.len()))?;
     let request = match wire.kind {
-        // Not interned even when it is a peer id: strangers' searches must not fill the address
-        // book.
+        // Not interned even if it is a peer id: lookups by untrusted peers must not fill the
+        // address book.
         Kind::FindNode => Request::FindNode {
             target: Target::Name(key),
         },
@@ -203,7 +204,7 @@ pub fn response_from_wire(
             providers: Box::new(peers_from_wire(&wire.providers, directory)),
             closer,
         },
-        // A refusal may be an answer without our key and record (Python).
+        // The Python implementation rejects a value by responding without the key and record.
         (Request::PutValue { record }, Kind::PutValue) => {
             match record_from_wire(wire.record, &record.key) {
                 Some(echo) if wire.key == record.key.bytes() => Response::Stored {
@@ -217,7 +218,7 @@ pub fn response_from_wire(
     Ok(Message::Response { id, response })
 }
 
-/// The record, if it is under `key`.
+/// Converts the record, if its key is `key`.
 pub(super) fn record_from_wire(record: Option<WireRecord>, key: &Name) -> Option<Record> {
     let record = record.filter(|record| record.key == key.bytes())?;
     Some(Record {
@@ -226,7 +227,7 @@ pub(super) fn record_from_wire(record: Option<WireRecord>, key: &Name) -> Option
     })
 }
 
-/// The sender, if it names itself with an address. Whom else it names does not count.
+/// Returns the sender, if it lists itself with an address. Any other provider is ignored.
 fn sender_among(
     providers: &[WirePeer],
     from: Peer,
@@ -252,7 +253,7 @@ pub(super) fn intern(peer: &WirePeer, directory: &mut dyn Directory) -> Option<P
     directory.intern(&peer.id, &addresses)
 }
 
-/// A peer id of an Ed25519 key, and one address: IPv4 and TCP.
+/// The length of an Ed25519 peer id. `PEER_LEN` adds one IPv4 TCP address.
 const ID_LEN: usize = 38;
 const PEER_LEN: usize = bytes_field_len(1, ID_LEN) + bytes_field_len(2, 8);
 
@@ -272,7 +273,7 @@ pub fn wire_len(message: &Message) -> usize {
     }
 }
 
-/// The same without the length in front. A rejection has no body.
+/// Like `wire_len`, without the length prefix. A rejection has no body.
 pub(super) fn body_len(message: &Message) -> usize {
     match message {
         Message::Request { request, .. } => request_len(request),
