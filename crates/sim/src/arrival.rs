@@ -21,7 +21,8 @@ use crate::slot::State;
 const DOWNLINK: u64 = 1 << 62;
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// A message reaches its receiver's NAT and downlink or, once it has passed them, the receiver.
+    /// Handles a message that reaches its receiver's NAT and downlink or, once it has passed them,
+    /// the receiver.
     #[inline]
     pub(crate) fn arrive(&mut self, stamp: Stamp, parcel: Parcel<P>, cause: Cause) {
         let packet = packet_of(stamp);
@@ -48,7 +49,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Packet { from, to, .. } = queued.packet;
         let is_packet = matches!(queued.parcel.leg, Leg::Network { .. }) && from != to;
         if is_packet && !self.passes_nat(from, to, queued.parcel.source) {
-            // Silently: the sender learns nothing, as on the Internet.
+            // The drop is silent: the sender is not notified, as on the Internet.
             return self.drop_queued(&queued, DropCause::Filtered);
         }
         let passed = if is_packet && self.must_queue(to, Direction::Down) {
@@ -63,8 +64,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// A message has passed its receiver's downlink. The link rules that were set since a packet
-    /// left its sender act on it now.
+    /// Handles a message that has passed its receiver's downlink. Link rules that were set after a
+    /// packet left its sender apply now.
     pub(crate) fn leave_downlink(&mut self, mut queued: Queued<P>) {
         let faults = match queued.parcel.leg {
             Leg::Network { rules } => self.faults_of(&queued, rules),
@@ -88,7 +89,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Delivers a message at `time`, or later if it is not its turn or its receiver is busy.
+    /// Delivers a message at `time`, or later if FIFO order or a busy receiver delays it.
     fn hand_over(&mut self, queued: Queued<P>, time: Time) {
         let Queued {
             packet,
@@ -137,7 +138,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         });
     }
 
-    /// The receiver is not there: the message is lost, and its sender hears of it after a while.
+    /// Drops a message whose receiver is unreachable, and schedules the sender's notification, if
+    /// any.
     pub(crate) fn refuse(
         &mut self,
         packet: Packet,
@@ -155,7 +157,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             cause,
         );
         if let Some(delay) = self.world.refusal(&packet).filter(|_| from != to) {
-            // The packet's own place in the order is free again, and now at its sender.
+            // The packet's counter is free again, so the notification reuses it.
             let stamp = Stamp {
                 time: self.shard.now + delay,
                 dest: from.0,
@@ -175,7 +177,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// The sender hears that `other` could not be reached.
+    /// Notifies `peer` that `other` is unreachable.
     pub(crate) fn unreachable(&mut self, peer: Peer, other: Peer, is_dial: bool, cause: Cause) {
         if !self.is_up(peer) || is_dial && self.has_reconnected(peer, other) {
             self.shard.counts.ignored += 1;

@@ -1,37 +1,38 @@
-//! [`Barrier`]: where threads wait for each other after a window.
+//! [`Barrier`]: synchronises the threads after each window.
 //!
-//! A window often takes less time than the system needs to wake a thread, so a thread spins first.
-//! Where that keeps failing, the other threads have no core, and it sleeps at once for a while. It
-//! never yields: on a busy machine, that gives a whole time slice away in every window.
+//! A window often takes less time than the OS needs to wake a thread, so a waiting thread spins
+//! first. If spinning keeps failing, the other threads probably have no core, so for a while it
+//! sleeps without spinning. It never yields: on a busy machine, that loses a whole time slice in
+//! every window.
 
 use std::hint::spin_loop;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// Some hundred microseconds: longer than it takes to wake a thread, or one sleep would cause the
-/// next.
+/// The spin limit, a few hundred microseconds. It must exceed the time to wake a thread, or each
+/// sleep would cause the next.
 const SPINS: u32 = 1 << 13;
 /// After this many sleeps in a row, threads stop spinning.
 const ATTEMPTS: usize = 4;
-/// After this many, they try again.
+/// After this many sleeps, threads try spinning again.
 const PERIOD: usize = 128;
 
 /// A reusable barrier. It has its own cache line, on which the waiting threads spin.
 #[derive(Default)]
 #[repr(align(128))]
 pub(crate) struct Barrier {
-    /// The calls of [`Barrier::wait`] so far.
+    /// The number of calls to [`Barrier::wait`] so far.
     arrivals: AtomicUsize,
     sleepers: AtomicUsize,
-    /// The sleeps since spinning last succeeded.
+    /// The number of sleeps since spinning last succeeded.
     sleeps: AtomicUsize,
     lock: Mutex<()>,
     woken: Condvar,
 }
 
 impl Barrier {
-    /// Returns when all `threads` have called it equally often.
+    /// Blocks until all `threads` have reached the barrier.
     pub(crate) fn wait(&self, threads: usize) {
         let arrival = self.arrivals.fetch_add(1, SeqCst);
         let all = (arrival / threads + 1) * threads;

@@ -1,4 +1,5 @@
-//! Bulk data: which messages travel on [streams](crate::streams), and how faults reach them.
+//! Bulk data: the messages that travel on [streams](crate::streams), and the effect of faults on
+//! them.
 //!
 //! | fault | effect on the bytes that remain |
 //! |---|---|
@@ -81,7 +82,7 @@ impl<P: Protocol> Bulk<P> {
         items.map(|((from, to), it)| (from, it.order, to, &self.parcels[it.key], &mut it.sent))
     }
 
-    /// Returns when something next happens on a stream.
+    /// Returns the time of the next stream event.
     pub(crate) fn next(&mut self) -> Option<Time> {
         let reading = (self.len() > 0).then_some(self.reading);
         self.streams.next().into_iter().chain(reading).min()
@@ -103,7 +104,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         from != to && self.world.network.bulk.is_some_and(is_bulk)
     }
 
-    /// Tells the protocol if only its size spares a message of a stream from a fault of packets.
+    /// Notifies the protocol if a message avoids a packet fault only because its size puts it on a
+    /// stream.
     fn note_spared(&self, queued: &Queued<P>) {
         let (Packet { from, to, .. }, message) = (queued.packet, &queued.parcel.message);
         if P::streamed(message).is_none()
@@ -113,7 +115,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Tells the protocol if only its size has let the message with this `key` wait out `fault`.
+    /// Notifies the protocol if the message with this `key` outlasted `fault` only because its size
+    /// put it on a stream.
     fn note_outlasted(&mut self, (from, to): Pair, key: usize, fault: &'static str) {
         let (world, can_arrive) = (self.world, self.is_up(from) && self.is_up(to));
         let message = &self.bulk().parcels[key].message;
@@ -162,7 +165,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Applies what acts on a whole message when it is sent: taps and NATs.
+    /// Applies taps and NATs, which act on a whole message when it is sent.
     fn admit(&mut self, queued: &Queued<P>) -> Result<Passage, DropCause> {
         let (world, packet) = (self.world, &queued.packet);
         let latency = (world.network).latency_of(world.curve.as_deref(), world.seed, packet);
@@ -192,7 +195,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.act_on_news();
     }
 
-    /// Does what is due on the streams at `now`.
+    /// Processes the stream events that are due at `now`.
     pub(crate) fn run_streams(&mut self, now: Time) {
         self.shard.now = self.shard.now.max(now);
         let (now, mut senders) = (self.shard.now, Vec::new());
@@ -219,7 +222,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.act_on_news();
     }
 
-    /// Closes the connections of a peer that is about to start, and knows nothing of them.
+    /// Closes the stale connections of a peer that is about to start.
     pub(crate) fn reset_streams(&mut self, peer: Peer) {
         if let Some(bulk) = self.shard.bulk.as_mut() {
             bulk.streams.reset(self.shard.now, peer);
@@ -289,7 +292,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.act_on_news();
     }
 
-    /// The last byte of a message has left, and arrives at `time`.
+    /// Handles a message whose last byte has left, and arrives at `time`.
     fn leave_stream(&mut self, (from, to): Pair, item: &Item, time: Time) {
         let mut queued = self.unload((from, to), item);
         let life = self.shard.own(to).life;
@@ -319,13 +322,13 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.shard.bulk.as_mut().expect("only streams have items")
     }
 
-    /// Holds the sender's count against the slower of a stream's access links.
+    /// Checks the sender's meter against the slower of a stream's two access links.
     fn check_stream_meter(&mut self, (from, to): Pair) {
         let rates = [self.access_of(from).up.rate, self.access_of(to).down.rate];
         self.check_meter(from, rates.into_iter().flatten().min());
     }
 
-    /// Reports to `from` that bulk data for `to` was written or given up.
+    /// Reports to `from` that bulk data for `to` was written or discarded.
     pub(crate) fn report_written(&mut self, from: Peer, to: Peer, bytes: u32, cause: Cause) {
         if bytes > 0 {
             let life = self.shard.own(from).life;
@@ -392,7 +395,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         detection.max(self.world.transport.detection(true))
     }
 
-    /// The access links that `peer` has at the moment; the network's for one that does not exist.
+    /// Returns the current access links of `peer`, or the default ones if it does not exist.
     pub(crate) fn access_of(&self, peer: Peer) -> Access {
         self.shard
             .slot(peer)

@@ -19,33 +19,33 @@ use peerglass_core::{Describe, Effect, Peer, Protocol, Rng};
 
 use crate::{Adversary, Altered};
 
-/// Says nothing.
+/// Drops every outgoing message.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Silent;
 
-/// Keeps messages back.
+/// Drops outgoing messages at random.
 #[derive(Clone, Debug)]
 pub struct Drop {
-    /// With this probability.
+    /// The probability of dropping a message.
     pub share: f64,
-    /// Only messages of these names; all, if there are none.
+    /// The names of the message types to drop. An empty list matches all types.
     pub only: Vec<&'static str>,
 }
 
-/// Sends everything late.
+/// Delays every outgoing message.
 #[derive(Clone, Copy, Debug)]
 pub struct Delay {
-    /// How late.
+    /// The delay.
     pub by: Duration,
 }
 
-/// Says again, to anybody, what it has said before: a hundred messages a second at most.
+/// Replays earlier messages to random earlier receivers, at most 100 messages per second.
 #[derive(Clone, Debug)]
 pub struct Replay<M> {
-    /// How much of it is kept.
+    /// The maximum number of messages to keep.
     memory: usize,
     said: Vec<(Peer, M)>,
-    /// A second of the run, and how many messages were replayed in it.
+    /// The current second of the run, and the number of messages replayed in it.
     replayed: (u64, u32),
 }
 
@@ -54,7 +54,8 @@ pub struct Replay<M> {
 const REPLAYS_A_SECOND: u32 = 100;
 
 impl<M> Replay<M> {
-    /// One that remembers the last `memory` messages.
+    /// Creates an adversary that keeps up to `memory` messages, and at least one. When it is full,
+    /// a new message replaces a random one.
     #[must_use]
     pub fn new(memory: usize) -> Self {
         Self {
@@ -65,20 +66,20 @@ impl<M> Replay<M> {
     }
 }
 
-/// Alters a message with the dice it is given.
+/// A function that alters a message, using the given RNG.
 pub type Alter<P> = fn(&mut <P as Protocol>::Message, &mut Rng);
 
-/// Tells each receiver something else, consistently.
+/// Alters messages differently for each receiver, but consistently for the same one.
 pub struct Equivocate<P: Protocol> {
-    /// The alteration: its dice are the same whenever the receiver is.
+    /// The alteration. Its RNG depends only on `seed` and the receiver.
     pub alter: Alter<P>,
-    /// Apart from that of other equivocators.
+    /// The seed of that RNG. Give each equivocator its own.
     pub seed: u64,
 }
 
-/// Tells everybody something else.
+/// Alters every outgoing message.
 pub struct Lie<P: Protocol> {
-    /// What kind of lie, for the records.
+    /// The behaviour's name in records.
     pub name: &'static str,
     /// The alteration.
     pub alter: Alter<P>,

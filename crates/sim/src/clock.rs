@@ -1,10 +1,11 @@
-//! [`Clock`]: a peer's own clock, which may have been set wrong and may run fast or slow.
+//! [`Clock`]: a peer's own clock, which may be offset and may run fast or slow.
 //!
 //! ```text
-//!   own = at_change + (now - change) · (1 + drift)        never less than what was shown before
+//!   own = at_change + (now - change) · (1 + drift)        never less than an earlier reading
 //! ```
 //!
-//! Whole nanoseconds and a drift in parts per billion: no rounding depends on the machine.
+//! It uses integer nanoseconds and a drift in parts per billion, so rounding does not depend on the
+//! platform.
 
 use core::time::Duration;
 
@@ -12,21 +13,22 @@ use peerglass_core::Time;
 
 const BILLION: i128 = 1_000_000_000;
 
-/// A clock that is not the simulation's.
+/// A peer's local clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
-    /// When it was last changed, in true time.
+    /// The true time of the last change.
     change: Time,
-    /// What it showed right after, in nanoseconds; negative if it was set back before zero.
+    /// The reading right after that change, in nanoseconds; negative if it was set back before
+    /// zero.
     at_change: i128,
-    /// How much faster it runs, in parts per billion; more than -10⁹.
+    /// The rate error in parts per billion; more than -10⁹.
     drift: i64,
-    /// The latest that it has shown.
+    /// The highest reading so far, which keeps the clock monotonic.
     shown: Time,
 }
 
 impl Clock {
-    /// A clock that shows true time at `now`.
+    /// Creates a clock that shows the true time at `now`.
     pub(crate) fn right(now: Time) -> Self {
         Self {
             change: now,
@@ -43,7 +45,7 @@ impl Clock {
         self.drift = ((drift * 1e3) as i64).clamp(1 - BILLION as i64, i64::MAX / 4);
     }
 
-    /// Jumps ahead at `now` to what it would show at `later`.
+    /// Jumps ahead at `now` to the reading that it would have at `later`.
     pub(crate) fn skip(&mut self, now: Time, later: Time) {
         (self.at_change, self.change) = (self.raw(later), now);
     }
@@ -53,14 +55,14 @@ impl Clock {
         self.at_change + elapsed * (BILLION + i128::from(self.drift)) / BILLION
     }
 
-    /// What it shows.
+    /// Returns the reading at the true time `now`.
     pub(crate) fn read(&mut self, now: Time) -> Time {
         let nanos = self.raw(now).clamp(0, i128::from(u64::MAX)) as u64;
         self.shown = self.shown.max(Time::from_nanos(nanos));
         self.shown
     }
 
-    /// How long it truly takes until the clock has gone `delay` further, rounded up.
+    /// Returns the true time in which the clock advances by `delay`, rounded up.
     pub(crate) fn true_length(&self, delay: Duration) -> Duration {
         if self.drift == 0 {
             return delay;

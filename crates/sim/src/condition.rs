@@ -1,13 +1,13 @@
-//! [`Condition`]: what is the matter with a peer. Healthy peers have none, so it costs them a null
-//! pointer.
+//! [`Condition`]: a peer's active faults and its NAT. Healthy peers have none, which costs them
+//! only a null pointer.
 //!
-//! A peer that stands still or is slow has a queue of what waits for it:
+//! A paused or slow peer queues its inputs:
 //!
 //! ```text
-//!   packet, timer, command ──▶ busy?  ──no──▶ happens; busy for `each` from then on
+//!   packet, timer, command ──▶ busy?  ──no──▶ handled; then busy for `each`
 //!                                │yes
 //!                                ▼
-//!                             waiting ──Resume, when no longer busy──▶ happens, in the order it came
+//!                             waiting ──Resume, when no longer busy──▶ handled, in arrival order
 //! ```
 //!
 //! Joins, faults and the access links do not wait for the peer.
@@ -27,19 +27,19 @@ use crate::shard::{Input, Leg, Pending, Stage, source};
 use crate::slot::State;
 use crate::{Access, Adversary, Host};
 
-/// How much may wait for a peer: what comes on top is lost, as in any socket buffer.
+/// The maximum number of inputs queued for a peer. Further ones are dropped, as in a socket buffer.
 const MOST_WAITING: usize = 1 << 16;
 
-/// What is the matter with a peer.
+/// A peer's active faults and its NAT.
 pub(crate) struct Condition<P: Protocol, H> {
-    /// It does nothing before.
+    /// The peer handles no input before this time.
     busy_until: Time,
     /// The end of its last freeze.
     frozen_until: Time,
-    /// How long it is busy with each event.
+    /// The processing time per event.
     each: Duration,
     waiting: VecDeque<(Stamp, Pending<P, H>)>,
-    /// When it will go on, if that is planned.
+    /// The time of the scheduled `Input::Resume`, if any.
     resumes: Option<Time>,
     pub(crate) clock: Option<Clock>,
     pub(crate) access: Option<Access>,
@@ -64,7 +64,7 @@ impl<P: Protocol, H> Default for Condition<P, H> {
 }
 
 impl<P: Protocol, H> Condition<P, H> {
-    /// It stands still no longer.
+    /// Ends a pause.
     pub(crate) fn thaw(&mut self, now: Time) {
         self.busy_until = self.busy_until.min(now);
         self.frozen_until = self.frozen_until.min(now);
@@ -83,7 +83,7 @@ impl<P: Protocol, H> Condition<P, H> {
         now < self.busy_until || !self.waiting.is_empty()
     }
 
-    /// Whether nothing is the matter any more.
+    /// Returns whether the condition has no effect any more.
     fn is_over(&self, now: Time) -> bool {
         let Self {
             busy_until: _,
@@ -101,8 +101,8 @@ impl<P: Protocol, H> Condition<P, H> {
     }
 }
 
-/// Implemented here and not derived, because what waits need not be of cloneable parts other than
-/// those a fork asks for.
+/// Implemented by hand, because a derive would put its bounds on `P` and `H`, and adversaries are
+/// cloned with `fork`.
 impl<P: Protocol, H> Clone for Condition<P, H>
 where
     Pending<P, H>: Clone,
@@ -123,8 +123,8 @@ where
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Lets an event happen to a peer with which something is the matter, or keeps it for later if
-    /// the peer is busy. Apart, so that the events of all others need not be moved once more.
+    /// Processes an event of a peer that has a condition, or queues it if the peer is busy. This is
+    /// a separate function so that the events of other peers avoid an extra move.
     #[cold]
     pub(crate) fn happen_unless_busy(&mut self, stamp: Stamp, pending: Pending<P, H>) {
         if let Some(pending) = self.wait(stamp, pending) {
@@ -132,7 +132,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Keeps an event for later if its peer is busy; gives it back if it can happen now.
+    /// Queues an event if its peer is busy. Returns it if it can be processed now.
     fn wait(&mut self, stamp: Stamp, pending: Pending<P, H>) -> Option<Pending<P, H>> {
         let (peer, now) = (Peer(stamp.dest), self.shard.now);
         let slot = self.shard.own(peer);
@@ -205,7 +205,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         );
     }
 
-    /// The peer has time again: what waits happens, as far as it has time for it.
+    /// Processes the peer's queued events until it is busy again or none is left.
     pub(crate) fn resume(&mut self, peer: Peer) {
         let now = self.shard.now;
         loop {
@@ -225,8 +225,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.plan_resume(peer);
     }
 
-    /// A peer with which nothing is the matter any more has no condition, and costs no more than
-    /// others.
+    /// Removes a condition that has no effect any more, which returns the peer to the fast path.
     pub(crate) fn recover(&mut self, peer: Peer) {
         let now = self.shard.now;
         let slot = self.shard.own(peer);
@@ -237,7 +236,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.shard.own(peer).condition.get_or_insert_default()
     }
 
-    /// It stands still for `lasting` from now on.
+    /// Pauses `peer` for `lasting`.
     pub(crate) fn freeze(&mut self, peer: Peer, lasting: Duration) {
         let until = self.shard.now + lasting;
         let condition = self.condition(peer);
@@ -252,12 +251,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         condition.map_or(Time::ZERO, |condition| condition.frozen_until)
     }
 
-    /// It takes `each` over everything from now on.
+    /// Sets the processing time of `peer` per event.
     pub(crate) fn slow(&mut self, peer: Peer, each: Duration) {
         self.condition(peer).each = each;
     }
 
-    /// What waits for a peer that went down is lost like what arrives at one.
+    /// Discards the inputs queued for a crashed peer, as if they had arrived after the crash.
     pub(crate) fn abandon(&mut self, peer: Peer) {
         let Some(condition) = self.shard.own(peer).condition.as_deref_mut() else {
             return;

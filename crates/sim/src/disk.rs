@@ -1,18 +1,18 @@
-//! [`PeerDisk`]: what a peer's protocol has saved, and what can go wrong with it.
+//! [`PeerDisk`]: a protocol's persistent state, and disk faults.
 //!
-//! A disk keeps the contract's promise ([`peerglass_core::protocol`], rule 8): what a handler saves
-//! is written as a whole before any of its effects takes hold. Where it cannot keep it, the peer
-//! goes down, as a database does whose disk refuses a write:
+//! A disk upholds the protocol contract ([`peerglass_core::protocol`], rule 8): a handler's saves
+//! are written atomically before any of its effects apply. If the write fails, the peer crashes, as
+//! a database would:
 //!
 //! | disk | a handler that saves | a restart |
 //! |---|---|---|
-//! | sound | goes on | gets back what was saved |
-//! | full | is its peer's crash, and has no effect | gets back what was saved |
-//! | broken | is its peer's crash, and has no effect | fails: the peer is down again at once |
-//! | corrupt | goes on | fails, because checksums show it |
+//! | sound | continues | restores the saved state |
+//! | full | crashes its peer, and has no effect | restores the saved state |
+//! | broken | crashes its peer, and has no effect | fails: the peer goes down again at once |
+//! | corrupt | continues | fails, because checksums detect the corruption |
 //!
-//! A disk that lies is worse: it says that it has written, and a crash shows that it had not
-//! ([`Simulation::lose_last_save`]). No protocol can be safe on such a disk.
+//! A disk can also acknowledge a write and lose it in a crash ([`Simulation::lose_last_save`]). No
+//! protocol can be safe on such a disk.
 
 use core::mem::take;
 
@@ -23,17 +23,17 @@ use peerglass_record::{Cause, Recorder, What};
 use crate::shard::Stage;
 use crate::{ControlError, Disk, Host, Simulation};
 
-/// The disk of one peer. Peers whose protocol saves nothing have none.
+/// The disk of one peer. It is created by the first save or disk fault.
 #[derive(Clone, Default)]
 pub(crate) struct PeerDisk {
     state: Disk,
     saved: Saved,
-    /// What would undo the last write, in the order in which it would.
+    /// The undo log of the last write, in the order in which to apply it.
     undo: Vec<Save>,
 }
 
 impl PeerDisk {
-    /// Writes all of it or, with the reason, nothing.
+    /// Writes all saves atomically, or returns the reason for the failure.
     fn write(&mut self, saves: impl Iterator<Item = Save>) -> Result<(), &'static str> {
         match self.state {
             Disk::Full => Err("it could not save: the disk is full"),
@@ -66,7 +66,8 @@ impl PeerDisk {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Writes what the handler of `peer` has just saved. False if that was its crash.
+    /// Writes what the handler of `peer` has just saved. If the write fails, crashes the peer and
+    /// returns false.
     #[cold]
     pub(crate) fn save(&mut self, peer: Peer, cause: Cause) -> bool {
         let disk = self.shard.disks.entry(peer).or_default();
@@ -79,36 +80,35 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         outcome.is_ok()
     }
 
-    /// What `peer` gets back after a crash or, with the reason, why it cannot.
+    /// Returns the saved state of `peer`, or the reason why it cannot be read.
     pub(crate) fn saved(&self, peer: Peer) -> Result<Saved, &'static str> {
         let disk = self.shard.disks.get(&peer);
         disk.map_or_else(|| Ok(Saved::new()), PeerDisk::read)
     }
 
-    /// The peer begins anew, with an empty disk.
+    /// Erases the disk of `peer`.
     pub(crate) fn wipe(&mut self, peer: Peer) {
         if let Some(disk) = self.shard.disks.get_mut(&peer) {
             (disk.saved, disk.undo) = (Saved::new(), Vec::new());
         }
     }
 
-    /// The disk of `peer` is like this from now on.
+    /// Sets the health of the disk of `peer`.
     pub(crate) fn set_disk(&mut self, peer: Peer, state: Disk) {
         self.shard.disks.entry(peer).or_default().state = state;
     }
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// What the protocol of `peer` has saved so far. `None` if it never saved anything.
+    /// Returns the saved state of `peer`, or `None` if it has had no save and no disk fault.
     #[must_use]
     pub fn saved(&self, peer: Peer) -> Option<&Saved> {
         let shard = &self.shards[peer.index() & (self.shards.len() - 1)];
         shard.disks.get(&peer).map(|disk| &disk.saved)
     }
 
-    /// What one handler of `peer` saved last is lost, although it went on as if it were written: a
-    /// disk that says so too early. The peer only notices when it restarts. False if there is
-    /// nothing to lose.
+    /// Undoes the last write of `peer`, as if the disk had acknowledged it too early. The peer
+    /// notices only when it restarts. Returns false if there is no write to undo.
     pub fn lose_last_save(&mut self, peer: Peer) -> Result<bool, ControlError> {
         self.known(peer)?;
         let disk = self.shard_of(peer).disks.get_mut(&peer);

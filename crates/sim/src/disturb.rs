@@ -1,5 +1,5 @@
-//! What callers ask of a simulation in the way of faults ([`crate::fault`]): at an exact time, for
-//! a peer, for links, or by code.
+//! The API for injecting faults ([`crate::fault`]): peer faults, link rules, scheduled callbacks
+//! and packet interception.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use crate::world::Tap;
 use crate::{ControlError, Host, Simulation};
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// Takes `peer` down at `time`, or now if that is past. Nothing happens to a peer that is not
-    /// up then.
+    /// Crashes `peer` at `time`, or now if that is past. The crash is ignored if the peer is not up
+    /// then.
     pub fn crash_at(&mut self, time: Time, peer: Peer) -> Result<(), ControlError> {
         self.fault_at(time, peer, PeerFault::Crash)
     }
 
-    /// Has a fault befall `peer` at `time`, or now if that is past.
+    /// Applies a fault to `peer` at `time`, or now if that is past.
     pub fn fault_at(
         &mut self,
         time: Time,
@@ -33,7 +33,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(())
     }
 
-    /// Has a fault befall `peer` at once, before the next event.
+    /// Applies a fault to `peer` immediately, before the next event.
     pub fn fault_now(&mut self, peer: Peer, fault: PeerFault<P, H>) -> Result<(), ControlError> {
         self.known(peer)?;
         fault.check()?;
@@ -45,7 +45,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(())
     }
 
-    /// Sets a rule of links at `time`, or now if that is past. It holds until it is lifted.
+    /// Sets a link rule at `time`, or now if that is past. It applies until it is lifted.
     pub fn rule_at(&mut self, time: Time, rule: LinkRule) -> Result<RuleId, ControlError> {
         rule.check()?;
         self.rules += 1;
@@ -54,25 +54,24 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(id)
     }
 
-    /// Lifts a rule at `time`, or now if that is past. Nothing happens if it does not hold then.
+    /// Lifts a rule at `time`, or now if that is past. Does nothing if the rule is not active then.
     pub fn lift_at(&mut self, time: Time, rule: RuleId) {
         self.put_on_agenda(time, Act::Lift(rule));
     }
 
-    /// Does something to the whole simulation at `time`, or now if that is past, before anything
-    /// else at that instant.
+    /// Calls `deed` with the simulation at `time`, or now if that is past, before any event at that
+    /// instant.
     ///
     /// ```text
-    /// sim.do_at(Time::from_secs(5), |sim| crash everybody with fewer than five contacts)
+    /// sim.do_at(Time::from_secs(5), |sim| crash every peer with fewer than five contacts)
     /// ```
     pub fn do_at(&mut self, time: Time, deed: impl Fn(&mut Self) + Send + Sync + 'static) {
         let deed: Deed<P, H, R> = Arc::new(deed);
         self.put_on_agenda(time, Act::Do(deed));
     }
 
-    /// Sends `message` to `to` in the name of `from` at `time`, or now if that is past, as somebody
-    /// would who has that peer's keys. Nothing happens while `from` is not up: the dead do not
-    /// speak. No tap sees it.
+    /// Sends `message` from `from` to `to` at `time`, or now if that is past, like an attacker who
+    /// has the sender's keys. It is ignored if `from` is not up then. Taps do not see it.
     pub fn inject_at(
         &mut self,
         time: Time,
@@ -85,9 +84,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         Ok(())
     }
 
-    /// Has `tap` look at every packet that peers send from now on, and meddle with it
-    /// ([`Meddling`](crate::Meddling)), on top of what rules and network have in store. Several
-    /// taps add up. What they put in place of a packet, or send beside it, no tap sees.
+    /// Installs `tap`, which intercepts every packet that peers send from now on. Its actions
+    /// ([`Meddling`](crate::Meddling)) apply in addition to link rules, the network model and other
+    /// taps. Replacement and injected messages are not intercepted.
     ///
     /// ```text
     /// sim.tap(Arc::new(|packet| match packet.message {

@@ -1,27 +1,27 @@
-//! What callers can do wrong. Failures of the simulated world are not errors: they are records.
+//! Errors of the caller. Simulated failures are records, not errors.
 
 use core::time::Duration;
 
 use peerglass_core::Peer;
 use thiserror::Error;
 
-/// Why a simulation cannot be set up as asked.
+/// An invalid simulation setting.
 #[derive(Clone, Debug, PartialEq, Error)]
 pub enum SetupError {
-    /// A probability that is none.
+    /// A probability outside the range from 0 to 1.
     #[error("the {what} is {value}: give a probability from 0 to 1")]
     Probability {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
-        /// What was given.
+        /// The given value.
         value: f64,
     },
     /// A negative or infinite spread.
     #[error("the {what} is {value}: give a finite number that is not negative")]
     Spread {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
-        /// What was given.
+        /// The given value.
         value: f64,
     },
     /// An interval that ends before it starts.
@@ -38,67 +38,67 @@ pub enum SetupError {
     /// A number outside its range.
     #[error("the {what} is {value}: give a number from {least} to {most}")]
     Range {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
-        /// What was given.
+        /// The given value.
         value: f64,
-        /// The smallest that is allowed.
+        /// The minimum allowed value.
         least: f64,
-        /// The largest that is allowed.
+        /// The maximum allowed value.
         most: f64,
     },
-    /// A plane without places.
+    /// A latency plane with an empty list of positions.
     #[error(
         "no places are given for peers: give at least one place, or a square to sample them from"
     )]
     NoPlaces,
-    /// A delay longer than any model takes.
+    /// A delay above the supported maximum.
     #[error("the {what} is {value:?}: give at most {most:?}")]
     Delay {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
-        /// What was given.
+        /// The given delay.
         value: Duration,
-        /// The longest that is allowed.
+        /// The maximum allowed delay.
         most: Duration,
     },
-    /// A delay of zero where there must be some.
+    /// A delay of zero where a positive one is required.
     #[error("the {what} is zero: give a positive duration of at most {most:?}")]
     NoDelay {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
-        /// The longest that is allowed.
+        /// The maximum allowed delay.
         most: Duration,
     },
-    /// A clock that runs backwards or not at all.
+    /// A clock drift that is not finite, or that would stop or reverse the clock.
     #[error("a clock's drift is {value} ppm: give a finite number above -1,000,000")]
     Drift {
-        /// What was given.
+        /// The given drift, in parts per million.
         value: f64,
     },
-    /// A link that carries nothing.
+    /// An access link with a rate or buffer size of zero.
     #[error(
         "the {what} of an access link is zero: give a positive one, or none for a link that is \
          never the bottleneck"
     )]
     ZeroLink {
-        /// Which parameter.
+        /// The parameter's name.
         what: &'static str,
     },
 }
 
-/// Why something cannot be asked of a simulation.
+/// An invalid request to a simulation.
 #[derive(Clone, Debug, PartialEq, Error)]
 pub enum ControlError {
     /// No such peer.
     #[error("there is no peer {peer}: {peers} peers have been added, from p0 on")]
     NoSuchPeer {
-        /// Who was asked for.
+        /// The requested peer.
         peer: Peer,
-        /// How many there are.
+        /// The number of peers that have been added.
         peers: usize,
     },
-    /// A link that carries nothing.
+    /// The request contains an invalid setting.
     #[error(transparent)]
     Setup(#[from] SetupError),
 }

@@ -1,8 +1,8 @@
 //! FIFO links: the messages from one peer to another are delivered in the order of sending.
 //!
-//! The network decides each packet's fate as usual, and a packet that would overtake an earlier one
-//! waits for it, as in a TCP receive buffer. Lost packets are not retransmitted and hold up nothing.
-//! A packet can overtake in two places, so each link has two ends:
+//! The network decides each packet's outcome as usual, and a packet that would overtake an earlier
+//! one waits for it, as in a TCP receive buffer. Lost packets are not retransmitted and block
+//! nothing. A packet can overtake in two places, so each link has two ends:
 //!
 //! ```text
 //!   send ──▶ uplink, latency, flow ──▶ Outbound ──▶ NAT, downlink ──▶ Inbound ──▶ handler
@@ -31,7 +31,7 @@ use crate::{Host, Simulation};
 /// A shard keeps at least this many link ends before it looks for idle ones.
 const FEW: usize = 1024;
 
-/// Ends of links, by their own peer and the other one.
+/// Link ends, keyed by (local peer, remote peer).
 type Ends<End> = BTreeMap<(Peer, Peer), End>;
 
 /// The links that are in use.
@@ -40,7 +40,7 @@ pub(crate) struct Fifo<P: Protocol> {
     /// At the receiver's end: when the last packet that had to wait there is delivered.
     inbound: Ends<Time>,
     parcels: Slab<Parcel<P>>,
-    /// How many ends were left when the idle ones were last removed.
+    /// The number of ends left after the last removal of idle ones.
     kept: usize,
 }
 
@@ -49,8 +49,8 @@ pub(crate) struct Fifo<P: Protocol> {
 struct Outbound {
     /// When the last packet that has left arrives.
     last: Time,
-    /// The packets that have not left, in the order of the sender's counter. `None` stands for one whose arrival
-    /// time is not known yet, which holds up those behind it.
+    /// The packets that have not left, in the order of the sender's counter. `None` marks one whose
+    /// arrival time is not known yet, which blocks those behind it.
     held: VecDeque<(u64, Option<Departure>)>,
 }
 
@@ -81,8 +81,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Takes the next place on a link for a packet. [`Stage::launch`] or [`Stage::vacate`] must
-    /// follow.
+    /// Reserves a packet's position on a link. [`Stage::launch`] or [`Stage::vacate`] must follow.
     pub(crate) fn take_place(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
             self.shard.fifo.forget_idle(self.shard.now);
@@ -104,18 +103,18 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.release(from, to);
     }
 
-    /// Gives up the place of a packet that is lost.
+    /// Frees the position of a dropped packet.
     pub(crate) fn vacate(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
             self.shard.fifo.end(from, to).vacate(order);
-            // What it held up must not reach another thread within the lookahead.
+            // Unblocked packets must not reach another thread within the lookahead.
             let earliest = self.shard.now + self.world.network.min_latency();
             self.shard.fifo.block(from, to, earliest);
             self.release(from, to);
         }
     }
 
-    /// Schedules the packets of a link that nothing holds up.
+    /// Schedules the packets of a link that are no longer blocked.
     fn release(&mut self, from: Peer, to: Peer) {
         let now = self.shard.now;
         while let Some((stamp, key, cause)) = self.shard.fifo.end(from, to).next(now) {
@@ -124,7 +123,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Returns until when a message waits that has passed its receiver's downlink and is due at
+    /// Returns the delivery time of a message that has passed its receiver's downlink and is due at
     /// `time`, or `None` if it can be delivered at once.
     #[inline]
     pub(crate) fn turn_of(&mut self, from: Peer, to: Peer, time: Time) -> Option<Time> {
@@ -175,13 +174,13 @@ impl<P: Protocol> Fifo<P> {
         first.is_some_and(|(first, _)| *first < order)
     }
 
-    /// Lets no packet that leaves on a link from now on arrive before `time`.
+    /// Prevents packets that leave on a link from now on from arriving before `time`.
     pub(crate) fn block(&mut self, from: Peer, to: Peer, time: Time) {
         let end = self.end(from, to);
         end.last = end.last.max(time);
     }
 
-    /// Removes the ends that can hold up nothing any more, whenever their number has doubled.
+    /// Removes the ends that can no longer block a packet, whenever the number of ends has doubled.
     fn forget_idle(&mut self, now: Time) {
         if self.len() >= FEW.max(2 * self.kept) {
             (self.outbound).retain(|_, end| end.last >= now || !end.held.is_empty());
@@ -203,7 +202,7 @@ impl<P: Protocol> Fifo<P> {
 }
 
 impl Outbound {
-    /// Sets the place with this counter.
+    /// Inserts or replaces the entry with this counter.
     fn hold(&mut self, order: u64, packet: Option<Departure>) {
         match self.held.binary_search_by_key(&order, |(other, _)| *other) {
             Ok(place) => self.held[place].1 = packet,
@@ -211,7 +210,7 @@ impl Outbound {
         }
     }
 
-    /// Removes the place with this counter, which holds no packet yet.
+    /// Removes the entry with this counter, which holds no packet yet.
     fn vacate(&mut self, order: u64) {
         self.held.retain(|(other, _)| *other != order);
     }

@@ -1,9 +1,8 @@
-//! Forking a simulation: two futures of one past.
+//! Forking a simulation.
 //!
-//! A fork is a whole copy: peers, what is pending, dice, clocks, records counted so far. Left
-//! alone, both go on identically; whatever is done to one of them is the only reason for any
-//! difference: "what if". A fork that is kept and not run is a snapshot, and forking it again is
-//! restoring it.
+//! A fork is a complete copy: peers, pending events, RNG state, clocks and the record count. Both
+//! copies continue identically unless one is changed, so any difference is caused by that change. A
+//! fork that is not run is a snapshot, and forking it again restores it.
 
 use std::collections::VecDeque;
 
@@ -33,8 +32,8 @@ where
     H: Clone,
     R: Recorder,
 {
-    /// A copy that goes on on its own, recording into `recorder`, whose first record has the number
-    /// that the next one here would have.
+    /// Returns an independent copy that records into `recorder`. Record numbers continue from this
+    /// simulation's.
     #[must_use]
     pub fn fork(&self, recorder: R) -> Self {
         let (mut shards, log) = (self.shards.clone(), self.log.with(recorder));

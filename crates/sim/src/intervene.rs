@@ -1,7 +1,7 @@
-//! [`Intervention`]: a change to what is already pending, made between two events.
+//! [`Intervention`]: a change to pending events, made between two events.
 //!
-//! The queue cannot remove an event, which would slow down every run. An intervention rebuilds it
-//! instead, in time proportional to all pending events.
+//! The queue does not support removal, which would slow down every run. An intervention rebuilds it
+//! instead, in time proportional to the number of pending events.
 
 use core::time::Duration;
 
@@ -19,12 +19,12 @@ use crate::queue::Stamp;
 use crate::shard::{Input, Leg, Mail, Pending};
 use crate::{Host, LinkFault, Simulation};
 
-/// A change to a pending message or timer, which its stamp names, or to the link rules.
+/// A change to a pending message or timer, identified by its stamp, or to the link rules.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Intervention {
-    /// Loses a message.
+    /// Drops a message.
     Drop(Stamp),
     /// Postpones a message, and on a FIFO link those behind it.
     Delay(Stamp, Duration),
@@ -62,7 +62,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         !self.world.link_rules.cuts().is_empty()
     }
 
-    /// Returns false, and changes nothing, if the object of the intervention does not exist.
+    /// Applies an intervention. Returns false, and changes nothing, if its target does not exist.
     pub(crate) fn intervene(&mut self, intervention: Intervention) -> bool {
         match intervention {
             Intervention::Drop(stamp) => self.impair(stamp, LinkFault::Cut),
@@ -213,7 +213,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         true
     }
 
-    /// Lets no later message on the link of `first` arrive before `time`.
+    /// Delays the messages behind `first` on its link until at least `time`.
     fn postpone_behind(&mut self, first: Stamp, time: Time) {
         let behind = self.take_packets(&mut |it| {
             (it.source, it.dest) == (first.source, first.dest)
@@ -259,7 +259,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         true
     }
 
-    /// The peer's clock jumps to the timer, because a handler may rely on the delay having passed.
+    /// Fires a timer now. The peer's clock jumps to its deadline, because a handler may rely on the
+    /// delay having passed.
     fn fire_now(&mut self, stamp: Stamp) {
         let (peer, time) = (Peer(stamp.dest), self.now);
         for (_, pending) in self.take_pending(&mut |it, _| *it == stamp) {

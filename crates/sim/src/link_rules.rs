@@ -1,9 +1,8 @@
-//! [`LinkRules`]: the rules of links that hold at the moment.
+//! [`LinkRules`]: the active link rules.
 //!
-//! Every packet asks which rules match it, and there may be ten thousand of them, each about a few
-//! peers. So rules are found by their peers: a rule that names its senders is listed under each of
-//! them, else under each of its receivers, and only rules about everybody are looked at for every
-//! packet.
+//! Every packet is matched against the rules, and there may be ten thousand, each for a few peers.
+//! Rules are therefore indexed by peer: under each sender if they list senders, otherwise under
+//! each receiver. Only rules that match all peers are checked for every packet.
 
 use std::collections::BTreeMap;
 
@@ -13,15 +12,15 @@ use peerglass_core::Peer;
 
 use crate::{LinkFault, LinkRule, PeerSet};
 
-/// The number of a rule that was set.
+/// The identifier of a link rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RuleId(pub(crate) u32);
 
-/// What the rules make of one packet.
+/// The combined faults that apply to one packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct LinkFaults {
     pub(crate) cut: bool,
-    /// The probability of being lost to any of the rules.
+    /// The probability that any of the rules drops the packet.
     pub(crate) loss: f64,
     pub(crate) delay: Duration,
     pub(crate) duplicate: f64,
@@ -30,7 +29,7 @@ pub(crate) struct LinkFaults {
 
 impl LinkFaults {
     pub(crate) fn add(&mut self, fault: LinkFault) {
-        // Independent causes: it is spared only if every one of them spares it.
+        // The faults are independent, so a packet passes only if it passes each of them.
         let either = |a: f64, b: f64| 1.0 - (1.0 - a) * (1.0 - b);
         match fault {
             LinkFault::Cut => self.cut = true,
@@ -46,18 +45,18 @@ impl LinkFaults {
 pub(crate) struct LinkRules {
     /// Each with the number of rules that had been set before it.
     rules: BTreeMap<RuleId, (u32, LinkRule)>,
-    /// How many rules have been set so far.
+    /// The number of rules set so far, including lifted ones.
     pub(crate) count: u32,
     everybody: Vec<RuleId>,
     by_sender: Index,
     by_receiver: Index,
 }
 
-/// Rules by the peers that they name.
+/// Rules, indexed by the peers that they list.
 #[derive(Clone, Debug)]
 struct Index {
     rules: BTreeMap<Peer, Vec<RuleId>>,
-    /// Of each peer in it, a bit. Most packets are of others, and one look tells.
+    /// A one-hash Bloom filter over the keys of `rules`. It rejects most packets with one bit test.
     marks: [u64; MARKS / 64],
 }
 
@@ -89,8 +88,7 @@ impl Index {
                 }
             }
         }
-        // Where so many are in it that nearly every bit is set, a mark too many makes no
-        // difference.
+        // With this many peers nearly every bit is set, so a stale bit makes no difference.
         if self.rules.len() < MARKS {
             self.marks = [0; MARKS / 64];
             self.rules
@@ -114,7 +112,7 @@ fn mark(marks: &mut [u64; MARKS / 64], peer: Peer) {
     marks[word] |= bit;
 }
 
-/// In which word the mark of `peer` is, and which bit of it.
+/// Returns the word index and the bit mask of `peer` in the filter.
 #[inline]
 fn place(peer: Peer) -> (usize, u64) {
     let at = peer.index() % MARKS;
@@ -122,13 +120,12 @@ fn place(peer: Peer) -> (usize, u64) {
 }
 
 impl LinkRules {
-    /// Whether no rule holds.
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
-    /// Whether no rule is about what `from` sends to `to`.
+    /// Returns true if no rule can match packets from `from` to `to`. False does not imply a match.
     #[inline]
     pub(crate) fn spares(&self, from: Peer, to: Peer) -> bool {
         self.is_empty()
@@ -157,7 +154,7 @@ impl LinkRules {
         self.count += 1;
     }
 
-    /// Ends a rule, and gives it. `None` when it did not hold.
+    /// Removes and returns a rule, or `None` if it was not active.
     pub(crate) fn lift(&mut self, id: RuleId) -> Option<LinkRule> {
         let (_, rule) = self.rules.remove(&id)?;
         match (&rule.from, &rule.to) {
@@ -168,13 +165,13 @@ impl LinkRules {
         Some(rule)
     }
 
-    /// What befalls a packet, beside what is known already.
+    /// Returns `faults` combined with those of the rules that match packets from `from` to `to`.
     #[inline]
     pub(crate) fn faults_for(&self, from: Peer, to: Peer, faults: LinkFaults) -> LinkFaults {
         self.faults_since(0, from, to, faults)
     }
 
-    /// The same, without the first `count` rules that were set.
+    /// Like `faults_for`, but skips the first `count` rules that were set.
     #[inline]
     pub(crate) fn faults_since(
         &self,

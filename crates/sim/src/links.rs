@@ -1,4 +1,4 @@
-//! [`Links`]: the packets that wait on a peer's access links, and how faults reach them.
+//! [`Links`]: the packets queued on a peer's access links, and the effect of faults on them.
 //!
 //! A packet stays in a link until its last byte has left, as a message stays in its
 //! [stream](crate::bulk). The network decides its outcome only then.
@@ -11,7 +11,7 @@
 //! | link rule | it acts once on each packet that leaves a link while the rule holds |
 //!
 //! Under [`Transport::Quic`](crate::Transport::Quic), a packet that has passed the uplink may wait
-//! at its sender for a handshake or a retransmission. Faults reach it there too.
+//! at its sender for a handshake or a retransmission. Faults apply to it there too.
 //!
 //! A peer owns its links, so they move with it between threads and into a fork.
 
@@ -45,7 +45,7 @@ pub(crate) struct Queued<P: Protocol> {
     pub(crate) transmission: Option<Transmission>,
 }
 
-/// Where a packet waits.
+/// The queue that a packet waits in.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Place {
     Link(Direction),
@@ -56,14 +56,15 @@ pub(crate) enum Place {
 /// The state of a peer's access links. A peer has none until a message waits.
 pub(crate) struct Links<P: Protocol> {
     packets: Slab<Queued<P>>,
-    /// By [`Direction`].
+    /// Indexed by [`Direction`].
     backlogs: [Backlog; 2],
-    /// When each backlog next acts. Events cannot be cancelled, so those of other times are void.
+    /// The next wake-up of each backlog. Events cannot be cancelled, so those at other times are
+    /// ignored.
     wakes: [Option<Time>; 2],
     /// The keys of the packets that wait for their connection, by the end of that wait and their
     /// sender's counter.
     held: BTreeMap<(Time, u64), usize>,
-    /// How many bytes of the uplink's first packet the meter knows to have left.
+    /// The bytes of the uplink's first packet that have been reported to the meter as transmitted.
     metered: u64,
     pub(crate) meter: Meter,
 }
@@ -141,8 +142,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Makes a message of a stream wait for earlier packets of its sender in the receiver's downlink.
-    /// Gives it back if there are none.
+    /// Queues a stream message behind its sender's earlier packets in the receiver's downlink.
+    /// Returns the message if there are none.
     pub(crate) fn follow_packets(&mut self, queued: Queued<P>) -> Option<Queued<P>> {
         let Packet { from, to, order } = queued.packet;
         let Links {
@@ -164,15 +165,15 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.wake_place(packet.from, Place::Connection, time, packet);
     }
 
-    /// On a FIFO link a duplicate follows its original directly, so a packet that is about to wait
-    /// takes the next counter along.
+    /// Reserves the next counter for a duplicate of a packet that is about to wait. On a FIFO link,
+    /// a duplicate must directly follow its original.
     pub(crate) fn reserve_copy(&mut self, queued: &mut Queued<P>) {
         if self.world.fifo && queued.copy_order.is_none() {
             queued.copy_order = Some(self.shard.own(queued.packet.from).tick());
         }
     }
 
-    /// Does what is due at a place of `peer`.
+    /// Handles the wake-up of one of a peer's queues.
     pub(crate) fn run_place(&mut self, stamp: Stamp, place: Place) {
         let (peer, now) = (Peer(stamp.dest), self.shard.now);
         let resumes = self.frozen_until(peer);
@@ -203,8 +204,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Takes a packet from its place. `rest` says what becomes of the bytes that have not left
-    /// its sender.
+    /// Removes a packet from its queue. `rest` tells the meter how to count the bytes that have not
+    /// left the sender.
     pub(crate) fn take_queued(
         &mut self,
         peer: Peer,
@@ -251,7 +252,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Loses the packets in the links of a peer that has gone down.
+    /// Drops the packets in the links of a peer that has gone down.
     pub(crate) fn empty_links(&mut self, peer: Peer) {
         if self.shard.own(peer).links.is_none() {
             return;
@@ -306,7 +307,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// The event takes the packet's counter, so that waiting changes no RNG of the sender.
+    /// Schedules the wake-up of a queue. The event reuses the packet's counter, so that waiting
+    /// does not change the sender's RNG.
     fn wake_place(&mut self, peer: Peer, place: Place, time: Time, packet: Packet) {
         let stamp = Stamp {
             time,
@@ -318,7 +320,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.shard.push(stamp, Pending { cause, input });
     }
 
-    /// Tells the meter how much of the uplink's first packet has left.
+    /// Reports the progress of the uplink's first packet to the meter.
     fn meter_progress(&mut self, peer: Peer) {
         let now = self.shard.now;
         let links = self.links(peer);

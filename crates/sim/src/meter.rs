@@ -1,8 +1,8 @@
 //! [`Meter`]: counts a peer's bytes as they leave its uplink, for packets and streams alike.
 //!
-//! Most messages leave at once or nearly, so a message counts in full when it is sent. The meter
-//! knows how far that count is off, and writes
-//! [corrections](peerglass_record::internal#corrections) to the records and the totals:
+//! Most messages leave almost at once, so a message counts in full when it is sent. The meter
+//! tracks the error of that count, and writes [corrections](peerglass_record::internal#corrections)
+//! to the records and the totals:
 //!
 //! | when | then the count is |
 //! |---|---|
@@ -82,19 +82,19 @@ impl Account {
 /// A change in the bytes that wait at a sender.
 #[derive(Clone, Copy)]
 pub(crate) enum Movement {
-    /// They were counted as sent, and wait now.
+    /// The bytes were counted as sent, and are now queued.
     Queued(u64),
-    /// They have left.
+    /// The bytes were transmitted.
     Left(u64),
-    /// They will never leave.
+    /// The bytes will never be transmitted.
     Discarded(u64),
 }
 
 #[derive(Clone, Copy, Default)]
 struct Balance {
-    /// The bytes that wait.
+    /// The queued bytes.
     waiting: i64,
-    /// The bytes that were counted, less those that have left.
+    /// The bytes counted minus the bytes transmitted.
     ahead: i64,
 }
 
@@ -104,7 +104,7 @@ pub(crate) struct Meter {
     accounts: BTreeMap<Account, Balance>,
     /// The sum of all waiting bytes.
     waiting: i64,
-    /// The sum of all errors, without their signs.
+    /// The sum of the absolute errors of all accounts.
     error: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What earlier versions called otherwise. It works as it did.
+//! Deprecated names from earlier releases. Their behaviour is unchanged.
 #![allow(deprecated, reason = "deprecated items are made of one another")]
 
 use std::borrow::Cow;
@@ -13,7 +13,7 @@ use crate::{Frames, Host, Network, SetupError, Simulation, Start};
 #[deprecated(note = "use `Adversary` and `Altered`")]
 pub use crate::adversary::{Adversary as Bend, Altered as Bent};
 
-/// What a simulation is made of.
+/// The parameters of a new simulation.
 #[deprecated(note = "use `Start`, with `frames: Frames::Sizes(wire_len)`")]
 pub struct Setup<P: Protocol, R> {
     /// See [`Start::seed`].
@@ -22,17 +22,17 @@ pub struct Setup<P: Protocol, R> {
     pub config: P::Config,
     /// See [`Start::network`].
     pub network: Network,
-    /// How many bytes a message takes on the wire, frame included.
+    /// Returns the size of a message on the wire in bytes, including its frame.
     pub wire_len: fn(&P::Message) -> u64,
     /// See [`Start::recorder`].
     pub recorder: R,
 }
 
-/// What a tap is shown.
+/// The packet that a tap sees.
 #[deprecated(note = "use `peerglass_core::PacketView`")]
 pub type Sight<'a, P> = PacketView<'a, <P as Protocol>::Message>;
 
-/// What is understood of a message some of whose bits have flipped, or why the codec rejects it.
+/// Returns the message that is decoded after bit flips, or the reason why the codec rejects it.
 #[deprecated(note = "implement `peerglass_core::Codec::damage`")]
 pub type Garble<P> =
     fn(&Sight<'_, P>, &mut Rng) -> Result<<P as Protocol>::Message, Cow<'static, str>>;
@@ -42,7 +42,7 @@ pub type Garble<P> =
 pub type Encode<P> = fn(&Sight<'_, P>, &mut Vec<u8>);
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// An empty world at time zero.
+    /// Creates a simulation with no peers, at time zero.
     #[deprecated(note = "use `Simulation::start`")]
     pub fn new(setup: Setup<P, R>) -> Result<Self, SetupError> {
         Self::start(Start {
@@ -56,13 +56,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 impl<P: Protocol<Message: 'static>, H: Host<P>, R: Recorder> Simulation<P, H, R> {
-    /// What becomes of messages whose bits have flipped.
+    /// Sets the function that corrupts messages.
     #[deprecated(note = "give the simulation a codec: `Start::frames`")]
     pub fn garble_with(&mut self, garble: Garble<P>) {
         self.change_frames(|pointers| pointers.garble = Some(garble));
     }
 
-    /// How messages stand on the wire.
+    /// Sets the function that encodes messages for the records.
     #[deprecated(note = "give the simulation a codec: `Start::frames`")]
     pub fn encode_with(&mut self, encode: Encode<P>) {
         self.change_frames(|pointers| pointers.encode = Some(encode));
@@ -79,7 +79,7 @@ impl<P: Protocol<Message: 'static>, H: Host<P>, R: Recorder> Simulation<P, H, R>
     }
 }
 
-/// A codec of function pointers, over what was there before.
+/// A codec that overrides parts of the previous wire format with function pointers.
 struct Pointers<M> {
     before: Frames<M>,
     garble: Option<GarbleFn<M>>,

@@ -1,7 +1,7 @@
 //! Records the fields that a protocol and its host [show](Protocol::show), whenever a handler
 //! changes them.
 //!
-//! What a peer showed last outlives its crashes, so a restart records only the differences.
+//! The last shown fields survive a crash, so a restart records only the differences.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;

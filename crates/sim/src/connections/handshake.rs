@@ -1,7 +1,7 @@
 //! [`Handshake`]: one round trip that opens a connection or a stream, and its retransmissions.
 //!
-//! Each attempt meets the faults of its own time. So a handshake knows only its next attempt, and
-//! the messages that wait for it ask again then.
+//! Each attempt is subject to the faults that are active at its time. A handshake therefore knows
+//! only its next attempt, and the messages that wait for it poll again then.
 
 use core::time::Duration;
 
@@ -20,12 +20,12 @@ pub(super) enum Handshake {
     Failed,
 }
 
-/// What a message has to wait for.
+/// The state of a handshake, as seen by a waiting message.
 #[derive(Clone, Copy)]
 pub(crate) enum Dial {
-    /// It can leave from this time on, which may be past.
+    /// The message can leave from this time on, which may be past.
     Ready(Time),
-    /// A packet was lost, and the message has to ask again at this time.
+    /// A packet was lost, and the message must poll again at this time.
     Retry(Time),
     /// The handshake has timed out.
     Failed,

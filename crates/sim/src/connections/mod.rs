@@ -28,7 +28,7 @@ use handshake::{Attempt, Handshake};
 
 /// The real node closes an unused stream after this long.
 pub(crate) const STREAM_IDLE: Duration = Duration::from_secs(30);
-/// It closes a connection without streams after this long.
+/// The real node closes a connection without streams after this long.
 const CONNECTION_IDLE: Duration = Duration::from_secs(60);
 /// Separates the RNG of retransmissions from the others.
 pub(crate) const RETRANSMISSIONS: u64 = 0x7265_7365_6e64_2121;
@@ -43,13 +43,13 @@ pub(crate) enum Lane {
 /// The progress of a message outside streams on its connection.
 #[derive(Clone)]
 pub(crate) struct Transmission {
-    /// The latest answer of its connection, and the time up to which it has waited for that. This
-    /// lags behind the clock by its time in the uplink, so that a burst keeps its spacing.
+    /// The latest handshake state, and the time up to which the message has waited for it. `waited`
+    /// lags behind the clock by the time spent in the uplink, so that a burst keeps its spacing.
     dial: Dial,
     waited: Time,
     /// When it stops waiting for handshakes, even if later messages have dialled again.
     deadline: Time,
-    /// How often the connection has measured the round trip.
+    /// The number of round-trip samples of the connection.
     samples: u8,
     attempts: Attempts,
     rng: Rng,
@@ -59,7 +59,7 @@ pub(crate) struct Transmission {
 #[derive(Clone, Default)]
 pub(crate) struct Connections {
     all: FxHashMap<Peer, Connection>,
-    /// How many were left when the closed ones were last removed.
+    /// The number of connections left after the last removal of closed ones.
     kept: usize,
 }
 
@@ -105,7 +105,7 @@ impl Connection {
             Dial::Ready(at) | Dial::Retry(at) => {
                 self.closes.max(at.max(now) + STREAM_IDLE + CONNECTION_IDLE)
             }
-            // The other messages that ask at this instant fail too. A later one dials again.
+            // Other messages that poll at this instant fail too. A later one dials again.
             Dial::Failed => now + Duration::from_nanos(1),
         };
         dial
@@ -161,7 +161,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    /// Also returns how often the connection has measured the round trip.
+    /// Like `connect`, but also returns the connection's number of round-trip samples.
     fn dial(&mut self, packet: &Packet, lane: Lane) -> (Dial, u8) {
         let (now, world) = (self.shard.now, self.world);
         let step = !packet.order ^ now.as_nanos();
@@ -234,7 +234,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 
     /// Returns how long a message that has passed its uplink waits for handshakes or for its next
-    /// retransmission, or `None` if it is lost. Each attempt meets the loss of its own time.
+    /// retransmission, or `None` if it is lost. Each attempt uses the loss rate at its own time.
     pub(crate) fn connection_delay(&mut self, queued: &mut Queued<P>) -> Option<Duration> {
         let it = match queued.transmission.take() {
             Some(transmission) => transmission,

@@ -1,8 +1,8 @@
-//! The same world on a calm day: how it would go on if nothing more went wrong.
+//! A fault-free (*calm*) fork of a simulation.
 //!
-//! Some laws promise something for later: what was stored can be read again *once the network is
-//! whole*. Such a law does not wait for a quiet hour of the run; it makes one, in a fork. The
-//! fork's future is nobody's but the law's, and the run goes on as if it had never been.
+//! Some invariants are liveness properties: stored data is readable *once the network has healed*.
+//! Such a check does not wait for a fault-free period, but creates one in a fork. Only the check
+//! sees the fork, and the run itself is unaffected.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -21,11 +21,12 @@ where
     P: Protocol<Command: Clone> + Clone,
     H: Host<P> + Clone,
 {
-    /// A fork in which nothing more goes wrong. No packet is lost, doubled, held back or damaged,
-    /// no rule of links or tap is in force, and nobody stands still, is slow or has narrowed links;
-    /// who is down stays down, and who is Byzantine, behind a NAT or has a wrong clock remains so.
-    /// What the run was still to do by plan, faults and commands alike, is off. It is recorded
-    /// nowhere.
+    /// Returns a fault-free fork, which is not recorded.
+    ///
+    /// No packet is lost, duplicated, reordered or corrupted. Link rules and taps are removed, and
+    /// pauses, slowdowns and throttles end. Peers that are down stay down, and Byzantine behaviour,
+    /// NATs, clock errors and disk faults remain. The faults, commands and joins that the caller
+    /// had scheduled are cancelled.
     #[must_use]
     pub fn calm(&self) -> Simulation<P, H, Off> {
         let mut world = self.world.clone();
@@ -53,7 +54,7 @@ where
 }
 
 impl<P: Protocol, H: Host<P>> Simulation<P, H, Off> {
-    /// Ends what passes by itself: standing still, being slow, narrow links.
+    /// Ends the transient faults of all peers: pauses, slowdowns and throttles.
     fn mend(&mut self) {
         for peer in (0..self.world.peers).map(Peer) {
             if self.shard_of(peer).own(peer).condition.is_none() {

@@ -1,21 +1,23 @@
-//! Conservation: what is sent is delivered, dropped or still under way, every single message; and
-//! the engine's counts are those of its records.
+//! Conservation: every message sent is delivered, dropped or in flight, and the engine's counters
+//! agree with its records.
 //!
-//! Three things are held against each other:
+//! There are three checks:
 //!
 //! ```text
-//!   each record       sent ──▶ received, or dropped with a cause, at the same size, between the same two peers; once, but for a copy that the network made
-//!   all records       sent + doubled = received + dropped + under way
-//!   the totals        the same counts, message kind by message kind and cause by cause
+//!   each record   sent ──▶ received or dropped, with the same size and the same two peers;
+//!                 once, unless the network duplicated it
+//!   all records   sent + duplicated = received + dropped + in flight
+//!   the totals    the same counts, per message type and per drop cause
 //! ```
 //!
-//! The first is checked at each record, the others at each look. A message is known by the number
-//! of its sent record, which is the cause of its fate. A copy has a fate of its own with the same
-//! cause, so of a second fate all that can be said at once is that the message was indeed sent;
-//! that there are no more of them than the network has made copies is said at the next look.
+//! The first runs on each record, and the others at each state check. A message is identified by
+//! the number of its `sent` record, which is the cause of its outcome (*fate*). A duplicate has its
+//! own outcome with the same cause. For a second outcome, only the existence of the `sent` record
+//! can be checked at once; the next state check verifies that there are no more of them than
+//! duplicates.
 //!
-//! A damaged message may be understood as one of another kind. [`Conservation::tolerant`] is for
-//! networks that damage messages.
+//! A corrupted message may be decoded as another type. Use [`Conservation::tolerant`] for networks
+//! that corrupt messages.
 
 use core::hash::{BuildHasherDefault, Hasher};
 use std::collections::HashMap;
@@ -25,18 +27,18 @@ use peerglass_record::{DropCause, Record, Totals, What};
 
 use super::{Breach, Law, Verdict, View};
 
-/// The law that no message appears, disappears or changes.
+/// The invariant that no message appears, disappears or changes.
 #[derive(Clone, Debug, Default)]
 pub struct Conservation {
-    /// Messages that have met no fate yet, by the numbers of their records.
+    /// The messages in flight, keyed by the number of their `sent` record.
     under_way: HashMap<u64, Message, BuildHasherDefault<Spread>>,
-    /// One bit for each record: whether it says that something was sent.
+    /// One bit per record, set for `sent` records.
     sent: Vec<u64>,
-    /// The totals that the records give.
+    /// The totals computed from the records.
     totals: Totals,
-    /// Fates of messages that had met theirs already.
+    /// The number of outcomes of messages that already had one.
     again: u64,
-    /// Whether messages may change their kind.
+    /// Whether messages may change their type.
     tolerant: bool,
 }
 
@@ -48,8 +50,8 @@ struct Message {
     bytes: u64,
 }
 
-/// Hashes the number of a record: they are handed out one by one, so spreading them over the bits
-/// is all that it takes, and twice a message counts.
+/// A multiplicative hasher for record numbers. They are sequential, so spreading their bits is
+/// enough, and speed matters because each message is hashed twice.
 #[derive(Clone, Copy, Debug, Default)]
 struct Spread(u64);
 
@@ -68,7 +70,7 @@ impl Hasher for Spread {
 }
 
 impl Conservation {
-    /// For networks that damage messages, which may then be taken for others.
+    /// Creates the invariant for networks that corrupt messages, which may change their type.
     #[must_use]
     pub fn tolerant() -> Self {
         Self {
@@ -92,7 +94,7 @@ impl Conservation {
             .is_some_and(|word| word >> (seq % 64) & 1 == 1)
     }
 
-    /// A message has met its fate.
+    /// Checks a message's outcome against its `sent` record.
     fn fate(&mut self, record: &Record, met: Message) -> Verdict {
         let kind = record.what.kind();
         let breach =
@@ -124,7 +126,7 @@ impl Conservation {
         }
     }
 
-    /// Whether the engine has counted what was recorded.
+    /// Checks that the engine's totals match the records.
     fn compare(&self, counted: &Totals) -> Verdict {
         let breach = |what: String, recorded: u64, counted: u64| {
             Err(Breach::new(
@@ -169,7 +171,7 @@ impl Conservation {
         }
     }
 
-    /// Whether as many have met a fate or are under way as were sent or doubled.
+    /// Checks that sent + duplicated = delivered + dropped + in flight.
     fn balance(&self, duplicated: u64, in_flight: u64) -> Verdict {
         let all = self.totals.all();
         let (there, gone) = (
@@ -394,7 +396,7 @@ mod tests {
         );
         assert_eq!(law.balance(1, 0), Ok(()));
         assert!(law.balance(0, 0).unwrap_err().found.contains("= 2"));
-        // What adds up over all, because another was lost without a trace, is found all the same.
+        // The extra delivery is detected even if an unrecorded loss makes the sums agree.
         let mut law = Conservation::default();
         feed(
             &mut law,

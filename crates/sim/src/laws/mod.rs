@@ -2,7 +2,7 @@
 //!
 //! A test asserts the outcome of one scenario. A law must hold in every scenario, under any faults.
 //! It observes a run from the start, and the run stops at the first violation. A law can check
-//! every record, the state of all peers (a *look*), or both:
+//! every record, the state of all peers (a state check, or *look*), or both:
 //!
 //! ```text
 //!   every record, as it is made       ──▶ Law::on_record ─┐
@@ -89,39 +89,39 @@ pub use view::{Shown, View};
 pub use violation::{Breach, Violation};
 pub use watch::Watch;
 
-/// What a law has to say of what it is shown.
+/// The result of checking an invariant.
 pub type Verdict = Result<(), Breach>;
 
 /// An invariant that must hold in every run of protocol `P` with local applications `H`.
 #[doc(alias("invariant", "property"))]
 pub trait Law<P: Protocol, H> {
-    /// What it is called: one word, or a few with hyphens.
+    /// Returns the invariant's name: one word, or several joined by hyphens.
     fn name(&self) -> &'static str;
 
-    /// The law itself, in a sentence.
+    /// Returns a one-sentence statement of the invariant.
     fn says(&self) -> &'static str;
 
-    /// A record has been made. All records come, in order, from the beginning of the run; their
-    /// contents are empty unless the run is recorded in full.
+    /// Checks a record. Every record is passed in order, from the start of the run. Contents are
+    /// empty unless the run is recorded in full.
     fn on_record(&mut self, _record: &Record) -> Verdict {
         Ok(())
     }
 
-    /// Returns whether there must be a look after every event, which is slow.
+    /// Returns whether the state must be checked after every event, which is slow.
     #[doc(hidden)]
     fn looks_after_every_event(&self) -> bool {
         false
     }
 
-    /// The run stands still for a look at the state of everything: at intervals of virtual time
+    /// Checks the state of the whole simulation. It is called at intervals of virtual time
     /// ([`Watch::every`]), and at the end ([`View::is_end`]).
     fn on_look(&mut self, view: &View<'_, P, H>) -> Verdict {
         self.on_peers(&view.shown())
     }
 
-    /// The same for a law that needs only what peers are and what their applications have heard. It
-    /// can be held against every state of a small system too, of which a search shows no more: each
-    /// time to a law that has seen nothing before.
+    /// Checks the state of the peers and their applications only. The model checker, which exposes
+    /// nothing more, can also call it on every state of a small system, each time on a fresh
+    /// instance of the invariant.
     fn on_peers(&mut self, _peers: &[Shown<'_, P, H>]) -> Verdict {
         Ok(())
     }

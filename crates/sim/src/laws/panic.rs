@@ -1,8 +1,8 @@
 //! No handler panics.
 //!
-//! The contract of protocols says so (`peerglass_core::protocol`, rule 5): whatever a hostile peer
-//! sends, a handler returns. In the simulator a panic is its peer's crash and nobody else's, so a
-//! run survives it; under this law it stops there, and the last record is the crash.
+//! The protocol contract (`peerglass_core::protocol`, rule 5) requires that a handler returns,
+//! whatever a hostile peer sends. In the simulator, a panic crashes only its own peer and the run
+//! continues. With this invariant the run stops, and its last record is the crash.
 
 use peerglass_core::Protocol;
 use peerglass_record::{Record, What};
@@ -10,7 +10,7 @@ use peerglass_record::{Record, What};
 use super::{Breach, Law, Verdict};
 use crate::lifecycle::PANIC;
 
-/// The law that no handler of a protocol or of a local application panics.
+/// The invariant that no handler of a protocol or of a local application panics.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPanic;
 

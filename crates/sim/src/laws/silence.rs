@@ -1,11 +1,9 @@
-//! Nothing comes from a peer that is down: no message, no timer, no step; nor from a life that is
-//! over.
+//! A peer that is down produces no message, timer or step, and neither does a past incarnation.
 //!
-//! A peer that crashed has no future. Its messages that are under way still arrive and may still be
-//! lost, so records of losses are not of its doing; but it sends, hears, decides and is asked
-//! nothing until it comes up again. And what then happens to it stems from its new life: a timer
-//! that was set, or a message that was held back, before the crash must never be heard of again,
-//! even if the peer has long come back.
+//! A crashed peer's messages in flight may still arrive or be dropped, so drop records do not count
+//! as its activity. But it sends, receives and handles nothing until it restarts. After that, its
+//! activity must be caused by the new incarnation: timers and delayed messages from before the
+//! crash must never take effect.
 //!
 //! ```text
 //!   up ──▶ sent, received, timer, step, command, event, unreachable ──▶ down ──▶ (dropped, fault) ──▶ up ──▶ …
@@ -18,13 +16,13 @@ use peerglass_record::{Record, What};
 
 use super::{Breach, Law, Verdict};
 
-/// The law that nothing comes from a peer that is down.
+/// The invariant that a peer that is down does nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Silence {
     lives: Vec<Life>,
 }
 
-/// What is known of a peer.
+/// A peer's lifecycle state, according to the records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Life {
     /// It has not come up yet.
@@ -44,8 +42,8 @@ impl Silence {
         &mut self.lives[peer.index()]
     }
 
-    /// A record of something that only a living peer does. `own`: its cause is a record of the same
-    /// peer.
+    /// Checks a record that only a running peer can produce. `own` is true if its cause is a record
+    /// of the same peer.
     fn living(&mut self, record: &Record, own: bool) -> Verdict {
         let (peer, kind) = (record.peer, record.what.kind());
         let since = match *self.life(peer) {
@@ -107,15 +105,15 @@ impl<P: Protocol, H> Law<P, H> for Silence {
                     }
                 }
             }
-            // Losses are told of the sender, which may be gone; faults befall whom they will; links
-            // are the drivers'.
+            // Drops are recorded under the sender, which may be down. Faults can hit any peer, and
+            // link records come from the driver.
             What::Dropped { .. }
             | What::Fault { .. }
             | What::LinkUp { .. }
             | What::LinkDown { .. } => Ok(()),
-            // A stream notices only later what has not left a peer that went down.
+            // A stream may correct the byte count of a peer after it has gone down.
             What::Step { .. } if corrected(&record.what).is_some() => Ok(()),
-            // What comes from others, or tells of them, may be older than this life.
+            // The cause of a message or notification may precede this incarnation.
             What::Received { .. } | What::Unreachable { .. } => self.living(record, false),
             What::Sent { .. }
             | What::Timer(_)

@@ -1,4 +1,4 @@
-//! A protocol that says nothing, for tests that feed laws with records of their own.
+//! A protocol that does nothing, for tests that feed their own records to invariants.
 
 use peerglass_core::{Cx, Peer, Protocol};
 

@@ -1,4 +1,4 @@
-//! [`View`]: a simulation as laws see it. They may look at everything, and change nothing.
+//! [`View`]: read-only access to a simulation, for invariants.
 
 use peerglass_core::{Key, Peer, Protocol, Time};
 use peerglass_record::Totals;
@@ -7,7 +7,7 @@ use crate::shard::{self, Input, Pending, Shard};
 use crate::slot::{Slot, State};
 use crate::world::World;
 
-/// A simulation that stands still.
+/// A read-only view of a simulation between two events.
 pub struct View<'a, P: Protocol, H> {
     pub(crate) world: &'a World<P>,
     pub(crate) shards: &'a [Shard<P, H>],
@@ -18,11 +18,11 @@ pub struct View<'a, P: Protocol, H> {
     pub(crate) end: bool,
 }
 
-/// A peer as far as [`Law::on_peers`](super::Law::on_peers) sees it.
+/// A peer, as passed to [`Law::on_peers`](super::Law::on_peers).
 pub struct Shown<'a, P, H> {
-    /// Which.
+    /// The peer's handle.
     pub peer: Peer,
-    /// Its state: also before it joins and after it went down.
+    /// Its protocol state, even before it joins or after it goes down.
     pub protocol: &'a P,
     /// Its local application.
     pub host: &'a H,
@@ -31,7 +31,7 @@ pub struct Shown<'a, P, H> {
 }
 
 impl<P: Protocol, H> View<'_, P, H> {
-    /// All peers that were added, in order.
+    /// Returns all peers, in handle order.
     #[must_use]
     pub fn shown(&self) -> Vec<Shown<'_, P, H>> {
         let shown = |peer| {
@@ -46,68 +46,68 @@ impl<P: Protocol, H> View<'_, P, H> {
         (0..self.peers).map(Peer).filter_map(shown).collect()
     }
 
-    /// The virtual time.
+    /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// Whether the run is over.
+    /// Returns whether this is the final check of the run.
     #[must_use]
     pub fn is_end(&self) -> bool {
         self.end
     }
 
-    /// The seed of the run.
+    /// Returns the seed of the run.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.world.seed
     }
 
-    /// The protocol's parameters.
+    /// Returns the protocol's parameters.
     #[must_use]
     pub fn config(&self) -> &P::Config {
         &self.world.config
     }
 
-    /// Where `peer` sits in the key space.
+    /// Returns the key of `peer`.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
         self.world.acquaintances().key(peer)
     }
 
-    /// All peers that were added, in order, with their states.
+    /// Iterates over all peers and their states, in handle order.
     pub fn peers(&self) -> impl Iterator<Item = (Peer, &P)> {
         (0..self.peers).filter_map(|peer| Some((Peer(peer), &self.slot(Peer(peer))?.protocol)))
     }
 
-    /// The state of `peer`: also before it joins and after it went down.
+    /// Returns the state of `peer`, even before it joins or after it goes down.
     #[must_use]
     pub fn peer(&self, peer: Peer) -> Option<&P> {
         self.slot(peer).map(|slot| &slot.protocol)
     }
 
-    /// The local application of `peer`.
+    /// Returns the local application of `peer`.
     #[must_use]
     pub fn host(&self, peer: Peer) -> Option<&H> {
         self.slot(peer).map(|slot| &slot.host)
     }
 
-    /// Whether `peer` is up.
+    /// Returns whether `peer` is up.
     #[must_use]
     pub fn alive(&self, peer: Peer) -> bool {
         self.slot(peer).is_some_and(|slot| slot.state == State::Up)
     }
 
-    /// Whether `peer` is up or was.
+    /// Returns whether `peer` has ever been up.
     #[must_use]
     pub fn has_joined(&self, peer: Peer) -> bool {
         self.slot(peer)
             .is_some_and(|slot| slot.state != State::Waiting)
     }
 
-    /// Whether nothing is the matter with `peer` that a calm day would not mend: it is up and
-    /// honest, behind no NAT, and its clock has never been set wrong.
+    /// Returns whether `peer` is up and honest, is not behind a NAT, and has never had a clock
+    /// fault. A fault-free fork (`View::calm`) repairs none of these.
     #[must_use]
     pub fn is_sound(&self, peer: Peer) -> bool {
         let ails = |slot: &Slot<P, H>| {
@@ -119,7 +119,7 @@ impl<P: Protocol, H> View<'_, P, H> {
             .is_some_and(|slot| slot.state == State::Up && !ails(slot))
     }
 
-    /// In which way `peer` is Byzantine, by [`Adversary::name`](crate::Adversary::name), if it is.
+    /// Returns the [`Adversary::name`](crate::Adversary::name) of `peer`, if it is Byzantine.
     #[must_use]
     pub fn bend(&self, peer: Peer) -> Option<&'static str> {
         Some(
@@ -132,20 +132,20 @@ impl<P: Protocol, H> View<'_, P, H> {
         )
     }
 
-    /// Counts of messages, losses and events.
+    /// Returns the counts of messages, losses and events.
     #[must_use]
     pub fn totals(&self) -> Totals {
         shard::totals(self.shards)
     }
 
-    /// Messages that are sent and neither delivered nor dropped.
+    /// Returns the number of messages that were sent and neither delivered nor dropped.
     #[must_use]
     pub fn in_flight(&self) -> u64 {
         u64::try_from(shard::counts(self.shards).in_flight).unwrap_or_default()
     }
 
-    /// Whether something that [`View::in_flight`] does not count is still to be delivered: a
-    /// message that a Byzantine peer holds back, or a notice that a peer is unreachable.
+    /// Returns whether a delivery is pending that [`View::in_flight`] does not count: a message
+    /// that a Byzantine peer delays, or a notification that a peer is unreachable.
     #[doc(hidden)]
     #[must_use]
     pub fn has_delayed_deliveries(&self) -> bool {
@@ -173,7 +173,7 @@ impl<P: Protocol, H> View<'_, P, H> {
         has_any
     }
 
-    /// Messages that the network has doubled.
+    /// Returns the number of messages that the network duplicated.
     #[must_use]
     pub fn duplicated(&self) -> u64 {
         shard::counts(self.shards).duplicated

@@ -1,22 +1,23 @@
-//! [`Breach`] and [`Violation`]: how a law was broken, as the law tells it and as the run does.
+//! Invariant violations. An invariant returns a [`Breach`], and the run adds its context to make a
+//! [`Violation`].
 
 use core::fmt;
 
 use peerglass_core::{Peer, Time};
 
-/// How a law was broken.
+/// A failed invariant check: the expected and the observed behaviour.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Breach {
-    /// By whom, or with whom; `None` when it concerns no peer in particular.
+    /// The peer that the violation concerns, if any.
     pub peer: Option<Peer>,
-    /// What should have been.
+    /// A description of what the invariant requires.
     pub expected: String,
-    /// What was.
+    /// A description of what was observed.
     pub found: String,
 }
 
 impl Breach {
-    /// This was expected, and that was found.
+    /// Creates a violation that concerns no particular peer.
     #[must_use]
     pub fn new(expected: impl Into<String>, found: impl Into<String>) -> Self {
         Self {
@@ -26,7 +27,7 @@ impl Breach {
         }
     }
 
-    /// The same, of `peer`.
+    /// Attributes the violation to `peer`.
     #[must_use]
     pub fn of(self, peer: Peer) -> Self {
         Self {
@@ -62,7 +63,7 @@ pub struct Violation {
 }
 
 impl fmt::Display for Violation {
-    /// Four lines, without a line feed at the end.
+    /// Writes four lines, without a trailing newline.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "the invariant `{}` is violated: {}", self.law, self.says)?;
         write!(

@@ -1,4 +1,4 @@
-//! [`Watch`]: a recorder that holds records, and the run itself, against laws.
+//! [`Watch`]: a recorder that checks invariants against the records and the state of a run.
 
 use core::time::Duration;
 
@@ -8,19 +8,19 @@ use peerglass_record::{Capture, Record, Recorder};
 use super::{Breach, Law, View, Violation};
 use crate::{Host, Simulation};
 
-/// A recorder around another, with laws. From the first violation on it passes no records on: the
-/// last one recorded is the one that broke the law.
+/// A recorder that wraps another and checks invariants. It forwards no records after the first
+/// violation, so the output ends where the violation was detected.
 pub struct Watch<P: Protocol, H, R> {
     inner: R,
-    /// What laws live on, if there may be any.
+    /// The minimum capture level that invariants need.
     least: Capture,
-    /// Whether the recorder inside wants records.
+    /// Whether the inner recorder wants records.
     passes: bool,
     laws: Vec<Box<dyn Law<P, H>>>,
     every: Option<Duration>,
-    /// Whether a law wants a look after every event.
+    /// Whether an invariant needs a state check after every event.
     is_eager: bool,
-    /// When the next look is due.
+    /// The time of the next state check.
     next: Time,
     seed: u64,
     /// The number of the last record.
@@ -29,14 +29,14 @@ pub struct Watch<P: Protocol, H, R> {
 }
 
 impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
-    /// A watch under no law yet, over a run that is recorded into `inner`;
-    /// [`Off`](peerglass_record::Off) for one that is only watched.
+    /// Wraps `inner`, with no invariants yet. Pass [`Off`](peerglass_record::Off) to check a run
+    /// without recording it.
     #[must_use]
     pub fn new(inner: R) -> Self {
         let passes = inner.wants() != Capture::Off;
         Self {
             inner,
-            // What happens, without contents.
+            // All records, without their contents.
             least: Capture::Summary,
             passes,
             laws: Vec::new(),
@@ -49,8 +49,8 @@ impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
         }
     }
 
-    /// One that only records, and costs no more than that. Runs with and without laws are of one
-    /// type with it, so that their engine is compiled once.
+    /// Wraps `inner` for a run without invariants, at no extra cost. Runs with and without
+    /// invariants then have the same type, so the engine is compiled once.
     #[must_use]
     pub fn under_no_law(inner: R) -> Self {
         Self {
@@ -59,20 +59,21 @@ impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
         }
     }
 
-    /// Under one more law.
+    /// Adds an invariant, and returns the watch.
     #[must_use]
     pub fn with(mut self, law: impl Law<P, H> + 'static) -> Self {
         self.add(Box::new(law));
         self
     }
 
-    /// One more law, before the run begins: it has to see everything.
+    /// Adds an invariant. Call it before the run starts, because an invariant must see every
+    /// record.
     pub fn add(&mut self, law: Box<dyn Law<P, H>>) {
         self.is_eager |= law.looks_after_every_event();
         self.laws.push(law);
     }
 
-    /// Has laws look at the state so often, and not only at the end.
+    /// Sets the interval between state checks. By default, the state is checked only at the end.
     #[must_use]
     pub fn every(mut self, interval: Duration) -> Self {
         self.every = Some(interval.max(Duration::from_nanos(1)));
@@ -80,25 +81,25 @@ impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
         self
     }
 
-    /// The first violation, if there was one.
+    /// Returns the first violation, if any.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 
-    /// The recorder inside.
+    /// Returns the inner recorder.
     #[must_use]
     pub fn inner(&self) -> &R {
         &self.inner
     }
 
-    /// Gives the recorder inside back.
+    /// Consumes the watch and returns the inner recorder.
     #[must_use]
     pub fn into_inner(self) -> R {
         self.inner
     }
 
-    /// Keeps the first breach among the verdicts of all laws.
+    /// Runs `ask` on each invariant, and stores the first violation.
     fn judge(
         &mut self,
         time: Time,
@@ -162,16 +163,17 @@ impl<P: Protocol, H, R: Recorder> Recorder for Watch<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
-    /// Runs up to and including `time` as [`Simulation::run_until`] does, or until a law is broken:
-    /// what led to it has happened, and nothing after the event that it is part of. Gives the
-    /// violation; from then on nothing happens any more.
+    /// Runs up to and including `time` like [`Simulation::run_until`], but stops after the event
+    /// that violates an invariant. Returns the violation, if any. After one, further calls do
+    /// nothing.
     pub fn run_watched(&mut self, time: Time) -> Option<&Violation> {
         while self.step_watched(time) {}
         self.log.recorder.violation()
     }
 
-    /// Lets the next event happen, after the looks that are due before it. Returns false if a law
-    /// is broken, or if there is no event up to and including `limit`; the time is `limit` then.
+    /// Runs the state checks that are due, then the next event. Returns false after a violation, or
+    /// if there is no event up to and including `limit`, in which case the clock advances to
+    /// `limit`.
     #[doc(hidden)]
     pub fn step_watched(&mut self, limit: Time) -> bool {
         self.log.recorder.seed = self.world.seed;
@@ -196,8 +198,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
         false
     }
 
-    /// Carries out the rules, joins, faults and commands that are scheduled for this instant, ahead
-    /// of its messages and timers. For the laws they are one event.
+    /// Executes the rules, joins, faults and commands that are scheduled for this instant, ahead of
+    /// its messages and timers. Invariants see them as one event.
     #[doc(hidden)]
     pub fn carry_out_watched(&mut self) {
         self.log.recorder.seed = self.world.seed;
@@ -207,7 +209,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
         }
     }
 
-    /// Carries out an intervention, which is one event for the laws. Returns false if its message,
+    /// Applies an intervention, which invariants see as one event. Returns false if its message,
     /// timer or partition does not exist.
     #[doc(hidden)]
     pub fn intervene_watched(&mut self, intervention: crate::Intervention) -> bool {
@@ -219,7 +221,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
         is_done
     }
 
-    /// The run is over: a last look. Gives the first violation of the run, if there is one.
+    /// Runs the final state check. Returns the first violation of the run, if any.
     pub fn end_watched(&mut self) -> Option<&Violation> {
         self.log.recorder.seed = self.world.seed;
         self.look(true);

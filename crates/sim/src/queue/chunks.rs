@@ -1,12 +1,11 @@
-//! Buckets as chains of chunks out of one store, used again and again.
+//! Buckets as linked lists of chunks from a shared pool.
 //!
-//! A growing vector for each bucket would either be allocated and freed for each window, or keep
-//! the capacity of the fullest window it ever held, times thousands of windows. A chunk has room
-//! for 8 events; an emptied one goes to the next bucket that needs one, last used first, while it
-//! still is in the cache.
+//! A vector per bucket would either be allocated and freed for each window, or keep its peak
+//! capacity, times thousands of windows. A chunk holds 8 events. Free chunks are reused in LIFO
+//! order, while they are still in the cache.
 //!
-//! Chunks stand in blocks that are never moved, so the place of an event is a number that leads to
-//! it in one step:
+//! Chunks are stored in blocks that never move, so an event's index (`place`) locates it in one
+//! step:
 //!
 //! ```text
 //!   place   ┌ block ┬ chunk ┬ 3 bits ┐
@@ -16,10 +15,10 @@ use peerglass_core::prefetch;
 
 use super::Stamp;
 
-/// Events in a full chunk, as a power of two.
+/// The base-2 logarithm of the number of events in a chunk.
 const BITS: u32 = 3;
 const FULL: usize = 1 << BITS;
-/// Events in a block, as a power of two.
+/// The base-2 logarithm of the number of events in a block.
 const BLOCK_BITS: u32 = 10;
 const BLOCK: usize = 1 << BLOCK_BITS;
 const NONE: u32 = u32::MAX;
@@ -46,7 +45,7 @@ impl Bucket {
     };
 }
 
-/// What is known of a chunk besides its events.
+/// The header of a chunk.
 #[derive(Clone, Copy, Debug)]
 struct Chunk {
     next: u32,
@@ -57,7 +56,7 @@ impl Chunk {
     const EMPTY: Chunk = Chunk { next: NONE, len: 0 };
 }
 
-/// The store of all chunks of one queue.
+/// The chunk pool of one queue.
 #[derive(Clone, Debug)]
 pub(super) struct Chunks<T> {
     blocks: Vec<Box<[Entry<T>]>>,
@@ -125,8 +124,8 @@ impl<T> Chunks<T> {
         })
     }
 
-    /// Shows the places and stamps of a bucket's events, in the order in which they came, and notes
-    /// its chunks.
+    /// Calls `see` with the index and stamp of each event in a bucket, in insertion order. Appends
+    /// the bucket's chunks to `chunks`.
     pub(super) fn unchain(
         &self,
         bucket: Bucket,
@@ -148,16 +147,16 @@ impl<T> Chunks<T> {
         }
     }
 
-    /// Gives emptied chunks back.
+    /// Returns emptied chunks to the pool.
     pub(super) fn release(&mut self, chunks: &mut Vec<u32>) {
-        // The first chunk, the one longest unused, goes deepest.
+        // The first chunk is the least recently used, so it goes deepest in the stack.
         for at in chunks.drain(..) {
             self.all[at as usize] = Chunk::EMPTY;
             self.free.push(at);
         }
     }
 
-    /// Takes all entries out of `bucket`, in order, into `give`, and frees its chunks.
+    /// Passes each entry of `bucket` to `give`, in order, and frees its chunks.
     pub(super) fn drain(&mut self, bucket: Bucket, mut give: impl FnMut(&mut Self, Entry<T>)) {
         let mut at = bucket.first;
         while let Some(Chunk { next, len }) = self.all.get(at as usize).copied() {

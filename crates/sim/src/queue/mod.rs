@@ -46,22 +46,22 @@ use chunks::{Bucket, Chunks, Entry};
 use late::Late;
 use ring::Ring;
 
-/// The place of an event in the total order.
+/// The position of an event in the total order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stamp {
-    /// When it happens.
+    /// The time of the event.
     pub time: Time,
-    /// To whom: a peer's index.
+    /// The index of the destination peer.
     pub dest: u32,
-    /// Because of whom: 0 for the run itself, whose events (joins, crashes) come first at their
-    /// instant, else a peer's index plus one.
+    /// The index of the source peer plus one, or 0 for the run itself. The run's events (joins,
+    /// crashes) thus come first at their instant and destination.
     pub source: u32,
     /// The source's own counter.
     pub order: u64,
 }
 
 impl Stamp {
-    /// Before all others.
+    /// The smallest stamp.
     const FIRST: Stamp = Stamp {
         time: Time::ZERO,
         dest: 0,
@@ -77,11 +77,12 @@ pub struct Queue<T> {
     shift: u32,
     chunks: Chunks<T>,
     ring: Ring,
-    /// What falls into the open window or before it, after that window was opened.
+    /// Events in or before the open window that were pushed after it was opened.
     late: Late<T>,
-    /// The open window's events in order: offset within the window above 32 bits of place.
+    /// The open window's events, sorted. The high 32 bits are the time offset within the window,
+    /// and the low 32 bits the index in `chunks`.
     sorted: Vec<u64>,
-    /// How many of them are done.
+    /// The number of entries of `sorted` that have been popped.
     done: usize,
     /// The open window's chunks.
     open: Vec<u32>,
@@ -89,8 +90,8 @@ pub struct Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// An empty queue with windows of at most `width` nanoseconds (a power of two from about 1 µs
-    /// to about 4 ms).
+    /// Creates an empty queue. The window width is `width` nanoseconds, rounded down to a power of
+    /// two and clamped to between about 1 µs and about 4 ms.
     #[must_use]
     pub fn new(width: u64) -> Self {
         Self {
@@ -105,19 +106,19 @@ impl<T> Queue<T> {
         }
     }
 
-    /// How many events are pending.
+    /// Returns the number of pending events.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether none is.
+    /// Returns whether no events are pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Bytes that the queue holds, without what events point to.
+    /// Returns the bytes allocated by the queue, excluding heap data of its events.
     #[must_use]
     pub fn memory(&self) -> usize {
         self.chunks.memory()
@@ -132,13 +133,13 @@ impl<T> Queue<T> {
         self.late.visit(visit);
     }
 
-    /// Adds an event. It may lie in the past: then it comes next.
+    /// Adds an event. One that lies in the past is popped before all later ones.
     #[inline(always)]
     pub fn push(&mut self, stamp: Stamp, item: T) {
         self.push_with(stamp, || item);
     }
 
-    /// Adds an event that is built in its place. `item` must not panic.
+    /// Adds an event that is constructed in place. `item` must not panic.
     #[inline(always)]
     pub(crate) fn push_with(&mut self, stamp: Stamp, item: impl FnOnce() -> T) {
         // Dropping the `None` would read memory that is not in the cache.
@@ -155,11 +156,11 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Takes the first event, unless it is later than `limit`.
+    /// Removes and returns the first event, unless it is later than `limit`.
     #[inline(always)]
     pub fn pop(&mut self, limit: Time) -> Option<(Stamp, T)> {
         match self.sorted.get(self.done) {
-            // Nearly always: nothing is late, so the next of the open window is the first of all.
+            // Fast path: with no late events, the open window's next event is the first.
             Some(packed) if self.late.is_empty() => {
                 let entry = self.chunks.entry_mut(*packed as u32);
                 if entry.stamp.time > limit {
@@ -191,12 +192,12 @@ impl<T> Queue<T> {
         Some((stamp, item?))
     }
 
-    /// The place of the first event.
+    /// Returns the stamp of the first event.
     pub fn first(&mut self) -> Option<Stamp> {
         self.find_first().map(|(stamp, _)| stamp)
     }
 
-    /// The first event's place, and whether it is a late one.
+    /// Returns the stamp of the first event, and whether it is in the late heap.
     fn find_first(&mut self) -> Option<(Stamp, bool)> {
         loop {
             let open = self
@@ -224,7 +225,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// The event of the open window that is `count` ahead, if there is one.
+    /// Returns the event that is `count` ahead in the open window, if there is one.
     #[inline]
     pub fn ahead(&self, count: usize) -> Option<(Stamp, &T)> {
         let Entry { stamp, item } = self
@@ -233,13 +234,13 @@ impl<T> Queue<T> {
         Some((*stamp, item.as_ref()?))
     }
 
-    /// Whether a window was opened for the event that was taken last.
+    /// Returns whether at most one event has been popped from the open window.
     #[inline]
     pub fn has_just_opened(&self) -> bool {
         self.done <= 1
     }
 
-    /// Opens the next window that holds anything. False when there is none.
+    /// Opens the next non-empty window. Returns false if there is none.
     fn open_next(&mut self) -> bool {
         self.chunks.release(&mut self.open);
         self.sorted.clear();
@@ -251,8 +252,8 @@ impl<T> Queue<T> {
         true
     }
 
-    /// Sorts by time within the window first, packed in one word with the place: the whole stamp is
-    /// only looked at where times are equal.
+    /// Sorts a bucket by time offset, packed into one word with the event's index. Full stamps are
+    /// compared only to break ties.
     fn sort(&mut self, bucket: Bucket) {
         let (chunks, sorted, mask) = (&self.chunks, &mut self.sorted, (1u64 << self.shift) - 1);
         chunks.unchain(bucket, &mut self.open, |place, stamp| {

@@ -1,14 +1,14 @@
 //! The windows that are not open yet: a ring of buckets for two epochs, and one bucket for each
 //! epoch beyond.
 //!
-//! A bitmap of occupied buckets makes the way to the next event short, however far it is.
+//! A bitmap of occupied buckets finds the next event quickly, however far ahead it is.
 
 use std::collections::BTreeMap;
 
 use super::Stamp;
 use super::chunks::{Bucket, Chunks};
 
-/// Windows in an epoch, as a power of two.
+/// The base-2 logarithm of the number of windows in an epoch.
 const EPOCH_BITS: u32 = 12;
 /// The ring holds this epoch and the next one.
 const RING: usize = 2 << EPOCH_BITS;
@@ -60,8 +60,7 @@ impl Ring {
         chunks.vacancy(bucket, stamp)
     }
 
-    /// The bucket of the next window that holds anything; all windows up to it then count as
-    /// opened.
+    /// Takes the bucket of the next non-empty window. All windows up to it then count as opened.
     pub(super) fn open_next<T>(&mut self, chunks: &mut Chunks<T>, shift: u32) -> Option<Bucket> {
         let at = match self.first_occupied() {
             Some(at) => at,
@@ -79,7 +78,7 @@ impl Ring {
         Some(bucket)
     }
 
-    /// Where the first occupied bucket from `next` on is, once around the ring.
+    /// Returns the index of the first occupied bucket from `next` on, wrapping around the ring.
     fn first_occupied(&self) -> Option<usize> {
         let start = self.next as usize & (RING - 1);
         let (word, bit) = (start / 64, start % 64);
@@ -94,7 +93,7 @@ impl Ring {
             .map(|w| w * 64 + self.occupied[w].trailing_zeros() as usize)
     }
 
-    /// Deals the epochs that have come near out to the ring.
+    /// Moves the events of the current and the next epoch from `far` to the ring.
     fn deal<T>(&mut self, chunks: &mut Chunks<T>, shift: u32) {
         let near = (self.next >> EPOCH_BITS) + 1;
         while let Some(epoch) = self.far.first_entry().filter(|epoch| *epoch.key() <= near) {

@@ -10,11 +10,11 @@ use super::{Queue, Stamp};
 
 #[derive(Clone, Debug)]
 enum Action {
-    /// Push an event so long after the last one popped.
+    /// Pushes an event `after` nanoseconds after the last one popped.
     Push { after: u64, dest: u32, source: u32 },
-    /// Push an event at an absolute time, perhaps long past.
+    /// Pushes an event at an absolute time, which may be long past.
     PushAt { time: u64, dest: u32 },
-    /// Pop so many events, none later than this long after the last one.
+    /// Pops up to `count` events, none more than `within` nanoseconds after the last one.
     Pop { count: usize, within: u64 },
 }
 

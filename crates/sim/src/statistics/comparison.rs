@@ -1,44 +1,43 @@
-//! [`Comparison`]: what was simulated beside what a formula says.
+//! [`Comparison`]: a simulated estimate against a theoretical value.
 //!
-//! A comparison that cannot fail proves nothing: an interval wide enough holds every theory. So
-//! both ways of agreeing ask for a narrow interval.
+//! A wide enough confidence interval contains any theoretical value, so the comparison could never
+//! fail. Both tolerances therefore also require a narrow interval.
 
 use core::fmt;
 
 use super::Interval;
 
-/// A quantity as simulated and as theory has it.
+/// The simulated and the theoretical value of a quantity.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Comparison {
-    /// What is compared, with its parameters.
+    /// The name of the quantity, with its parameters.
     pub quantity: String,
-    /// From replicated runs.
+    /// The confidence interval from replicated runs.
     pub simulated: Interval,
-    /// What the formula says for these parameters.
+    /// The value of the formula for these parameters.
     pub theory: f64,
     /// The formula.
     pub formula: &'static str,
-    /// Where it comes from.
+    /// The source of the formula.
     pub source: &'static str,
 }
 
-/// When simulation and theory agree.
+/// The criterion for agreement between simulation and theory.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Tolerance {
-    /// For a theory that holds exactly for what was simulated: it lies inside the interval, whose
-    /// half is at most this share of it.
+    /// For an exact theory: its value must lie inside the interval, and the interval must be
+    /// narrow.
     Inside {
-        /// The widest half, as a share of the theory's value.
+        /// The maximum half-width of the interval, as a fraction of the theoretical value.
         widest: f64,
     },
-    /// For a theory that holds nearly (asymptotically, or by a simplification): estimate and theory
-    /// are at most this share of the theory apart, and the half of the interval is no wider than
-    /// that.
+    /// For an approximate theory (asymptotic or simplified): both the estimate's error and the
+    /// interval's half-width must be at most this fraction of the theoretical value.
     Within(f64),
 }
 
 impl Comparison {
-    /// Whether the two agree.
+    /// Returns whether simulation and theory agree.
     #[must_use]
     pub fn holds(&self, tolerance: Tolerance) -> bool {
         let (off, half) = (
