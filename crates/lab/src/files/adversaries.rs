@@ -67,7 +67,7 @@ impl Messages<Message> for StackMessages {
         }
     }
 
-    /// The receiver finds that the hash is that of a block which it did not request.
+    /// Changes each CID, so that the receiver sees a block that it did not request.
     fn corrupt_blocks(&self, message: &mut Message, rng: &mut Rng) -> bool {
         let Message::Transfer(message) = message else {
             return false;
@@ -95,8 +95,8 @@ impl Messages<Message> for StackMessages {
     }
 }
 
-/// Returns whether a peer with the Byzantine behaviour of this name still names honest contacts:
-/// late, or some of them.
+/// Returns whether a peer with the named Byzantine behaviour still reveals honest contacts, even if
+/// late or only in part.
 pub(crate) fn leads_on(name: &str) -> bool {
     let useless = [
         Behaviour::Silent,

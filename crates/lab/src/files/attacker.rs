@@ -39,7 +39,7 @@ pub trait Messages<M>: Send + Sync {
     /// Returns the id of a DHT query and its response, if `message` is one.
     fn response(&self, message: &M) -> Option<(u64, Response)>;
 
-    /// Makes `message` say `response`. A changed value must fail authentication.
+    /// Replaces the response in `message`. A changed value must fail authentication.
     fn set_response(&self, message: &mut M, response: Response);
 
     /// Makes the blocks in `message` fail their hash check. Returns whether it has any.
@@ -132,7 +132,8 @@ impl<M> Attacker<M> {
         Some((self.pending.remove(at)?.2, response))
     }
 
-    /// `accomplices` returns up to the given number of those closest to the requested key.
+    /// Forges a response. `accomplices(n)` returns up to `n` colluding peers, those closest to the
+    /// requested key.
     fn forge(
         &self,
         mut response: Response,
@@ -145,7 +146,7 @@ impl<M> Attacker<M> {
             providers,
         } = &mut response;
         match self.behaviour {
-            // As many as an honest peer would name, so that the length does not betray the lie.
+            // Keep the length of the honest response, so that it does not reveal the forgery.
             Behaviour::Lie(Lie::Contacts) => *closer = accomplices(closer.len().max(1)),
             Behaviour::Lie(Lie::Values) => value.iter_mut().for_each(|it| flip_a_bit(it, rng)),
             Behaviour::Lie(Lie::Providers) => {
@@ -181,7 +182,7 @@ fn omit_half(peers: &mut Vec<Peer>, rng: &mut Rng) {
     peers.truncate(peers.len() / 2);
 }
 
-/// An empty value gets a byte first.
+/// Flips a random bit. An empty value is first extended to one byte.
 fn flip_a_bit(value: &mut Vec<u8>, rng: &mut Rng) {
     value.resize(value.len().max(1), 0);
     let at = rng.index(value.len());

@@ -1,5 +1,5 @@
-//! What scenarios of file sharing may not ask for: rules about `[kademlia]`, `[[content]]`,
-//! `[[lookup]]`, and what a `[[workload]]` is about.
+//! Validates the file-sharing parts of a scenario: `[kademlia]`, `[[content]]`, `[[lookup]]` and
+//! the targets of each `[[workload]]`.
 
 use std::ops::RangeInclusive;
 
@@ -10,14 +10,15 @@ use crate::scenario::{
     ScenarioError, Table, exact, size,
 };
 
-/// The most generated contents: each is a DAG that is kept in memory.
+/// The maximum number of items in a library. Each generated content is a DAG kept in memory.
 const MOST_ITEMS: u32 = 100_000;
-/// The most bytes of generated contents, by the blocks they are made of.
+/// The maximum total size of a library in bytes, which bounds its number of blocks.
 const MOST_BYTES: u128 = 1 << 43;
-/// How many bytes a workload's value may have, including its version and seal.
+/// The allowed sizes of a workload's value in bytes, including its version and checksum.
 const VALUES: RangeInclusive<u64> = value::HEAD as u64..=value::LARGEST as u64;
 
-/// Checks what all scenarios have before: groups, times and peers are right.
+/// Validates the file-sharing tables. Assumes that the common checks of groups, times and peers
+/// have passed.
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rules = Rules { scenario };
     rules.kademlia()?;
@@ -92,7 +93,8 @@ impl Rules<'_> {
         )
     }
 
-    /// A peer publishes or fetches, not both.
+    /// Checks that there are enough peers, given that a peer cannot both publish and fetch a
+    /// content.
     fn enough(&self, table: Table<'_>, content: &ContentSpec) -> Result<(), ScenarioError> {
         let (wanted, peers) = (
             u64::from(content.publishers) + u64::from(content.fetchers),
@@ -145,7 +147,7 @@ impl Rules<'_> {
         })
     }
 
-    /// What workloads share, fetch, put and get.
+    /// Checks the contents and values that workloads publish, fetch, put and get.
     fn items(&self) -> Result<(), ScenarioError> {
         for (i, workload) in self.scenario.workload.iter().enumerate() {
             let table = Table::nth("workload", i);
@@ -229,8 +231,7 @@ fn disjoint(a: &[PeerRange], b: &[PeerRange]) -> bool {
         .chain(b.iter().map(|range| (*range, false)))
         .collect();
     all.sort_by_key(|(range, _)| range.from);
-    // Ranges of one set may touch or overlap among themselves; what counts is how far each set
-    // reaches.
+    // Ranges of the same set may touch or overlap, so track only the furthest end of each set.
     let mut reach = [0, 0];
     all.iter().all(|(range, first)| {
         let (own, other) = (usize::from(*first), usize::from(!*first));

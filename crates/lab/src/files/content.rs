@@ -1,5 +1,5 @@
-//! What is shared in a scenario: real files and directories, or so many bytes that do not exist;
-//! either way only sizes and links go into the simulator.
+//! Loads a scenario's contents: real files and directories, or synthetic data of a given size. In
+//! both cases, the simulator sees only block sizes and links.
 
 use std::path::PathBuf;
 
@@ -9,19 +9,19 @@ use thiserror::Error;
 use crate::scenario::{ContentSpec, Scenario};
 use crate::units::Size;
 
-/// Why a content cannot be shared.
+/// An error in loading a content.
 #[derive(Debug, Error)]
 #[error("the content `{name}` of {} cannot be read: {source}", scenario.display())]
 pub struct ContentError {
-    /// Its name.
+    /// The content's name.
     pub name: String,
     /// The scenario file.
     pub scenario: PathBuf,
-    /// Why.
+    /// The underlying import error.
     pub source: ImportError,
 }
 
-/// The DAGs of all contents of a scenario: those it names, then those of its libraries.
+/// Loads the DAGs of all contents: the `[[content]]` entries first, then the library items.
 pub(crate) fn load_all(scenario: &Scenario) -> Result<Vec<Dag>, ContentError> {
     let named: Vec<Dag> = scenario
         .content
@@ -40,7 +40,7 @@ pub(crate) fn load_all(scenario: &Scenario) -> Result<Vec<Dag>, ContentError> {
     Ok(named.into_iter().chain(generated).collect())
 }
 
-/// The DAG of a scenario's content. Generated contents differ from each other by their number.
+/// Loads the DAG of one content. `number` seeds synthetic data, so that generated contents differ.
 fn load(scenario: &Scenario, number: usize, content: &ContentSpec) -> Result<Dag, ContentError> {
     match &content.path {
         Some(path) => {

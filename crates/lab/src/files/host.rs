@@ -1,8 +1,7 @@
-//! The local application of a simulated peer: which blocks it has, what it asked for and what came
-//! of it.
+//! The local application of a simulated peer: its block store and the results of its commands.
 //!
-//! Blocks exist as sizes only: a peer's store is one bit a block, and thousands of peers share one
-//! description of each DAG. So a simulated peer that holds a terabyte costs 128 KiB.
+//! Blocks have sizes but no data. A peer's store is one bit per block, and all peers share one
+//! description of each DAG. A simulated peer that holds a terabyte therefore needs 128 KiB.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -20,16 +19,16 @@ use crate::files::show::show_blocks;
 use crate::scenario::{BlockOrder, Scenario};
 use crate::units::Size;
 
-/// Everything that is shared in a run. The peers of the run share it too.
+/// The DAGs of all contents in a run. All peers refer to the same catalogue.
 #[derive(Debug, Default)]
 pub struct Catalogue {
     contents: Vec<Dag>,
-    /// Of which content a block is, where there are more than a few.
+    /// Maps each block to its content. Empty unless there are more than `FEW` contents.
     of: HashMap<Cid, u32>,
     added: OnceLock<Box<Added>>,
 }
 
-/// A content that was shared during the run. The list only grows, so all peers can hold it.
+/// A content added during the run. The list is append-only, so all peers can share it.
 #[derive(Debug)]
 struct Added {
     name: String,
@@ -37,11 +36,11 @@ struct Added {
     next: OnceLock<Box<Added>>,
 }
 
-/// So many contents are asked one after the other whether a block is theirs.
+/// The maximum number of contents for which a block is found by linear search.
 const FEW: usize = 4;
 
 impl Catalogue {
-    /// The catalogue of these DAGs.
+    /// Creates a catalogue of these DAGs.
     #[must_use]
     pub fn new(contents: Vec<Dag>) -> Arc<Self> {
         let mut of = HashMap::new();
@@ -60,19 +59,19 @@ impl Catalogue {
         })
     }
 
-    /// The catalogue of everything that a scenario shares.
+    /// Loads all contents of `scenario`.
     pub(crate) fn of(scenario: &Scenario) -> Result<Arc<Self>, ContentError> {
         crate::files::content::load_all(scenario).map(Self::new)
     }
 
-    /// The roots of all DAGs.
+    /// Returns the root of each DAG, in the order of the contents' numbers.
     pub(crate) fn roots(&self) -> Vec<Cid> {
         let added = self.added().map(|(_, it)| &it.dag);
         let all = self.contents.iter().chain(added);
         all.map(|dag| *dag.root()).collect()
     }
 
-    /// Adds a generated content, after all others.
+    /// Appends a generated content.
     pub(super) fn add(&self, name: &str, size: Size) {
         let number = self.contents.len() + self.added().count();
         let end = self.added().last().map_or(&self.added, |(_, it)| &it.next);
@@ -110,7 +109,7 @@ impl Catalogue {
         self.content(self.find(root)?.0).map(Dag::bytes)
     }
 
-    /// The DAG with this number.
+    /// Returns the DAG of the content with this number.
     #[must_use]
     pub fn content(&self, number: usize) -> Option<&Dag> {
         let added = || self.added().find(|(it, _)| *it == number);
@@ -128,53 +127,53 @@ impl Catalogue {
     }
 }
 
-/// What a peer asked for and what came of it.
+/// The result of a command, with its tag and time.
 #[derive(Clone, Debug)]
 pub struct Answered {
-    /// Of the command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// When the answer came.
+    /// The time at which the command ended.
     pub at: Time,
-    /// The answer.
+    /// The result.
     pub answer: Answer,
 }
 
-/// The end of something a peer asked for.
+/// The result of a command.
 #[derive(Clone, Debug)]
 pub enum Answer {
-    /// It joined.
+    /// The peer joined the network.
     Joined {
-        /// How many contacts it had then.
+        /// The number of contacts after joining.
         contacts: usize,
     },
-    /// It announced what it shares.
+    /// The peer announced a content.
     Shared {
-        /// To so many peers.
+        /// The number of peers that received the provider record.
         replicas: usize,
     },
-    /// It has the whole DAG.
+    /// The peer fetched the whole DAG.
     Fetched(FetchSummary),
-    /// It could not get the DAG.
+    /// The fetch failed.
     Failed(FetchError),
-    /// It found the closest peers to a key.
+    /// A lookup found the peers closest to a key.
     Nodes {
-        /// Closest first.
+        /// The peers found, closest first.
         closest: Vec<Peer>,
-        /// The length of the path that led to the closest.
+        /// The number of hops to the closest peer.
         hops: u32,
-        /// Requests it took.
+        /// The number of requests sent.
         requests: u32,
     },
-    /// It found providers; all of them, once the search had ended.
+    /// A provider search ended. Contains all providers found.
     Providers(Vec<Peer>),
-    /// It stored a value.
+    /// The peer stored a value in the DHT.
     Stored {
-        /// At so many peers.
+        /// The number of peers that stored the value.
         replicas: usize,
     },
-    /// It looked for a value.
+    /// A get ended. Contains the value, if one was found.
     Value(Option<Arc<[u8]>>),
-    /// Its request was refused or has failed, for this reason.
+    /// The command was rejected or failed, for this reason.
     Rejected(String),
 }
 
@@ -182,29 +181,30 @@ pub enum Answer {
 #[derive(Clone, Debug)]
 pub struct LabHost {
     catalogue: Arc<Catalogue>,
-    /// One bit a block, for each content this peer has anything of.
+    /// A bitmap of the stored blocks for each content that this peer has blocks of.
     have: Vec<(usize, Box<[u64]>)>,
     answers: Vec<Answered>,
-    /// Providers found so far by searches under way.
+    /// The providers found so far by each pending search.
     providers: Vec<(Tag, Vec<Peer>)>,
-    /// Which content a fetch brings, once its first block has come.
+    /// The content of each fetch that has received its first block.
     coming: Vec<(Tag, usize)>,
-    /// Blocks that arrived.
+    /// The number of valid blocks received.
     pub arrived: u64,
-    /// Blocks that its protocol took for wanted ones and that are of no content of the run, or of
-    /// another size. The first such, and how many there were: see [`crate::laws::Blocks`].
+    /// The first invalid block that the protocol accepted, and the number of such blocks. A block
+    /// is invalid if it belongs to no content of the run or has the wrong size. See
+    /// [`crate::laws::Blocks`].
     pub wrong: Option<(Cid, u64)>,
-    /// Once fetched, a DAG is shared too.
+    /// Whether the peer shares a DAG after fetching it.
     pub reshare: bool,
-    /// The members of each content's swarm, in the order in which they begin.
+    /// The fetches in each content's swarm, sorted by start time.
     pub(super) swarms: Arc<[Vec<Fetch>]>,
-    /// The fetches that it issues again after a restart.
+    /// The fetches to reissue after a restart.
     pub(super) downloads: Option<Box<Downloads>>,
     disk: Disk,
 }
 
 impl LabHost {
-    /// A peer that has nothing yet.
+    /// Creates an application with an empty block store.
     #[must_use]
     pub fn new(catalogue: Arc<Catalogue>) -> Self {
         Self {
@@ -222,13 +222,13 @@ impl LabHost {
         }
     }
 
-    /// What came of what this peer asked for, in the order the answers came.
+    /// Returns the results of this peer's commands, in order of completion.
     #[must_use]
     pub fn answers(&self) -> &[Answered] {
         &self.answers
     }
 
-    /// Gives this peer all blocks of a content, as if it had made them.
+    /// Stores all blocks of a content, as if this peer had imported it.
     pub fn fill(&mut self, number: usize) {
         let Some(dag) = self.catalogue.content(number) else {
             return;
@@ -240,8 +240,7 @@ impl LabHost {
         }
     }
 
-    /// Takes all blocks of a content away but its root, as if the file it is shared from had been
-    /// changed.
+    /// Removes all blocks of a content except its root, as if the source file had changed.
     pub fn lose_leaves(&mut self, number: usize) {
         let Some(root) = self
             .catalogue
@@ -255,7 +254,7 @@ impl LabHost {
         bits[root as usize / 64] |= 1 << (root % 64);
     }
 
-    /// Whether this peer has every block of a content.
+    /// Returns whether this peer has every block of a content.
     #[must_use]
     pub fn has_whole(&self, number: usize) -> bool {
         let Some(dag) = self.catalogue.content(number) else {
@@ -290,8 +289,8 @@ impl LabHost {
         &mut self.have[at].1
     }
 
-    /// A block that cannot be read, or whose bytes turn out to be wrong when they are checked, is
-    /// not served.
+    /// Looks up a block to serve. A broken or corrupt disk serves nothing, because its blocks are
+    /// unreadable or fail verification.
     fn local(&self, cid: &Cid) -> Option<Local> {
         if matches!(self.disk, Disk::Broken | Disk::Corrupt) {
             return None;
@@ -322,8 +321,8 @@ impl LabHost {
         }
     }
 
-    /// Meets some members of a content's swarm, as a real node does through the source of its first
-    /// block.
+    /// Introduces the peer to random members of a content's swarm. A real node learns of them from
+    /// the source of its first block.
     fn meet(&self, content: usize, world: &mut HostCx<'_, Stack>) {
         let (me, now) = (world.me(), world.now());
         let members = self.swarms.get(content).into_iter().flatten();
@@ -336,7 +335,7 @@ impl LabHost {
         }
     }
 
-    /// A fetch is over. What it has brought is shared, if that is wanted.
+    /// Handles a completed fetch, and shares its content if `reshare` is set.
     fn fetched(&mut self, tag: Tag, world: &mut HostCx<'_, Stack>) {
         let at = self.coming.iter().position(|(known, _)| *known == tag);
         let Some((_, number)) = at.map(|at| self.coming.swap_remove(at)) else {
@@ -372,7 +371,7 @@ impl Host<Stack> for LabHost {
             if content.order == BlockOrder::RarestFirst {
                 world.command(Command::RarestFirst { tag });
             }
-            // It had joined the swarm, whose members may be the only sources by now.
+            // Rejoin the swarm, whose members may be the only sources by now.
             if self.coming.contains(&(tag, content.number)) {
                 self.meet(content.number, world);
             }
@@ -425,7 +424,8 @@ impl Host<Stack> for LabHost {
             Event::Arrived { tag, cid, size, .. } => return self.store(tag, &cid, size, world),
             Event::Mode { .. } | Event::Republished { .. } | Event::Misbehaved { .. } => return,
             Event::Joined { contacts } => (0, Answer::Joined { contacts }),
-            // Nobody was asked to: it belongs to a fetch.
+            // This share follows from a fetch. It is not a planned command, so no result is
+            // recorded.
             Event::Shared { tag, .. } if matches!(Asked::of(tag), Some(Asked::Swarm(_))) => return,
             Event::Shared { tag, replicas } => (tag, Answer::Shared { replicas }),
             Event::Fetched { tag, summary } => {

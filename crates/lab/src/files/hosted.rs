@@ -1,5 +1,6 @@
-//! [`Hosted`]: another implementation of file sharing, under the plan and the summary of the
-//! built-in one. With one scenario and seed, both get the same calls at the same peers and times.
+//! [`Hosted`]: runs another implementation of file sharing with the plan and the summary of the
+//! built-in one. For the same scenario and seed, both get the same calls at the same peers and
+//! times.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -30,7 +31,7 @@ use crate::study::Study;
 use crate::subject::{Command, Config, Event, Feature, Heard, Message, Subject};
 use crate::summary::Findings;
 
-/// What a peer is asked for. Keys are positions in the DHT.
+/// A file-sharing operation issued to a peer. Keys are positions in the DHT.
 #[non_exhaustive]
 pub enum Call {
     /// Finds the peers that are closest to a key.
@@ -43,13 +44,14 @@ pub enum Call {
     Share(Key, u64),
     /// Downloads the content with this key and size.
     Fetch(Key, u64),
-    /// A command of the subject's own, from a workload of the kind `ask`.
+    /// A command that the subject defines, from a workload of the kind `ask`.
     Own,
 }
 
-/// A subject whose peers take the calls of file sharing.
+/// A protocol adapter (*subject*) whose peers accept file-sharing calls.
 pub trait Sharing: Subject {
-    /// Returns the command for a call. Calls are numbered from 1, first the scenario's own asks.
+    /// Returns the command for a call. Calls are numbered from 1, starting with those of the
+    /// scenario's `ask` workloads.
     fn call(&self, number: u64, call: Call) -> Option<Command<Self>>;
 
     /// Returns the result of the call with this number, if `event` ends it.
@@ -60,7 +62,7 @@ pub trait Sharing: Subject {
         None
     }
 
-    /// Returns the command of an earlier call once more, for a peer that has restarted.
+    /// Returns the command that reissues an earlier call after the peer has restarted.
     fn repeat(_number: u64, _call: Call) -> Option<Command<Self>> {
         None
     }
@@ -71,7 +73,7 @@ pub trait Sharing: Subject {
     /// Returns whether `behaviour`, which depends on the protocol, applies to this subject.
     fn defines(&self, behaviour: Behaviour) -> bool;
 
-    /// Returns the means by which Byzantine peers alter its messages.
+    /// Returns the accessor through which Byzantine peers alter the subject's messages.
     fn messages(&self) -> Arc<dyn Messages<Message<Self>>>;
 }
 
@@ -87,7 +89,7 @@ struct Hosted<S: Sharing> {
     files: Files,
 }
 
-/// The orders of file sharing, and the number of each one's call.
+/// The planned operations, and the call number for each one's tag.
 #[derive(Default)]
 struct Calls {
     orders: Orders,
@@ -112,7 +114,7 @@ impl<S: Sharing> Hosted<S> {
         }
     }
 
-    /// Plans the subject's own commands, from the workload with the number `first` on.
+    /// Plans the `ask` workloads, starting at the workload with index `first`.
     fn plan_asks(
         &self,
         first: usize,
@@ -144,7 +146,8 @@ impl<S: Sharing> Hosted<S> {
         self.subject.0.call(calls.count, call)
     }
 
-    /// The order of blocks is the subject's own decision, so that command has no call.
+    /// Converts a stack command to a call. `RarestFirst` has no call, because the subject chooses
+    /// its own block order.
     fn call(&self, command: StackCommand) -> Option<(Tag, Call)> {
         let key = |root: &Cid| Some(provider_name(root)?.key());
         let size = |root: &Cid| self.files.catalogue().bytes_of(root);

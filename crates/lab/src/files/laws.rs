@@ -1,4 +1,4 @@
-//! Laws of file sharing: what routing tables, blocks and stored records promise.
+//! The invariants (*laws*) of file sharing, for routing tables, blocks and stored records.
 
 mod blocks;
 mod tables;
@@ -17,19 +17,19 @@ pub use blocks::Blocks;
 pub use tables::Tables;
 pub use values::Values;
 
-/// A run under laws, recorded into `R`.
+/// A run with invariant checking, recorded into `R`.
 pub type WatchedRun<R> = Run<Watch<Stack, LabHost, R>>;
 
-/// Their names.
+/// The names of the invariants.
 pub(super) const NAMES: &[&str] = &["tables", "blocks", "values"];
 
-/// Returns their names, each with what the law states.
+/// Returns the name and the statement of each invariant.
 pub(super) fn statements() -> Vec<(&'static str, &'static str)> {
     let statements = [Tables.says(), Blocks.says(), values::STATEMENT];
     NAMES.iter().copied().zip(statements).collect()
 }
 
-/// Those that are wanted.
+/// Builds the invariants that `laws` selects.
 pub(super) fn wanted(
     laws: &Laws,
     joins: &[Join],

@@ -9,7 +9,7 @@
 //! | [`host`] | the local application of a simulated peer |
 //! | `hosted` | another implementation, such as a Python class, under the same plan and summary |
 //! | [`plan`] | the schedule of commands for each peer |
-//! | `resume` | the downloads that go on after a restart |
+//! | `resume` | the downloads that resume after a restart |
 //! | `attacker`, `adversaries` | Byzantine behaviours, and how they alter the stack's messages |
 //! | [`laws`], [`summary`] | invariants, and the results of a run |
 //! | [`suite`], [`suite_sim`] | the conformance suite, and its runner for the simulator |
@@ -58,11 +58,11 @@ use summary::Summary;
 /// The simulation of peers that share files: the real stack, with the lab's local application.
 pub type LabSimulation<R> = Simulation<Stack, LabHost, R>;
 
-/// File sharing, with everything that a scenario shares read.
+/// The file-sharing protocol adapter, with the scenario's contents loaded.
 pub struct Files {
     catalogue: Arc<Catalogue>,
     roots: Vec<Cid>,
-    /// The list with which each peer begins.
+    /// The initial list of resumable downloads, which each peer clones.
     downloads: Option<Box<Downloads>>,
 }
 
@@ -195,7 +195,8 @@ impl Study for Files {
         Stack::new(config).with_unanswered_gets_reported()
     }
 
-    /// What a peer is to publish lies on its disk from its first day.
+    /// Creates the peer's application. The contents that it will publish are on its disk from the
+    /// start.
     fn host(&self, orders: &Orders, me: Peer) -> LabHost {
         let mut host = LabHost::new(Arc::clone(&self.catalogue));
         orders

@@ -1,5 +1,4 @@
-//! What peers are asked to do with files and values: `[[content]]`, `[[lookup]]` and `[[workload]]`
-//! become commands.
+//! Plans the commands of file sharing from `[[content]]`, `[[lookup]]` and `[[workload]]`.
 
 mod requests;
 mod values;
@@ -23,32 +22,32 @@ pub use requests::{Reply, Request, Requested};
 pub use values::{Get, Put};
 use zipf::Zipf;
 
-/// Everything that will be done to the peers of a run that shares files.
+/// The plan of a file-sharing run: all joins, commands and faults.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// How each peer comes in, by handle: the scenario's peers, then its attackers.
+    /// The joins, indexed by peer handle: the scenario's peers, then Sybil peers.
     pub joins: Vec<Join>,
-    /// What peers are asked to do.
+    /// The commands to issue, each with its time and its peer.
     pub commands: Vec<(Time, Peer, Command)>,
-    /// Who publishes what.
+    /// The planned publications.
     pub publishes: Vec<Publish>,
-    /// Who fetches what.
+    /// The planned fetches.
     pub fetches: Vec<Fetch>,
     /// Lookups of random keys.
     pub lookups: Vec<Lookup>,
-    /// Who puts which values into the DHT.
+    /// The planned DHT puts.
     pub puts: Vec<Put>,
-    /// Who gets them.
+    /// The planned DHT gets.
     pub gets: Vec<Get>,
-    /// Who is behind which NAT.
+    /// The peers that are behind a NAT.
     pub nats: Vec<Natted>,
-    /// What goes wrong, and well again, in the order in which it does.
+    /// The starts and ends of faults, in the order in which they are applied.
     pub strikes: Vec<(Time, Strike)>,
 }
 
 impl Plan {
-    /// The plan of `scenario` under `seed`; `roots` are the roots of its contents, in order, then
-    /// those of its libraries of generated contents.
+    /// Plans `scenario` with `seed`. `roots` lists the root of each `[[content]]` in order,
+    /// followed by those of the generated library items.
     pub fn new(scenario: &Scenario, seed: u64, roots: &[Cid]) -> Result<Self, PlanError> {
         let (course, orders) = Course::new(
             scenario,
@@ -70,7 +69,7 @@ impl Plan {
     }
 }
 
-/// The key under which the providers of the content called `name` are found.
+/// Returns the DHT key of the provider records for the content called `name`.
 pub(super) fn place(scenario: &Scenario, roots: &[Cid], name: &str) -> Option<Key> {
     let number = scenario
         .content
@@ -79,7 +78,7 @@ pub(super) fn place(scenario: &Scenario, roots: &[Cid], name: &str) -> Option<Ke
     provider_name(roots.get(number)?).map(|name| name.key())
 }
 
-/// What peers are asked, each operation with the tag of its command.
+/// The planned operations (*orders*), each with the tag of its command.
 #[derive(Clone, Debug, Default)]
 pub struct Orders {
     pub(super) publishes: Vec<Publish>,
@@ -87,54 +86,55 @@ pub struct Orders {
     pub(super) lookups: Vec<Lookup>,
     pub(super) puts: Vec<Put>,
     pub(super) gets: Vec<Get>,
-    /// Who publishes which content, sorted.
+    /// Each publisher with the content that it publishes, sorted.
     published: Vec<(Peer, usize)>,
-    /// Who shares what it has fetched, sorted.
+    /// The peers that share what they fetch, sorted.
     reshare: Vec<Peer>,
-    /// For each content with `swarm`, its fetches in the order in which they begin.
+    /// The fetches of each content, sorted by start time. Empty for a content without `swarm`.
     pub(super) swarms: Arc<[Vec<Fetch>]>,
 }
 
-/// A peer shares a content.
+/// A planned publication of a content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Publish {
-    /// Of its command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// Which content.
+    /// The content's number in the catalogue.
     pub content: usize,
-    /// Who.
+    /// The publishing peer.
     pub peer: Peer,
-    /// When.
+    /// The time of the publication.
     pub at: Time,
 }
 
-/// A peer fetches a content.
+/// A planned fetch of a content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fetch {
-    /// Of its command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// Which content.
+    /// The content's number in the catalogue.
     pub content: usize,
-    /// Who.
+    /// The fetching peer.
     pub peer: Peer,
-    /// When it begins.
+    /// The start time.
     pub at: Time,
 }
 
 /// A lookup of a random key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lookup {
-    /// Of its command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// Who looks.
+    /// The peer that runs the lookup.
     pub peer: Peer,
-    /// When it begins.
+    /// The start time.
     pub at: Time,
-    /// The key looked for.
+    /// The target key.
     pub key: Key,
 }
 
-/// What a tag is of. The kind stands in the high half, a number in the low.
+/// The operation that a tag identifies. The tag's high 32 bits hold the kind, and its low 32 bits a
+/// number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
     /// The publication with this number.
@@ -147,12 +147,12 @@ pub enum Asked {
     Put(u32),
     /// The get with this number.
     Get(u32),
-    /// What belongs to fetching the content with this number together with others.
+    /// The share that follows a fetch of the content with this number.
     Swarm(u32),
 }
 
 impl Asked {
-    /// The tag that says so.
+    /// Encodes the operation as a tag.
     #[must_use]
     pub fn tag(self) -> Tag {
         match self {
@@ -165,7 +165,7 @@ impl Asked {
         }
     }
 
-    /// What `tag` says, if it is one of a plan.
+    /// Decodes `tag`. Returns `None` if it is not the tag of a planned operation.
     #[must_use]
     pub fn of(tag: Tag) -> Option<Self> {
         let number = tag as u32;
@@ -182,8 +182,8 @@ impl Asked {
 }
 
 impl Orders {
-    /// Plans everything that the scenario asks; `roots` are those of all contents, generated ones
-    /// at the end.
+    /// Plans all operations of the scenario. `roots` lists the roots of all contents, with the
+    /// library items last.
     pub(super) fn plan(
         planner: &mut Planner<'_>,
         commands: &mut Commands<Command>,
@@ -221,7 +221,8 @@ impl Orders {
         Ok(orders)
     }
 
-    /// Adds the scenario's last workload. It must not publish, because hosts are filled already.
+    /// Plans the scenario's last workload. It must not publish, because the peers' block stores are
+    /// already filled.
     pub(super) fn plan_last_workload(
         &mut self,
         planner: &mut Planner<'_>,
@@ -243,7 +244,7 @@ impl Orders {
         planned
     }
 
-    /// What `plan` has stored.
+    /// Extracts the publications and puts of `plan`.
     pub(super) fn stored_by(plan: &Plan) -> Self {
         Self {
             publishes: plan.publishes.clone(),
@@ -252,7 +253,7 @@ impl Orders {
         }
     }
 
-    /// The contents that `peer` publishes at some time.
+    /// Iterates over the contents that `peer` publishes during the run.
     pub(super) fn published_by(&self, peer: Peer) -> impl Iterator<Item = usize> {
         let first = self.published.partition_point(|(other, _)| *other < peer);
         let own = self.published[first..].iter();
@@ -260,19 +261,19 @@ impl Orders {
             .map(|(_, content)| *content)
     }
 
-    /// Whether `peer` shares what it has fetched.
+    /// Returns whether `peer` shares what it fetches.
     pub(super) fn reshares(&self, peer: Peer) -> bool {
         self.reshare.binary_search(&peer).is_ok()
     }
 }
 
-/// Orders in the making.
+/// A builder for `Orders` and their commands.
 struct Asking<'p, 'a> {
     planner: &'p mut Planner<'a>,
     commands: &'p mut Commands<Command>,
     roots: &'p [Cid],
     orders: Orders,
-    /// Who publishes or fetches which content.
+    /// The `(content, peer)` pairs for which a publication or a fetch is planned.
     involved: BTreeSet<(usize, Peer)>,
 }
 
@@ -281,7 +282,7 @@ impl Asking<'_, '_> {
         self.commands.push((at, peer, command));
     }
 
-    /// The cast of the scenario's contents.
+    /// Plans the publications and fetches of each `[[content]]`.
     fn plan_contents(&mut self) {
         let (mut all_publishers, mut all_fetchers) = (Vec::new(), Vec::new());
         for (number, content) in self.planner.scenario.content.iter().enumerate() {
@@ -302,7 +303,7 @@ impl Asking<'_, '_> {
         self.planner.casts.name_roles(all_publishers, all_fetchers);
     }
 
-    /// A peer publishes or fetches a content, not both.
+    /// Selects a content's publishers and fetchers. The two sets are disjoint.
     fn cast(&self, number: usize, content: &ContentSpec) -> (Vec<Peer>, Vec<Peer>) {
         let (seed, casts) = (self.planner.seed, &self.planner.casts);
         let rng = &mut dice(seed, Part::Contents, number);
@@ -326,7 +327,7 @@ impl Asking<'_, '_> {
         }
     }
 
-    /// Plans the workloads from the one with the number `first` on.
+    /// Plans the workloads, starting at index `first`.
     fn plan_workloads(&mut self, first: usize) -> Result<(), PlanError> {
         let workloads = self.planner.scenario.workload.iter().enumerate();
         for (number, workload) in workloads.skip(first) {
@@ -353,7 +354,8 @@ impl Asking<'_, '_> {
             return;
         };
         for (i, at) in times.iter().enumerate() {
-            // Each item once, the most popular first; then the popular ones again, by others.
+            // Publish each item once, in order of popularity. Then other peers republish items
+            // sampled by popularity.
             let content = first + if i < zipf.items() { i } else { zipf.draw(rng) };
             if let Some(peer) = self.somebody_without(content, who, rng) {
                 self.publish(content, peer, *at);
@@ -373,8 +375,8 @@ impl Asking<'_, '_> {
         }
     }
 
-    /// The number of the first content that an item stands for, and how popular those from there on
-    /// are.
+    /// Returns the number of the first content that `item` covers, and the popularity distribution
+    /// over the contents from there on.
     fn items(&self, item: &Item) -> Option<(usize, Zipf)> {
         let scenario = self.planner.scenario;
         match item {
@@ -404,8 +406,8 @@ impl Asking<'_, '_> {
         }
     }
 
-    /// A random member that neither publishes nor fetches a content yet; nobody, if a few tries
-    /// find none.
+    /// Picks a random member of `who` that neither publishes nor fetches `content` yet. Returns
+    /// `None` after 20 failed attempts.
     fn somebody_without(&self, content: usize, who: &Members, rng: &mut Rng) -> Option<Peer> {
         (0..20).find_map(|_| {
             who.get(rng.index(who.len()))
@@ -458,12 +460,11 @@ impl Asking<'_, '_> {
     }
 }
 
-/// A name that nobody chose.
 fn random_name(rng: &mut Rng) -> Name {
     let mut name = [0; 32];
     loop {
         rng.fill(&mut name);
-        // Names of 32 bytes are always accepted; the loop only says so without a panic.
+        // A 32-byte name is always valid. The loop only avoids an `unwrap`.
         if let Some(name) = Name::new(&name) {
             return name;
         }

@@ -1,10 +1,10 @@
 //! [`Downloads`]: the fetches that a peer's application repeats after a restart.
 //!
 //! A protocol forgets its operations when it crashes. For a content with `resume`, the application
-//! notes each fetch as it is issued, and issues it again under the same number whenever the peer
-//! comes up, until it has ended. The protocol then requests only the blocks that its disk lacks.
+//! records each fetch as it is issued. It reissues the fetch under the same number after every
+//! restart, until the fetch ends. The protocol then requests only the blocks missing from its disk.
 //!
-//! The list stands for the user's intent, so it also outlasts the loss of the disk.
+//! The list represents the user's intent, so it also survives the loss of the disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use peerglass_store::Cid;
 use crate::files::host::Catalogue;
 use crate::scenario::{BlockOrder, Scenario};
 
-/// A content whose downloads go on after a restart.
+/// A content whose downloads resume after a restart.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Resumable {
     pub(crate) number: usize,
@@ -30,7 +30,7 @@ pub(crate) struct Resumable {
 #[derive(Clone, Debug)]
 pub(crate) struct Downloads {
     contents: Arc<[Resumable]>,
-    /// The index of each one's content, by the number of its command.
+    /// Maps each fetch's command number to an index into `contents`.
     unfinished: BTreeMap<u64, usize>,
 }
 
@@ -58,14 +58,14 @@ impl Downloads {
         })
     }
 
-    /// Notes the fetch with this number, if `is_fetched` holds for a content with `resume`.
+    /// Records the fetch with this number, if `is_fetched` matches a content with `resume`.
     pub(crate) fn begin(&mut self, number: u64, is_fetched: impl Fn(&Resumable) -> bool) {
         if let Some(index) = self.contents.iter().position(is_fetched) {
             self.unfinished.insert(number, index);
         }
     }
 
-    /// Forgets the fetches whose numbers `has_ended` holds for.
+    /// Removes the fetches whose numbers match `has_ended`.
     pub(crate) fn end(&mut self, has_ended: impl Fn(u64) -> bool) {
         self.unfinished.retain(|number, _| !has_ended(*number));
     }

@@ -1,8 +1,8 @@
-//! What scenarios of file sharing say, besides what all do: `[kademlia]`, `[[content]]`,
-//! `[[lookup]]`, and what a `[[workload]]` is about.
+//! The file-sharing parts of a scenario: `[kademlia]`, `[[content]]`, `[[lookup]]` and the targets
+//! of each `[[workload]]`.
 //!
-//! A content is one thing with a cast of its own: so many share it, so many fetch it. Workloads may
-//! speak of contents by name, or of many generated ones:
+//! A `[[content]]` is a single file or directory with its own publishers and fetchers. A workload
+//! refers either to a content by name or to a *library* of generated items:
 //!
 //! ```toml
 //! [[workload]]
@@ -11,10 +11,10 @@
 //! popularity = { exponent = 0.8, items = 1000, size = "256 KiB" }
 //! ```
 //!
-//! Items are generated contents, the first the most popular: the i-th is drawn with a probability
-//! proportional to `i^-exponent` (Zipf). Workloads with the same `items` and `size` speak of the
-//! same items: one publishes what another fetches. Items that are put and got are values in the DHT
-//! itself (`value`) and not contents.
+//! The first item is the most popular: the i-th is drawn with a probability proportional to
+//! `i^-exponent` (Zipf). Workloads with the same `items` and `size` use the same library, so one
+//! can publish what another fetches. For `put` and `get`, the items are values stored in the DHT
+//! itself (`value`) rather than contents.
 
 use std::path::{Path, PathBuf};
 
@@ -154,7 +154,7 @@ pub struct PopularitySpec {
     pub size: Size,
 }
 
-/// What a workload of file sharing does, by the word for it in scenario files.
+/// The `kind` of a file-sharing workload, as scenario files name it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum OperationKind {
@@ -166,7 +166,7 @@ pub(crate) enum OperationKind {
 }
 
 impl Operation {
-    /// The operation of this kind on an item, or what it lacks.
+    /// Builds an operation. Fails if `item` is missing or does not suit `kind`.
     pub(crate) fn new(kind: OperationKind, item: Option<Item>) -> Result<Self, &'static str> {
         match (kind, item) {
             (OperationKind::Lookup, None) => Ok(Operation::Lookup),
@@ -188,7 +188,7 @@ impl Operation {
         }
     }
 
-    /// The word for its kind, and what it is about.
+    /// Splits the operation into the name of its kind and its target.
     pub(crate) fn into_parts(self) -> (String, Option<Item>) {
         let (kind, item) = match self {
             Operation::Lookup => ("lookup", None),
@@ -201,7 +201,7 @@ impl Operation {
         (kind.to_owned(), item)
     }
 
-    /// Follows a content to its new name.
+    /// Updates a reference to the content `before`, which was renamed to `name`.
     pub(crate) fn rename(&mut self, before: &str, name: &str) {
         if let Operation::Publish(Item::Content(named)) | Operation::Fetch(Item::Content(named)) =
             self

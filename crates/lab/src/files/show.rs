@@ -1,7 +1,7 @@
-//! Which blocks a simulated peer has, as replays draw it.
+//! Shows a simulated peer's blocks in replays.
 //!
-//! A content is a row of at most [`CELLS`] cells in the order of the file. With more blocks than
-//! that, each cell stands for an equal share of consecutive blocks:
+//! A content is a row of at most [`CELLS`] cells, in file order. If it has more blocks than that,
+//! each cell covers an equal run of consecutive blocks:
 //!
 //! | the peer has | label | drawn |
 //! |---|---|---|
@@ -15,7 +15,8 @@ use peerglass_core::Show;
 
 use super::host::Catalogue;
 
-/// The whole row is recorded when a cell changes, so a download costs the square of this.
+/// The maximum number of cells per row. The whole row is recorded when a cell changes, so the cost
+/// of recording a download is quadratic in this number.
 const CELLS: usize = 64;
 
 /// Shows a row for each content in `have`, which holds one bit for each block.

@@ -1,115 +1,115 @@
-//! The conformance suite: what must hold whichever driver runs the peers.
+//! The conformance suite: behaviour that must hold under every driver.
 //!
-//! A [`Case`] is a description, not code: so many peers, some content, and steps with what is
-//! expected of each. One description is carried out twice, by the simulator ([`crate::files::suite_sim`])
-//! and by real nodes over real sockets (in the tests of the `peerglass` binary), and must come out
-//! the same. A protocol that only works in one of its two worlds is caught here.
+//! A [`Case`] is data: a number of peers, a content, and steps with their expected results. Each
+//! case runs twice: in the simulator ([`crate::files::suite_sim`]), and on real nodes over real
+//! sockets in the tests of the `peerglass` binary. The results must agree, which catches a protocol
+//! that works under only one driver.
 
 use peerglass_core::Key;
 
-/// One case: a small network and what happens in it.
+/// A test case: a small network and a sequence of steps.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
-    /// What it shows.
+    /// The behaviour that the case demonstrates.
     pub name: &'static str,
-    /// How many peers join, all through peer 0.
+    /// The number of peers. All of them bootstrap from peer 0.
     pub peers: usize,
-    /// How many bytes of content there are.
+    /// The size of the content in bytes.
     pub bytes: u64,
-    /// What happens, one after the other.
+    /// The steps, in order.
     pub steps: &'static [Step],
 }
 
-/// Something done to the network, and what must come of it.
+/// An action on the network, with its expected result.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
     /// Peers share the content.
     Publish {
-        /// Which.
+        /// The publishing peers.
         by: &'static [usize],
     },
-    /// A peer serves blocks that are not what they are called, from now on.
+    /// A peer starts serving blocks that do not match their CIDs.
     Corrupt {
-        /// Which.
+        /// The peer that corrupts blocks.
         peer: usize,
     },
-    /// A peer dies without a word.
+    /// A peer crashes without notifying others.
     Stop {
-        /// Which.
+        /// The peer that crashes.
         peer: usize,
     },
     /// A peer fetches the content, knowing nothing but its CID.
     Fetch {
-        /// Which.
+        /// The fetching peer.
         by: usize,
-        /// What happens while it does.
+        /// A fault to inject during the fetch.
         meanwhile: Option<Meanwhile>,
-        /// How it ends.
+        /// The expected outcome.
         expect: Fetch,
     },
-    /// A peer asks who provides the content.
+    /// A peer looks up the providers of the content.
     Providers {
-        /// Who asks.
+        /// The peer that runs the lookup.
         by: usize,
-        /// The providers found, in ascending order.
+        /// The expected providers, in ascending order.
         expect: &'static [usize],
     },
-    /// A peer asks who provides something that nobody ever shared.
+    /// A peer looks up the providers of a CID that was never shared.
     MissingKey {
-        /// Who asks.
+        /// The peer that runs the lookup.
         by: usize,
     },
     /// A peer stores a value under a key.
     Put {
-        /// Which.
+        /// The writing peer.
         by: usize,
     },
     /// A peer reads that value.
     Get {
-        /// Which.
+        /// The reading peer.
         by: usize,
-        /// Whether it is found.
+        /// Whether the value must be found.
         expect: bool,
     },
 }
 
-/// What happens during a fetch.
+/// A fault to inject during a fetch, with its trigger.
 #[derive(Clone, Copy, Debug)]
 pub struct Meanwhile {
-    /// Once so many blocks have arrived.
+    /// The number of received blocks that triggers the fault.
     pub after_blocks: u64,
-    /// This happens.
+    /// The fault to inject.
     pub what: Mishap,
 }
 
-/// What can go wrong during a fetch.
+/// A fault that occurs during a fetch.
 #[derive(Clone, Copy, Debug)]
 pub enum Mishap {
-    /// A peer dies.
+    /// A peer crashes without notifying others.
     Stop {
-        /// Which.
+        /// The peer that crashes.
         peer: usize,
     },
     /// The file that a peer shares in place is changed.
     SourceChanges {
-        /// Whose.
+        /// The peer whose file changes.
         peer: usize,
     },
 }
 
-/// How a fetch must end.
+/// The expected outcome of a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fetch {
-    /// Every byte is there and right.
+    /// The content is complete and correct.
     Whole,
-    /// With an error, and nothing under the final name.
+    /// The fetch fails, and leaves nothing under the destination name.
     Fails,
 }
 
-/// The value that the suite stores, and the key that it hashes to.
+/// The value that the suite stores.
 pub const VALUE: &[u8] = b"the same in both worlds";
 
-/// The key of [`VALUE`].
+/// Returns the key of [`VALUE`], which is derived from its hash.
 #[must_use]
 pub fn key() -> Vec<u8> {
     [b"/sha256/", &Key::of(VALUE).to_bytes()[..]].concat()

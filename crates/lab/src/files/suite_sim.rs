@@ -1,7 +1,7 @@
 //! The conformance suite in the simulator.
 //!
-//! Virtual time makes the mishaps exact: "once three blocks have arrived" is the very event after
-//! the third block.
+//! Virtual time makes fault timing exact: a fault with `after_blocks: 3` is injected immediately
+//! after the third block arrives.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +17,10 @@ use crate::files::host::{Answer, Catalogue, LabHost};
 use crate::files::suite::{Case, Fetch, Meanwhile, Mishap, Step, VALUE, key};
 use crate::run::{LabSimulation, run_until};
 
-/// How long a step may take, in virtual time.
+/// The timeout of an operation, in virtual time.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// Runs `case` with the dice of `seed`. An error tells which step came out differently from what is
-/// expected.
+/// Runs `case` with `seed`. An error names the step whose result was unexpected.
 pub fn run(case: &Case, seed: u64) -> Result<(), String> {
     let mut world = World::new(case, seed)?;
     world.join(case.peers)?;
@@ -207,7 +206,7 @@ impl World {
             .ok_or_else(|| format!("there is no peer {peer}"))
     }
 
-    /// Asks and waits for the answer.
+    /// Issues a command and runs the simulation until its result arrives.
     fn ask(&mut self, peer: usize, command: impl FnOnce(Tag) -> Command) -> Result<Answer, String> {
         let tag = self.begin(peer, command)?;
         self.answer(peer, tag)
@@ -216,7 +215,7 @@ impl World {
     fn begin(&mut self, peer: usize, command: impl FnOnce(Tag) -> Command) -> Result<Tag, String> {
         self.tag += 1;
         let command = command(self.tag);
-        // A join has no tag of its own: there is one a peer.
+        // `Join` has no tag, because a peer joins only once. Its result is recorded under tag 0.
         let tag = if matches!(command, Command::Join { .. }) {
             0
         } else {

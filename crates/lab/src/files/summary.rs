@@ -1,4 +1,4 @@
-//! What came of files, lookups and values in a run.
+//! The metrics of a run's fetches, lookups and values.
 
 mod values;
 
@@ -141,19 +141,19 @@ pub struct LookupSummary {
     pub stretch: Option<Quantiles>,
 }
 
-/// What is counted: operations that begin when what is measured does, or later.
+/// A view of a run for computing metrics. Only operations that start at `from` or later count.
 struct Measured<'a, R: Recorder, S: Study> {
     from: Time,
     scenario: &'a Scenario,
     plan: &'a Course<CommandOf<S>>,
     orders: &'a Orders,
-    /// The same orders, as the study keeps them.
+    /// The same operations, in the protocol adapter's own representation.
     kept: &'a S::Orders,
     simulation: &'a SimulationOf<S, R>,
 }
 
 impl Summary {
-    /// `contacts` returns the size of a peer's routing table.
+    /// Computes the metrics of `run`. `contacts` returns the size of a peer's routing table.
     pub(super) fn of<R: Recorder, S: Study>(
         run: &Run<R, S>,
         catalogue: &Catalogue,
@@ -195,7 +195,7 @@ impl Summary {
         }
     }
 
-    /// One that has every number which runs of `scenario` can have.
+    /// Returns a placeholder summary with every metric that a run of `scenario` can produce.
     pub(super) fn to_come(scenario: &Scenario) -> Self {
         let seconds = Some(Quantiles::default());
         let is_asked = |is: fn(&Operation) -> bool| scenario.workload.iter().any(|w| is(&w.what));
@@ -260,7 +260,7 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
         })
     }
 
-    /// Peers that a publisher told.
+    /// Returns the number of peers to which a publication was announced.
     fn replicas(&self, publish: &Publish) -> Option<f64> {
         self.answer(publish.peer, publish.tag).and_then(|asked| {
             if let Answer::Shared { replicas } = &asked.answer {
@@ -357,14 +357,14 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
         })
     }
 
-    /// Seconds from one peer to another and back.
+    /// Returns the round-trip time between two peers, in seconds.
     fn round_trip(&self, one: Peer, other: Peer) -> f64 {
         let distance = |from, to| self.simulation.distance(from, to).as_secs_f64();
         distance(one, other) + distance(other, one)
     }
 
-    /// Whether the first peer that a lookup found, of those who were there when it ended, is the
-    /// closest of all of them but the one that looked.
+    /// Returns whether the lookup's first result is the peer closest to its key. Only peers online
+    /// at `ended` count, and the initiator is not a candidate.
     fn is_exact(&self, lookup: &Lookup, closest: &[Peer], ended: Time) -> bool {
         let is_there = |peer: &Peer| self.plan.is_there(*peer, ended);
         let found = closest.iter().copied().find(is_there);
@@ -375,17 +375,18 @@ impl<R: Recorder, S: Study> Measured<'_, R, S> {
         found == truly
     }
 
-    /// Whether `peer` was away when something was asked of it, and never heard of it.
+    /// Returns whether `peer` was offline at `at`, and so never received a command issued then.
     fn is_absent(&self, peer: Peer, at: Time) -> bool {
         !self.plan.is_there(peer, at)
     }
 
-    /// Whether `peer` may still be at what it was asked.
+    /// Returns whether `peer` has been online since `at`, so that an operation may still be
+    /// pending.
     fn is_under_way(&self, peer: Peer, at: Time) -> bool {
         self.plan.stays(peer, at, self.simulation.now())
     }
 
-    /// Whether `fetch` outlasts the restarts of its peer.
+    /// Returns whether `fetch` resumes after its peer restarts.
     fn is_resumed(&self, fetch: &Fetch) -> bool {
         let content = self.scenario.content.get(fetch.content);
         content.is_some_and(|content| self.scenario.resumes(&content.name))
@@ -488,7 +489,7 @@ fn write_incomplete(f: &mut fmt::Formatter<'_>, down: usize, failed: usize) -> f
     }
 }
 
-/// How many of those without an answer may still get one.
+/// Writes how many of the unanswered operations are still pending.
 fn write_unfinished(f: &mut fmt::Formatter<'_>, under_way: usize) -> fmt::Result {
     match under_way {
         0 => Ok(()),
@@ -496,7 +497,8 @@ fn write_unfinished(f: &mut fmt::Formatter<'_>, under_way: usize) -> fmt::Result
     }
 }
 
-/// How long fetches took. Those that are not done are no part of it, and take longer.
+/// Writes the durations of the completed fetches. These exclude pending fetches, so a lower bound
+/// on the mean follows if there are any.
 fn write_times(
     f: &mut fmt::Formatter<'_>,
     whole: Option<&Quantiles>,

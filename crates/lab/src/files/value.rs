@@ -1,19 +1,19 @@
-//! Values that scenarios put into the DHT, and the rule that tells right ones from wrong ones.
+//! The values that scenarios put into the DHT, and their validator.
 //!
-//! Anybody can send anything under any key, so a DHT takes only what the rule of a namespace allows
-//! ([`peerglass_kad::validator`]). Values of scenarios stand in a namespace of their own whose rule
-//! is that of IPNS on the real network: an author replaces a value by a newer *version*, the newest
-//! wins, and nobody else can make one, because it is sealed.
+//! Any peer can send any value under any key, so a DHT accepts only what the namespace's validator
+//! allows ([`peerglass_kad::validator`]). Scenario values have their own namespace, modelled on
+//! IPNS: an author replaces a value with a newer *version*, the newest version wins, and a *seal*
+//! authenticates each one.
 //!
 //! ```text
-//!   key      /lab/ITEMS/BYTES/NUMBER        the NUMBER-th of so many items of so many bytes
+//!   key      /lab/ITEMS/BYTES/NUMBER        item NUMBER of ITEMS items of BYTES bytes each
 //!            /lab/key/KEY                   a key that a caller has chosen
-//!   value    │ version, 8 bytes │ seal, 8 bytes │ filling … │
+//!   value    │ version, 8 bytes │ seal, 8 bytes │ payload … │
 //! ```
 //!
-//! The version is the moment at which it was put, in nanoseconds of the run: who puts later has the
-//! newer one, whoever it is. The seal is a digest of key, version and filling. It stands for a
-//! signature: anybody could compute it, but the liars of a simulation do not, they flip bits
+//! The version is the time of the put in nanoseconds of virtual time, so a later put is newer
+//! whichever peer issues it. The seal is a checksum of the key, the version and the payload. It
+//! stands in for a signature: any peer could compute it, but simulated liars only flip bits
 //! ([`crate::scenario::Lie::Values`]).
 
 use peerglass_core::{Key, Time};
@@ -22,29 +22,29 @@ use peerglass_kad::validator::{Invalid, Validator};
 
 use crate::units::Size;
 
-/// The namespace.
+/// The DHT namespace of scenario values.
 pub(crate) const NAMESPACE: &str = "lab";
-/// What version and seal take: no value is shorter.
+/// The size of the version and the checksum in bytes, which is the minimum size of a value.
 pub(crate) const HEAD: usize = 16;
-/// The most bytes that a caller can put. Version and seal come on top.
+/// The maximum payload that a caller can put, in bytes. It excludes the version and the checksum.
 pub(crate) const LARGEST: usize = 64 << 10;
 
-/// Under which name the `number`-th of so many items of `size` is put.
+/// Returns the key of item `number` in a library of `items` values of `size`.
 pub(crate) fn name(items: u32, size: Size, number: usize) -> Option<Name> {
     Name::new(format!("/{NAMESPACE}/{items}/{}/{number}", size.0).as_bytes())
 }
 
-/// The value that is put under `name` at `at`.
+/// Generates the value of `size` that is put under `name` at `at`.
 pub(crate) fn value(name: &Name, at: Time, size: Size) -> Vec<u8> {
     sealed(name.bytes(), at, &filling(size))
 }
 
-/// Returns the bytes that make a sealed value `size` long.
+/// Returns a zeroed payload that makes the encoded value `size` long.
 pub(crate) fn filling(size: Size) -> Vec<u8> {
     vec![0; (size.0 as usize).saturating_sub(HEAD)]
 }
 
-/// Returns `bytes` as the value that is put under `key` at `at`.
+/// Encodes the payload `bytes` as a value for `key`, with the version `at` and a checksum.
 pub(crate) fn sealed(key: &[u8], at: Time, bytes: &[u8]) -> Vec<u8> {
     let mut value = [&at.as_nanos().to_be_bytes()[..], &[0; 8], bytes].concat();
     let seal = seal(key, &value);
@@ -52,25 +52,25 @@ pub(crate) fn sealed(key: &[u8], at: Time, bytes: &[u8]) -> Vec<u8> {
     value
 }
 
-/// Returns the version of a value, and the bytes that were sealed in it.
+/// Returns the version and the payload of a value, without verifying its checksum.
 pub(crate) fn open(value: &[u8]) -> Option<(Time, Vec<u8>)> {
     Some((version(value)?, value.get(HEAD..)?.to_vec()))
 }
 
-/// When this value was put, if it is one.
+/// Returns the version of a value, or `None` if the value is too short to have one.
 pub(crate) fn version(value: &[u8]) -> Option<Time> {
     value
         .first_chunk()
         .map(|version| Time::from_nanos(u64::from_be_bytes(*version)))
 }
 
-/// A digest of everything but the seal itself.
+/// Computes the checksum of the key, the version and the payload.
 fn seal(key: &[u8], value: &[u8]) -> [u8; 8] {
     let sealed = [key, &value[..8], &value[HEAD..]].concat();
     Key::of(&sealed).high().to_be_bytes()
 }
 
-/// The rule of the namespace.
+/// The namespace's validator. It verifies the checksum and selects the newest version.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sealed;
 
@@ -83,7 +83,7 @@ impl Validator for Sealed {
     }
 
     fn select(&self, _key: &[u8], values: &[&[u8]], _now: Time) -> usize {
-        // Of equals the first: `max_by_key` takes the last, hence the reversal.
+        // Prefer the first of equal versions. `max_by_key` returns the last, hence `rev`.
         values
             .iter()
             .enumerate()

@@ -1,5 +1,7 @@
-//! Which peers collude, and when: the attackers of `sybil` and `eclipse` faults, and every peer
-//! while it lies. A peer that is down or has not joined is no accomplice.
+//! The periods in which peers collude.
+//!
+//! An *accomplice* is a colluding peer: an attacker of a `sybil` or `eclipse` fault, or any peer
+//! while it lies. A peer that is down or has not joined is not an accomplice.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -9,7 +11,7 @@ use peerglass_core::{Peer, Time};
 use super::{Join, PeerStrike, Strike};
 use crate::scenario::Behaviour;
 
-/// Returns the periods in which each peer is an accomplice. `strikes` are in the order of time.
+/// Returns the periods in which each peer is an accomplice. `strikes` must be sorted by time.
 pub(super) fn periods(joins: &[Join], strikes: &[(Time, Strike)]) -> Vec<(Peer, Range<Time>)> {
     let sybils = joins.iter().zip(0..).filter(|(join, _)| join.key.is_some());
     let liars = of_peers(strikes).filter(|(_, _, what)| is_lie(what));
@@ -34,7 +36,7 @@ struct Candidate {
     is_sybil: bool,
     is_lying: bool,
     is_down: bool,
-    /// The start of its current or next period, at the earliest its join.
+    /// The start of the current or next period. It is never before the peer's join.
     since: Time,
 }
 
@@ -52,7 +54,7 @@ impl Candidate {
         (self.is_sybil || self.is_lying) && !self.is_down
     }
 
-    /// Applies a strike, and returns the period that it ends.
+    /// Applies a fault event, and returns the period of collusion that it ends, if any.
     fn change(&mut self, at: Time, what: &PeerStrike) -> Option<Range<Time>> {
         let colluded = self.colludes();
         match what {

@@ -1,8 +1,8 @@
-//! Who plays which part: scopes become peers.
+//! Resolves scopes to concrete peers. The resulting selection is called a *cast*.
 //!
-//! Every fault, group and workload has dice of its own, from (seed, what it is, its number). So
-//! changing one leaves the casts of all others as they are, and an experiment that compares two
-//! scenarios compares what was changed.
+//! Every fault, group and workload has its own RNG stream, derived from the seed, its kind and its
+//! index. Changing one of them therefore leaves the other selections unchanged, and an experiment
+//! that compares two scenarios measures only the intended change.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use peerglass_sim::PeerSet;
 
 use crate::scenario::{ALL, FETCHERS, PUBLISHERS, Scenario, Scope};
 
-/// What dice are for: the high half of their stream's number.
+/// The purpose of an RNG stream. It forms the high half of the stream's number.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Part {
     Joins = 1,
@@ -26,20 +26,20 @@ pub(crate) enum Part {
     Nats,
 }
 
-/// The dice of plans are apart from those of the run.
+/// A salt that separates the planner's RNG streams from those of the run.
 const PLAN: u64 = 0x706c_616e;
 
-/// The dice of the `number`-th thing of its kind.
+/// Returns the RNG for the `number`-th item of `part`.
 pub(crate) fn dice(seed: u64, part: Part, number: usize) -> Rng {
     Rng::for_step(seed ^ PLAN, Peer(part as u32), number as u64)
 }
 
-/// Some peers, in ascending order.
+/// A set of peers, in ascending order.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Members {
-    /// From one on, below another.
+    /// A half-open range of peer numbers.
     Range(u32, u32),
-    /// These.
+    /// A sorted list without duplicates.
     List(Arc<[Peer]>),
 }
 
@@ -93,8 +93,8 @@ impl Members {
         }
     }
 
-    /// `count` different ones, in random order: a partial Fisher-Yates shuffle that remembers only
-    /// what it moved.
+    /// Samples up to `count` distinct members, in random order. This is a partial Fisher-Yates
+    /// shuffle that stores only the positions it has swapped.
     pub(crate) fn draw(&self, count: usize, rng: &mut Rng) -> Vec<Peer> {
         let len = self.len();
         let mut moved: HashMap<usize, usize> = HashMap::new();
@@ -141,7 +141,8 @@ pub(crate) struct Casts {
 }
 
 impl Casts {
-    /// Resolves the groups that the file defines. Publishers and fetchers are nobody yet.
+    /// Resolves the groups that the file defines. `publishers` and `fetchers` are empty until
+    /// `name_roles` is called.
     pub(crate) fn new(scenario: &Scenario, seed: u64) -> Self {
         let all = Members::Range(0, scenario.peers);
         let mut casts = Self {
@@ -159,13 +160,13 @@ impl Casts {
         self.groups.insert(name.to_owned(), members);
     }
 
-    /// Says who publishes and who fetches.
+    /// Defines the groups `publishers` and `fetchers`.
     pub(crate) fn name_roles(&mut self, publishers: Vec<Peer>, fetchers: Vec<Peer>) {
         self.name(PUBLISHERS, Members::of(publishers));
         self.name(FETCHERS, Members::of(fetchers));
     }
 
-    /// The group with this name; nobody if there is none.
+    /// Returns the members of the named group, or an empty set if there is no such group.
     pub(crate) fn group(&self, name: &str) -> Members {
         self.groups
             .get(name)
@@ -173,12 +174,12 @@ impl Casts {
             .unwrap_or(Members::Range(0, 0))
     }
 
-    /// The peers that `scope` means.
+    /// Resolves `scope` to a set of peers.
     pub(crate) fn members(&self, scope: &Scope, rng: &mut Rng) -> Members {
         self.members_among(scope, rng, |members| members)
     }
 
-    /// The peers that `scope` means, where those that are drawn must be among `eligible`.
+    /// Resolves `scope` to a set of peers. `eligible` restricts the candidates of a random sample.
     pub(crate) fn members_among(
         &self,
         scope: &Scope,
@@ -193,8 +194,8 @@ impl Casts {
         }
     }
 
-    /// The same, in the order in which they are struck one after the other: drawn ones in the order
-    /// of the draw, others in their own.
+    /// Like `members_among`, but returns the peers in the order in which a fault affects them:
+    /// sampled peers in the order drawn, others in ascending order.
     pub(crate) fn cast_among(
         &self,
         scope: &Scope,
@@ -257,7 +258,7 @@ mod tests {
                 .iter()
                 .for_each(|peer| counts[peer.index()] += 1);
         }
-        // 6,000 expected; the standard deviation is 65, and five of them are allowed.
+        // The expected count is 6,000. The tolerance is five standard deviations of 65.
         assert!(
             counts.iter().all(|count| count.abs_diff(6_000) < 325),
             "{counts:?}"

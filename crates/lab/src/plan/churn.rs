@@ -1,20 +1,20 @@
-//! From churn to holds: when each peer goes and comes back.
+//! Turns churn models into *holds*: the intervals during which each peer is offline.
 //!
 //! ```text
-//!   with downtimes        a ───────┐   ┌──────────┐     ┌──        every peer alternates, with dice of its own
-//!                         b ─┐  ┌─────────┐             ┌──
+//!   with downtimes        a ───────┐   ┌──────────┐     ┌──     each peer alternates,
+//!                         b ─┐  ┌─────────┐             ┌──     with its own RNG
 //!
-//!   with interarrivals    a ───────┐        ┌───────────           one stream of arrivals;
-//!                         b ─┐              ╵        ┌──           each brings back one of those that are away
+//!   with interarrivals    a ───────┐        ┌───────────        one arrival process;
+//!                         b ─┐              ╵        ┌──        each brings back an offline peer
 //!                         arrivals ╵        ╵        ╵
 //! ```
 //!
-//! In equilibrium, the first session is what is left of one that began long ago, and so is the
-//! first absence ([`Distribution::residual`]).
+//! In equilibrium, a peer's first session or downtime is the remainder of one that is already in
+//! progress ([`Distribution::residual`]).
 //!
-//! Days and nights change how soon peers come back, by thinning (Lewis and Shedler, *Simulation of
-//! Nonhomogeneous Poisson Processes by Thinning*, 1979): arrivals are drawn as often as they are at
-//! the peak, and each is kept with the probability that belongs to its hour.
+//! Diurnal variation changes how soon peers return. It uses thinning (Lewis and Shedler,
+//! *Simulation of Nonhomogeneous Poisson Processes by Thinning*, 1979): arrivals are generated at
+//! the peak rate, and each is accepted with the ratio of the current rate to the peak rate.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -28,10 +28,11 @@ use super::{PlanError, Planner, trace};
 use crate::distribution::{Distribution, Trace, span};
 use crate::scenario::{ChurnSpec, DistributionSpec, DiurnalSpec, Scenario, Start};
 
-/// The most holds and operations that a plan may have: a plan is kept in memory.
+/// The maximum number of planned faults and offline intervals, and of operations per workload. The
+/// limit exists because the whole plan is kept in memory.
 pub const MOST: usize = 50_000_000;
 
-/// A rate that rises and falls.
+/// An optional periodic modulation of a rate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Diurnal(Option<DiurnalSpec>);
 
@@ -40,12 +41,12 @@ impl Diurnal {
         Self(spec.filter(|spec| !spec.period.is_zero()))
     }
 
-    /// How much more often than on average it happens at the peak.
+    /// Returns the ratio of the peak rate to the mean rate.
     pub(super) fn most(self) -> f64 {
         1.0 + self.0.map_or(0.0, |spec| spec.amplitude.0)
     }
 
-    /// Whether what was drawn at the rate of the peak is kept at `at`.
+    /// Decides at random whether to accept an arrival at `at` that was generated at the peak rate.
     pub(super) fn keeps(self, at: Time, rng: &mut Rng) -> bool {
         let Some(spec) = self.0 else { return true };
         let phase = (at.as_nanos() as f64 - spec.peak.nanos() as f64) / spec.period.nanos() as f64;
@@ -54,7 +55,7 @@ impl Diurnal {
     }
 }
 
-/// One churn, ready to be carried out.
+/// A churn model with its defaults and its session distribution resolved.
 struct Churn {
     session: Distribution,
     from: Time,
@@ -71,7 +72,7 @@ impl Planner<'_> {
                 .casts
                 .members(&spec.who, &mut dice(self.seed, Part::Churn, number));
             let churn = self.churn(spec)?;
-            // The dice of a peer do not depend on who else is in the group.
+            // A peer's RNG stream does not depend on the other members of the group.
             let seed = self.seed ^ (number as u64 + 1) << 40 ^ Part::Churn as u64;
             match (&spec.downtime, &spec.interarrival) {
                 (Some(downtime), _) => {
@@ -108,7 +109,7 @@ impl Planner<'_> {
         })
     }
 
-    /// One peer comes and goes.
+    /// Plans the alternating sessions and downtimes of one peer.
     fn alternate(&mut self, churn: &Churn, downtime: &Distribution, peer: Peer, rng: &mut Rng) {
         let mut now = churn.from.max(self.joined(peer));
         let up = churn.session.mean() / (churn.session.mean() + downtime.mean());
@@ -140,7 +141,8 @@ impl Planner<'_> {
         }
     }
 
-    /// When a peer that is away since `from` comes back; never, if that is after the churn's end.
+    /// Samples the time at which a peer that left at `from` returns. Returns `Time::MAX` if that is
+    /// after the churn ends. `met` means that the downtime was already in progress at `from`.
     fn back(
         &self,
         churn: &Churn,
@@ -167,7 +169,8 @@ impl Planner<'_> {
         }
     }
 
-    /// One stream of arrivals for all: each brings back one of those that are away.
+    /// Plans a single arrival process for `members`. Each arrival brings back a random offline
+    /// peer.
     fn replace(
         &mut self,
         churn: &Churn,
@@ -175,7 +178,7 @@ impl Planner<'_> {
         members: &Members,
         rng: &mut Rng,
     ) -> Result<(), PlanError> {
-        // Little's law: so many are up on average.
+        // The mean number of online peers, by Little's law.
         let population = (churn.session.mean() / interarrival.mean())
             .round()
             .min(members.len() as f64) as usize;
@@ -217,7 +220,7 @@ impl Planner<'_> {
                 continue;
             }
             let (from, peer) = away.swap_remove(rng.index(away.len()));
-            // Somebody who has not even come in yet in this run cannot come back.
+            // A peer that has not joined yet cannot return.
             if from < arrival {
                 self.lives.holds.push(Hold {
                     peer,
@@ -241,7 +244,7 @@ impl Planner<'_> {
         self.not_too_many()
     }
 
-    /// A plan is kept in memory.
+    /// Fails if the plan exceeds `MOST` entries, which bounds its memory use.
     pub(super) fn not_too_many(&self) -> Result<(), PlanError> {
         let planned = self.lives.holds.len() + self.spells.len() + self.strikes.len();
         if planned <= MOST {
@@ -254,7 +257,7 @@ impl Planner<'_> {
         }
     }
 
-    /// The distribution that a scenario names, its trace read.
+    /// Builds the distribution for `spec`. Reads a trace file unless it was loaded in advance.
     pub(super) fn distribution(&self, spec: &DistributionSpec) -> Result<Distribution, PlanError> {
         let DistributionSpec::Trace { path } = spec else {
             return Ok(of(spec));
@@ -286,7 +289,7 @@ pub(crate) fn traces(scenario: &Scenario) -> Result<Vec<(PathBuf, Trace)>, PlanE
     Ok(traces)
 }
 
-/// The distribution of a description without files.
+/// Builds the distribution for `spec` without reading files. A trace yields an infinite constant.
 pub(crate) fn of(spec: &DistributionSpec) -> Distribution {
     match spec {
         DistributionSpec::Constant { value } => Distribution::Constant(value.0.as_secs_f64()),

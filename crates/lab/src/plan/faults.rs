@@ -1,7 +1,7 @@
-//! From faults to strikes: scopes, durations and repetitions resolved.
+//! Turns faults into scheduled events by resolving their scopes, durations and repetitions.
 //!
-//! A fault that is repeated strikes the same peers each time: a link that flaps is one link. Only
-//! restarts are drawn anew, from those that are down then.
+//! A repeated fault affects the same peers each time, so that a flapping link is always the same
+//! link. Only restarts select their peers anew, among those that are down at the time.
 
 use peerglass_core::{Peer, Time};
 use peerglass_sim::{LinkFault, LinkRule, PeerSet};
@@ -15,8 +15,8 @@ use crate::scenario::{Fault, FaultSpec, PeerTrouble, Scope, exact};
 use crate::units::Span;
 
 impl Planner<'_> {
-    /// Everything but restarts and Sybils. Before churn is planned or after: casts do not depend on
-    /// it.
+    /// Plans all faults except restarts and Sybil attacks. Peer selection does not depend on churn,
+    /// so this may run before or after churn is planned.
     pub(super) fn plan_faults(&mut self, faults: &[FaultSpec]) -> Result<(), PlanError> {
         for (number, fault) in faults.iter().enumerate() {
             match &fault.what {
@@ -53,8 +53,7 @@ impl Planner<'_> {
     }
 
     fn plan_peers(&mut self, number: usize, fault: &FaultSpec, who: &Scope, what: PeerTrouble) {
-        // Who is not there yet cannot go down: those that do are drawn from those that have come
-        // in.
+        // Only peers that have joined can crash or freeze, so sample among those.
         let needs_life = matches!(what, PeerTrouble::Crash { .. } | PeerTrouble::Freeze);
         let arrived = self.arrived(fault.at);
         let eligible = |members: Members| {
@@ -105,8 +104,8 @@ impl Planner<'_> {
         }
     }
 
-    /// Restarts, in the order of time, after everything that takes peers down is known: they are
-    /// for peers that are down.
+    /// Plans restarts in chronological order. They apply to peers that are down, so all crashes and
+    /// churn must be planned first.
     pub(super) fn plan_restarts(&mut self, faults: &[FaultSpec]) {
         let mut restarts: Vec<(Span, usize, &FaultSpec)> = Vec::new();
         for (number, fault) in faults.iter().enumerate() {
@@ -133,7 +132,7 @@ impl Planner<'_> {
                 continue;
             };
             let at = Time::ZERO + moment.0;
-            // Each occurrence has dice of its own.
+            // Each occurrence has its own RNG stream.
             let rng = &mut dice(self.seed ^ at.as_nanos(), Part::Faults, number);
             let cast = self
                 .casts
@@ -181,9 +180,9 @@ impl Planner<'_> {
         let bridge = bridge.map_or(Members::Range(0, 0), |bridge| {
             self.casts.members(bridge, rng)
         });
-        // The dice of a side know who is on a side already; those of its group do not. Peers that
-        // two sides name outright were refused before, unless their numbers have changed since
-        // (`--peers`): they are on the first.
+        // A side that samples its peers avoids those already taken, but a named group was sampled
+        // without regard to the sides. Explicit overlaps were rejected by validation. If `--peers`
+        // has created one since, the peer belongs to the first side.
         let mut taken: Vec<Members> = vec![bridge];
         for side in sides {
             let free = |members: Members| members.without(&taken.iter().collect::<Vec<_>>());

@@ -1,6 +1,6 @@
-//! When peers are up and when they are down, whatever takes them down.
+//! Merges crashes, restarts and churn into each peer's up and down times.
 //!
-//! Several faults and churn may hold one peer down at the same time:
+//! A *hold* is an interval during which a fault or churn keeps a peer down. Holds may overlap:
 //!
 //! ```text
 //!   fault 1        ├──────────────┤
@@ -9,27 +9,27 @@
 //!                  crash                 restart
 //! ```
 //!
-//! It comes up when the last of them lets go, or when a restart fault makes all of them let go. So
-//! a crash is planned only for a peer that is up and a restart only for one that is down, and two
-//! faults never work against each other. It has lost its state if one of those that held it says
-//! so.
+//! The peer comes up when its last hold ends, or when a restart fault ends all of them. A crash is
+//! therefore planned only for a peer that is up, and a restart only for one that is down, so faults
+//! never conflict. The peer loses its state if a hold that expired, or the restart fault, has
+//! `fresh` set.
 
 use peerglass_core::{Peer, Time};
 
 use super::strike::{PeerStrike, Strike};
 
-/// Something that holds a peer down.
+/// An interval during which a peer is down.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Hold {
     pub(super) peer: Peer,
     pub(super) from: Time,
-    /// When it lets go; never, at the end of time.
+    /// The end of the interval, or `Time::MAX` if it is permanent.
     pub(super) until: Time,
-    /// Whether the peer comes back as on its first day.
+    /// Whether the peer loses its state when this hold expires.
     pub(super) fresh: bool,
 }
 
-/// A restart fault: whatever holds the peer lets go.
+/// A restart fault, which ends all current holds of the peer.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Release {
     pub(super) peer: Peer,
@@ -37,7 +37,7 @@ pub(super) struct Release {
     pub(super) fresh: bool,
 }
 
-/// Everything that takes peers down and brings them up.
+/// The holds and restart faults of all peers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lives {
     pub(super) holds: Vec<Hold>,
@@ -45,7 +45,7 @@ pub(super) struct Lives {
 }
 
 impl Lives {
-    /// Sorts, so that what concerns a peer stands together: before peers are asked after.
+    /// Sorts by peer and time. Must be called before any query.
     pub(super) fn sort(&mut self) {
         self.holds
             .sort_by_key(|hold| (hold.peer, hold.from, hold.until));
@@ -53,7 +53,7 @@ impl Lives {
             .sort_by_key(|release| (release.peer, release.at));
     }
 
-    /// Whether `peer` is down just after `at`, as far as it is known by now. Must be sorted.
+    /// Returns whether `peer` is down just after `at`, given the plan so far. Requires `sort`.
     pub(super) fn is_down(&self, peer: Peer, joined: Time, at: Time) -> bool {
         let mut down = false;
         self.life(peer, joined, |time, up, _| {
@@ -64,14 +64,14 @@ impl Lives {
         down
     }
 
-    /// Peers that something takes down at some time, each once. Must be sorted.
+    /// Returns the peers that have a hold, without duplicates. Requires `sort`.
     pub(super) fn mortals(&self) -> Vec<Peer> {
         let mut peers: Vec<Peer> = self.holds.iter().map(|hold| hold.peer).collect();
         peers.dedup();
         peers
     }
 
-    /// The crashes and restarts of everybody, not after `end`. Must be sorted.
+    /// Appends all crashes and restarts up to `end` to `out`. Requires `sort`.
     pub(super) fn strikes(
         &self,
         joined: impl Fn(Peer) -> Time,
@@ -92,8 +92,8 @@ impl Lives {
         }
     }
 
-    /// Tells each change in the life of a peer: when, whether it is up from then on, and whether as
-    /// on its first day.
+    /// Calls `tell(time, is_up, fresh)` for each crash and restart of `peer`. Ignores holds that
+    /// start before `joined`.
     fn life(&self, peer: Peer, joined: Time, mut tell: impl FnMut(Time, bool, bool)) {
         let mut holds = of(&self.holds, peer, |hold| hold.peer)
             .iter()
@@ -102,7 +102,7 @@ impl Lives {
         let mut releases = of(&self.releases, peer, |release| release.peer)
             .iter()
             .peekable();
-        // When those who hold it now will let go.
+        // The end and the `fresh` flag of each active hold.
         let mut open: Vec<(Time, bool)> = Vec::new();
         let mut fresh = false;
         loop {
@@ -118,8 +118,8 @@ impl Lives {
                 return;
             }
             if start == next {
-                // A new hold that begins when the old one ends takes over: the peer does not come
-                // up for no time at all.
+                // Starts are handled first, so that the peer stays down between two back-to-back
+                // holds.
                 if let Some(hold) = holds.next() {
                     if open.is_empty() {
                         fresh = false;
@@ -147,7 +147,7 @@ impl Lives {
     }
 }
 
-/// Those of a sorted list that concern `peer`.
+/// Returns the entries for `peer` in a slice that is sorted by peer.
 fn of<T>(all: &[T], peer: Peer, whose: impl Fn(&T) -> Peer) -> &[T] {
     let from = all.partition_point(|one| whose(one) < peer);
     let len = all[from..].partition_point(|one| whose(one) == peer);

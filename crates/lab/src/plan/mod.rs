@@ -9,10 +9,10 @@
 //!
 //! ```text
 //!   [join]                       ──▶ joins      ◀── sybil, eclipse
-//!   [[workload]]                 ──▶ commands: the protocol says which (`crate::study`)
-//!   [[fault]] on peers, [churn]  ──▶ lives: who is up      ─┐
-//!                                    spells: what is in force ├──▶ strikes, in the order of time
-//!   [[fault]] on links           ──▶ rules and their ends  ─┘
+//!   [[workload]]                 ──▶ commands: defined by the protocol (`crate::study`)
+//!   [[fault]] on peers, [churn]  ──▶ lives: up or down      ─┐
+//!                                    spells: active faults   ├──▶ strikes, sorted by time
+//!   [[fault]] on links           ──▶ rules and their ends   ─┘
 //! ```
 
 mod accomplices;
@@ -53,74 +53,75 @@ pub(crate) use workload::Stream;
 
 pub use crate::released::plan::*;
 
-/// Which peer is given which command, and when.
+/// Scheduled commands, each with its time and its peer.
 pub(crate) type Commands<C> = Vec<(Time, Peer, C)>;
 
-/// Everything that will be done to the peers of a run; `C` is what they are asked.
+/// The plan of a run: all joins, commands and faults. `C` is the protocol's command type.
 #[derive(Clone, Debug)]
 pub(crate) struct Course<C> {
-    /// How each peer comes in, by handle: the scenario's peers, then its attackers.
+    /// The joins, indexed by peer handle: the scenario's peers, any newcomers, then Sybil peers.
     pub(crate) joins: Vec<Join>,
-    /// What peers are asked to do.
+    /// The commands to issue, each with its time and its peer.
     pub(crate) commands: Commands<C>,
-    /// Who is behind which NAT.
+    /// The peers that are behind a NAT.
     pub(crate) nats: Vec<Natted>,
-    /// What goes wrong, and well again, in the order in which it does.
+    /// The starts and ends of faults, in the order in which they are applied.
     pub(crate) strikes: Vec<(Time, Strike)>,
-    /// Who is there when.
+    /// The planned crashes and restarts, for looking up whether a peer is online.
     pub(crate) presence: Presence,
-    /// The periods in which liars name a peer.
+    /// The periods in which each peer is an accomplice, which lying peers name in their responses.
     pub(crate) accomplices: Vec<(Peer, Range<Time>)>,
 }
 
-/// How a peer comes in.
+/// The planned join of a peer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Join {
-    /// When.
+    /// The time at which the peer joins.
     pub at: Time,
-    /// Whom it knows.
+    /// The peer's bootstrap contacts.
     pub contacts: Vec<Peer>,
-    /// The key that an attacker chose; `None`: the dice of the run do.
+    /// The key that an attacker chose. With `None`, the key derives from the run's seed.
     pub key: Option<Key>,
 }
 
-/// A peer is behind a NAT.
+/// A peer behind a NAT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Natted {
-    /// Who.
+    /// The affected peer.
     pub peer: Peer,
-    /// How strict it is.
+    /// The type of NAT.
     pub kind: NatKind,
-    /// How long a mapping lasts that is not used.
+    /// The idle time after which a mapping expires.
     pub timeout: Duration,
 }
 
-/// Why a scenario cannot be planned.
+/// An error in planning a scenario.
 #[derive(Debug, Error)]
 pub enum PlanError {
-    /// A trace cannot be used.
+    /// A churn trace is unreadable or invalid.
     #[error(transparent)]
     Trace(#[from] TraceError),
-    /// Groups that the dice chose share peers.
+    /// Two sides of a partition overlap, because randomly chosen groups have peers in common.
     #[error("{both} is on two sides of a partition: use disjoint groups for its sides")]
     TwoSides {
-        /// Who.
+        /// The peers that are on both sides.
         both: Scope,
     },
-    /// It would not fit into memory.
+    /// The plan would not fit in memory.
     #[error("the scenario asks for more than {most} {what}: shorten the run, or lower their rate")]
     TooMuch {
-        /// Of what.
+        /// The kind of item that exceeds the limit.
         what: &'static str,
-        /// So many are allowed.
+        /// The maximum number of such items.
         most: usize,
     },
 }
 
 impl<C> Course<C> {
-    /// The plan of `scenario` under `seed`. `ask` plans what peers are asked, and gives what the
-    /// protocol wants to remember of it; `place` says where in the key space the content with this
-    /// name is found.
+    /// Plans `scenario` with `seed`.
+    ///
+    /// `ask` plans the commands. Its result, the protocol's record of them, is returned with the
+    /// plan. `place` maps a content's name to its position in the key space.
     pub(crate) fn new<O>(
         scenario: &Scenario,
         seed: u64,
@@ -143,8 +144,8 @@ impl<C> Course<C> {
     }
 }
 
-/// A plan in the making. It holds no commands, so that it is compiled once for all protocols.
-/// `C` is unused: programs written against a release may name it.
+/// A plan under construction. It holds no commands, so it is compiled once for all protocols. `C`
+/// is unused, and remains because programs written against a release may name it.
 pub struct Planner<'a, C = ()> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,
@@ -154,7 +155,7 @@ pub struct Planner<'a, C = ()> {
     lives: Lives,
     spells: Vec<Spell>,
     strikes: Vec<(Time, Strike)>,
-    /// How many rules there are: their numbers.
+    /// The number of link rules so far, which is also the next rule's number.
     rules: u32,
     released: PhantomData<C>,
 }
@@ -202,7 +203,7 @@ impl<'a> Planner<'a> {
             .extend_from_slice(&self.scenario.origin.newcomers);
     }
 
-    /// Of several that a peer is given, the last is the one it is behind.
+    /// Assigns NATs. If several `[[nat]]` tables select a peer, the last one applies.
     fn plan_nats(&mut self) {
         for (number, nat) in self.scenario.nat.iter().enumerate() {
             let members = self
@@ -216,14 +217,15 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// When a peer comes in.
+    /// Returns the time at which `peer` joins, or `Time::MAX` for an unknown peer.
     fn joined(&self, peer: Peer) -> Time {
         self.joins
             .get(peer.index())
             .map_or(Time::MAX, |join| join.at)
     }
 
-    /// Leaves only those who have come in by `at`: they come in in the order of their numbers.
+    /// Returns a filter that keeps the peers that have joined by `at`. It relies on peers joining
+    /// in the order of their numbers.
     fn arrived(&self, at: Span) -> impl Fn(Members) -> Members + use<> {
         let honest = self.scenario.peers as usize;
         let here = self.joins[..honest.min(self.joins.len())]
@@ -236,7 +238,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Plans NATs, faults and churn, and returns their strikes in the order of time.
+    /// Plans NATs, faults and churn, and returns the fault events sorted by time.
     fn plan_strikes(
         &mut self,
         place: &dyn Fn(&str) -> Option<Key>,

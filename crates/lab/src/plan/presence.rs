@@ -1,10 +1,11 @@
-//! Who was there when: the crashes and restarts of a plan, kept after the engine has taken it over.
+//! Records when each peer is online. The record remains after the engine has consumed the plan's
+//! fault events.
 
 use peerglass_core::{Peer, Time};
 
 use super::{Course, PeerStrike, Strike};
 
-/// Every planned crash and restart: who, when, and whether it is up from then on. Sorted.
+/// All planned crashes and restarts as `(peer, time, is_up)`, sorted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Presence(Vec<(Peer, Time, bool)>);
 
@@ -26,7 +27,7 @@ impl Presence {
         Self(changes)
     }
 
-    /// Those up to `end`, in the order of time.
+    /// Returns the changes up to `end`, sorted by time.
     pub(crate) fn in_order(&self, end: Time) -> Vec<(Time, Peer, bool)> {
         let changes = self.0.iter().filter(|(_, at, _)| *at <= end);
         let mut changes: Vec<_> = changes.map(|(peer, at, up)| (*at, *peer, *up)).collect();
@@ -36,8 +37,8 @@ impl Presence {
 }
 
 impl<C> Course<C> {
-    /// Whether `peer` is there when something is asked of it at `at`: at one instant, who comes in
-    /// does so first, and who goes is gone.
+    /// Returns whether `peer` is online for a command issued at `at`. Joins, crashes and restarts
+    /// at the same instant take effect before the command.
     pub(crate) fn is_there(&self, peer: Peer, at: Time) -> bool {
         let joined = self.joins.get(peer.index()).map(|join| join.at);
         let changes = &self.presence.0;
@@ -47,7 +48,7 @@ impl<C> Course<C> {
             && last.is_none_or(|(other, _, up)| other != peer || up)
     }
 
-    /// Whether `peer` is there from then on until `end`.
+    /// Returns whether `peer` is continuously online from `from` to `end`.
     pub(crate) fn stays(&self, peer: Peer, from: Time, end: Time) -> bool {
         let changes = &self.presence.0;
         let next = changes.partition_point(|(other, when, _)| (*other, *when) <= (peer, from));

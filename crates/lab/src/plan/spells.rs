@@ -1,27 +1,28 @@
-//! Faults that overlap on one peer: which of them is in force, and when that changes.
+//! Resolves overlapping faults on one peer. A *spell* is the interval during which a fault lasts.
 //!
-//! A peer has one speed, one access, one disk and one behaviour. While several faults of one kind
-//! last, the one that began last is in force; when it ends, the one before it is again. Clocks are
-//! different: jumps and drifts add up, and a fault that ends takes back exactly what it did.
+//! A peer has one speed, one access link, one disk and one behaviour. When faults of one kind
+//! overlap, the one that started last applies. When it ends, the previous one applies again. Clock
+//! faults differ: their jumps and drifts add up, and each undoes exactly its own effect when it
+//! ends.
 
 use peerglass_core::{Peer, Time};
 
 use super::strike::{PeerStrike, Strike, Throttle};
 use crate::scenario::PeerTrouble;
 
-/// A fault of one peer, from one instant to another.
+/// A fault of one peer, with its interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Spell {
     pub(super) peer: Peer,
     pub(super) from: Time,
-    /// Never, at the end of time.
+    /// The end of the fault, or `Time::MAX` if it is permanent.
     pub(super) until: Time,
     pub(super) what: PeerTrouble,
 }
 
-/// The strikes of all spells, not after `end`.
+/// Appends the fault events of all spells up to `end` to `out`.
 pub(super) fn strikes(mut spells: Vec<Spell>, end: Time, out: &mut Vec<(Time, Strike)>) {
-    // Stable: of two that begin at one instant, the one that stands later in the file begins later.
+    // The sort is stable: of two faults that start together, the later one in the file wins.
     spells.sort_by_key(|spell| (spell.peer, kind(&spell.what), spell.from));
     for of_one in spells.chunk_by(|a, b| (a.peer, kind(&a.what)) == (b.peer, kind(&b.what))) {
         let mut moments: Vec<Time> = of_one
@@ -52,7 +53,7 @@ pub(super) fn strikes(mut spells: Vec<Spell>, end: Time, out: &mut Vec<(Time, St
     }
 }
 
-/// Troubles of one kind are in force one at a time.
+/// Returns the category within which overlapping faults are resolved.
 fn kind(what: &PeerTrouble) -> u8 {
     match what {
         PeerTrouble::Crash { .. } | PeerTrouble::Restart { .. } | PeerTrouble::Freeze => 0,
@@ -64,7 +65,7 @@ fn kind(what: &PeerTrouble) -> u8 {
     }
 }
 
-/// What holds at `at` of spells of one kind that are sorted by their beginnings.
+/// Returns the state that applies at `at`. `spells` must be of one kind and sorted by start.
 fn in_force(spells: &[Spell], at: Time) -> PeerStrike {
     let lasting = spells
         .iter()
@@ -84,7 +85,7 @@ fn in_force(spells: &[Spell], at: Time) -> PeerStrike {
     }
 }
 
-/// How a clock jumps at `at`, and how it drifts from then on.
+/// Returns the clock's jump at `at`, and its drift from then on.
 fn clock(spells: &[Spell], at: Time) -> PeerStrike {
     let (mut jump, mut drifts) = (0i64, 0.0);
     for spell in spells {
@@ -95,7 +96,7 @@ fn clock(spells: &[Spell], at: Time) -> PeerStrike {
             jump = jump.saturating_add(skew.0);
         }
         if spell.until == at {
-            // What it gained by jumping and by drifting.
+            // Undo the offset that the jump and the drift have accumulated.
             let lasted = spell.until.since(spell.from).as_nanos() as f64;
             jump = jump.saturating_sub(
                 skew.0
@@ -161,7 +162,7 @@ mod tests {
             skew: Skew(2_000_000_000),
             drift_ppm: 100.0,
         };
-        // 100 ppm of 20 s are 2 ms.
+        // 100 ppm of 20 s is 2 ms.
         let expected = [
             (
                 10,

@@ -1,10 +1,11 @@
-//! What a plan does to the simulated world, and when. Rules of links are the engine's own; faults
-//! of peers are what [`peerglass_sim::PeerFault`] will be made of, as data that can be compared and
-//! takes little room.
+//! Scheduled fault events, called *strikes*.
 //!
-//! Everything that a scenario says about faults and churn (scopes, durations, repetitions,
-//! distributions) is resolved into these: one instant, one peer or one rule, one change. What lasts
-//! has its end as a strike of its own.
+//! A scenario's faults and churn, with their scopes, durations, repetitions and distributions,
+//! resolve into strikes. Each is one change to one peer or link rule at one instant. The end of a
+//! fault is a separate strike.
+//!
+//! Link rules use the engine's own type. Peer faults are compact, comparable data that is later
+//! converted to [`peerglass_sim::PeerFault`].
 
 use std::time::Duration;
 
@@ -19,67 +20,68 @@ use crate::units::Rate;
 #[derive(Clone, Debug, PartialEq)]
 #[doc(alias = "fault")]
 pub enum Strike {
-    /// Something goes wrong with a peer, or goes well again.
+    /// Starts or ends a fault of a peer.
     Peer {
-        /// Which.
+        /// The affected peer.
         peer: Peer,
-        /// What.
+        /// The change to apply.
         what: PeerStrike,
     },
-    /// From now on something befalls packets from some peers to others.
+    /// Installs a link rule, which affects packets between two sets of peers.
     Rule {
-        /// Its number in the plan, to lift it by.
+        /// The rule's number in the plan, by which `Lift` refers to it.
         number: u32,
-        /// What befalls whose packets.
+        /// The affected links and their fault.
         rule: Box<LinkRule>,
     },
-    /// That ends.
+    /// Removes a link rule.
     Lift {
         /// The number of the rule.
         number: u32,
     },
 }
 
-/// Something that goes wrong with a peer, or goes well again.
+/// The start or the end of a peer's fault.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PeerStrike {
-    /// It goes down without a word. It is up.
+    /// The peer crashes without notifying others. Planned only for a peer that is up.
     Crash,
-    /// It comes up again. It is down.
+    /// The peer restarts. Planned only for a peer that is down.
     Restart {
-        /// As on its first day, and not with what it had.
+        /// Whether the peer loses its state.
         fresh: bool,
     },
-    /// It stands still for so long.
+    /// The peer pauses for this duration.
     Freeze(Duration),
-    /// It takes so long over everything; zero: as fast as ever.
+    /// The peer takes this long to process each input. Zero restores its normal speed.
     Slow(Duration),
-    /// Its clock goes wrong, or right again.
+    /// The peer's clock jumps, and its drift changes.
     Clock {
-        /// It jumps so many nanoseconds ahead; back if negative.
+        /// The jump in nanoseconds. A negative value sets the clock back.
         skew: i64,
-        /// From now on it runs so much too fast, in parts per million.
+        /// The rate at which the clock runs fast from now on, in parts per million.
         drift: f64,
     },
-    /// Its access links carry this; `None`: their own again.
+    /// The peer's access link is throttled. `None` restores its usual rates.
     Access(Option<Box<Throttle>>),
-    /// Its disk fails; `None`: works again.
+    /// The peer's disk fails. `None` restores it.
     Disk(Option<DiskState>),
-    /// It is Byzantine; `None`: honest again.
+    /// The peer becomes Byzantine. `None` makes it honest again.
     Bend(Option<Behaviour>),
 }
 
-/// What access links carry for now.
+/// Temporary rates of a peer's access link.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Throttle {
-    /// Towards the network; `None`: as ever.
+    /// The upload rate, or `None` for the link's usual rate.
     pub up: Option<Rate>,
-    /// From the network; `None`: as ever.
+    /// The download rate, or `None` for the link's usual rate.
     pub down: Option<Rate>,
 }
 
 impl Strike {
-    /// Whether it ends something that another strike began: at one instant, ends come first.
+    /// Returns whether this event ends a fault. At the same instant, ends are applied first. A
+    /// clock change never counts as an end.
     #[must_use]
     pub fn is_end(&self) -> bool {
         match self {
@@ -97,8 +99,7 @@ impl Strike {
     }
 }
 
-/// Puts strikes into the order in which they are carried out: by time; at one instant ends first,
-/// then as planned.
+/// Sorts events by time. At the same instant, ends come first; other ties keep their order.
 pub(super) fn sort(strikes: &mut [(Time, Strike)]) {
     strikes.sort_by_key(|(at, strike)| (*at, !strike.is_end()));
 }

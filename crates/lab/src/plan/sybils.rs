@@ -1,9 +1,10 @@
-//! Attackers that join: Sybils near a key, and around a content's key an eclipse.
+//! Sybil attacks: attackers join with ids close to a key. Around a content's key, this is an
+//! eclipse attack.
 //!
-//! The dice choose the ids of honest peers; an attacker chooses its own. The nearest of N honest
-//! peers shares about `log2 N` leading bits with a key, so an attacker whose ids share ten bits
-//! more is nearer than any of them: with as many of such ids as a lookup wants contacts, it is all
-//! that a lookup finds.
+//! Honest peers have random ids, but an attacker chooses its own. The closest of N honest peers
+//! shares about `log2 N` leading bits with a key, so ids that share ten more bits are almost
+//! certainly closer. With as many such ids as a lookup returns contacts, the lookup finds only
+//! attackers.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use peerglass_core::{Key, Peer, Rng, Time};
@@ -15,8 +16,8 @@ use super::{Join, Planner};
 use crate::scenario::{Fault, FaultSpec, Near};
 
 impl Planner<'_> {
-    /// Sybils join behind the honest peers, in the order of their faults. `place` says where the
-    /// content with this name is found.
+    /// Plans the joins of Sybil peers. They are numbered after the honest peers, in the order of
+    /// their faults. `place` maps a content's name to its key.
     pub(super) fn plan_sybils(
         &mut self,
         faults: &[FaultSpec],
@@ -79,7 +80,7 @@ fn random_key(rng: &mut Rng) -> Key {
     Key::from_bytes(bytes)
 }
 
-/// The key that 64 hexadecimal digits say.
+/// Parses a key from 64 hexadecimal digits.
 fn key_of(digits: &str) -> Option<Key> {
     let bytes = HEXLOWER_PERMISSIVE
         .decode(digits.as_bytes().get(..64)?)
@@ -87,7 +88,7 @@ fn key_of(digits: &str) -> Option<Key> {
     bytes.try_into().ok().map(Key::from_bytes)
 }
 
-/// A random key that shares `bits` leading bits with `target`.
+/// Returns a random key that shares at least `bits` leading bits with `target`.
 fn near_to(target: Key, bits: u32, rng: &mut Rng) -> Key {
     let (mut bytes, near) = (random_key(rng).to_bytes(), target.to_bytes());
     let whole = (bits / 8).min(32) as usize;

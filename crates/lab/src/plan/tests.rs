@@ -48,7 +48,7 @@ fn plan(more: &str) -> Plan {
     plan_of(&scenario(more), 1)
 }
 
-/// When and which peers go down and come up.
+/// Returns the plan's crashes and restarts as `(time, peer, is_up)`.
 fn ups_and_downs(plan: &Plan) -> Vec<(Time, u32, bool)> {
     let of = |(at, strike): &(Time, Strike)| match strike {
         Strike::Peer {
@@ -119,7 +119,7 @@ fn changing_one_fault_leaves_the_casts_of_the_others_as_they_are() {
     assert_eq!(crashes(&with("0.1")), crashes(&with("0.9")));
     assert_eq!(with("0.1").commands.len(), plan("").commands.len());
     assert_eq!(with("0.1").publishes, plan("").publishes);
-    // Who is drawn first is drawn first whatever the share.
+    // The fault that was changed does select a different number of peers.
     let slow = |plan: &Plan| {
         plan.strikes
             .iter()
@@ -265,7 +265,7 @@ fn attackers_join_behind_everybody_and_nearer_to_the_key_than_anybody() {
     assert_eq!(gone, 20);
 }
 
-/// The share of time that peers are up, and how many strikes it took.
+/// Returns the fraction of time that peers are up, and the number of fault events in the plan.
 fn availability(churn: &str, peers: u32, hours: u64) -> (f64, usize) {
     let text = format!(
         "title = \"t\"\npeers = {peers}\nduration = \"{hours} h\"\njoin = {{ within = \"0 s\" \
@@ -297,9 +297,10 @@ fn availability(churn: &str, peers: u32, hours: u64) -> (f64, usize) {
 
 #[test]
 fn peers_are_up_for_the_share_of_time_that_the_means_say_from_the_first_second_on() {
-    // E[up] / (E[up] + E[down]) for any distributions; Weibull(.59, 41.9 min) up and 30 min down:
-    // 0.6824. Peers are independent, and a peer's share of 10 hours has a standard deviation below
-    // 0.35: with 4,000 peers 3.29 standard errors are below 0.019.
+    // Availability is E[up] / (E[up] + E[down]) for any distributions: 0.6824 for Weibull(0.59,
+    // 41.9 min) up and 30 min down. Peers are independent, and one peer's availability over 10
+    // hours has a standard deviation below 0.35. With 4,000 peers, 3.29 standard errors are below
+    // 0.019.
     let downtime = "downtime = { kind = \"exponential\", mean = \"30 min\" }";
     let (share, strikes) = availability(
         &format!("session = {{ kind = \"weibull\", preset = \"flatout\" }}\n{downtime}"),
@@ -308,8 +309,8 @@ fn peers_are_up_for_the_share_of_time_that_the_means_say_from_the_first_second_o
     );
     println!("up {share:.4} of the time, theory 0.6824; {strikes} strikes");
     assert!((share - 0.6824).abs() < 0.019, "{share}");
-    // A day of two hours whose nights are quiet changes when they come back and hardly how often:
-    // the share of a rate that swings is not quite the share of its mean.
+    // A two-hour cycle changes when peers return, but hardly how often. The tolerance is wider
+    // because availability under a varying rate differs slightly from that under its mean.
     let day = "diurnal = { period = \"2 h\", amplitude = 0.8 }";
     let (share, _) = availability(
         &format!("session = {{ kind = \"exponential\", mean = \"30 min\" }}\n{downtime}\n{day}"),
@@ -329,20 +330,20 @@ fn many_peers_that_come_and_go_are_planned_with_one_strike_for_each_time_they_do
     let half = "{ kind = \"exponential\", mean = \"30 min\" }";
     let (share, strikes) = availability(&format!("session = {half}\ndowntime = {half}"), peers, 1);
     println!("{strikes} strikes of {} bytes", size_of::<(Time, Strike)>());
-    // Half of them leave at once; then each changes once in 30 min on average: for a million
-    // peers 2,500,000, with a standard deviation below 1,600.
+    // Half of the peers leave immediately. Each peer then changes state every 30 min on average. A
+    // million peers give 2,500,000 events, with a standard deviation below 1,600.
     assert!(strikes.abs_diff(expected) < slack, "{strikes}");
     assert!((share - 0.5).abs() < share_slack, "{share}");
 }
 
 #[test]
 fn a_stream_of_arrivals_keeps_the_population_that_littles_law_says() {
-    // Sessions of 10 min and an arrival every 2 s: 300 are up of 1,000.
+    // With 10 min sessions and an arrival every 2 s, 300 of 1,000 peers are up.
     let churn = "session = { kind = \"exponential\", mean = \"10 min\" }\ninterarrival = { kind \
                  = \"exponential\", mean = \"2 s\" }";
     let (share, _) = availability(churn, 1_000, 10);
-    // The number of those that are up is Poisson with mean 300 and forgets itself in 10 min: over
-    // 60 such spans, 3.29 standard errors are below 0.011.
+    // The number of online peers is Poisson with mean 300 and a correlation time of 10 min. Over 60
+    // such intervals, 3.29 standard errors are below 0.011.
     assert!((share - 0.3).abs() < 0.011, "{share}");
 }
 
@@ -454,7 +455,7 @@ proptest! {
         prop_assert!(plan.commands.iter().all(|(at, peer, _)| *at <= end && peer.0 < scenario.peers));
         lives_alternate(&plan);
         rules_are_lifted_once(&plan, end);
-        // Troubles that all have an end are over at the end.
+        // If every fault has a duration, none is active at the end of the run.
         let faults: Vec<FaultSpec> = scenario.faults().map(|(_, fault)| fault).collect();
         if faults.iter().all(|fault| fault.lasting.is_some()) {
             nothing_is_left(&plan);
@@ -462,8 +463,7 @@ proptest! {
     }
 }
 
-/// A peer that is up crashes, one that is down restarts, and nothing happens to one that is not
-/// there.
+/// Asserts that each peer's crashes and restarts alternate, and that none precedes its join.
 fn lives_alternate(plan: &Plan) {
     let mut up = vec![true; plan.joins.len()];
     for (at, peer, comes) in ups_and_downs(plan) {

@@ -1,4 +1,4 @@
-//! Traces: measured lengths of time from a CSV file.
+//! Reads traces: CSV files of measured durations.
 
 use std::path::{Path, PathBuf};
 
@@ -7,37 +7,37 @@ use thiserror::Error;
 use crate::distribution::Trace;
 use crate::table::{Table, is_title, number};
 
-/// Why a trace cannot be used.
+/// An error in reading a trace.
 #[derive(Debug, Error)]
 pub enum TraceError {
     /// The file cannot be read.
     #[error("cannot read the trace {}: {source}", file.display())]
     Read {
-        /// Which file.
+        /// The path of the trace file.
         file: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// A line says no length.
+    /// A line does not contain a valid duration.
     #[error("{}:{line}: `{text}` is not a length: write a number of seconds above zero, in the first \
              column or in one that is called `seconds`", file.display())]
     Line {
-        /// Which file.
+        /// The path of the trace file.
         file: PathBuf,
         /// The line, from 1.
         line: usize,
-        /// What stands there.
+        /// The invalid text.
         text: String,
     },
-    /// There are no lengths.
+    /// The file contains no durations.
     #[error("the trace {} is empty: give one length in seconds a line", file.display())]
     Empty {
-        /// Which file.
+        /// The path of the trace file.
         file: PathBuf,
     },
 }
 
-/// Titles of the column with the lengths, where it is not the first, and none has a unit.
+/// Headers that identify the column of durations when no header names a unit.
 const LENGTHS: [&str; 8] = [
     "session",
     "sessions",
@@ -49,7 +49,7 @@ const LENGTHS: [&str; 8] = [
     "lifetime",
 ];
 
-/// Units that a title can name, in seconds.
+/// The units that a header can name, each with its length in seconds.
 const UNITS: [(&[&str], f64); 8] = [
     (
         &[
@@ -71,11 +71,11 @@ const UNITS: [(&[&str], f64); 8] = [
         604_800.0,
     ),
 ];
-/// The same, if it is known that the column has the lengths: `min` can be the least.
+/// Ambiguous units, recognized only once the column is chosen: `min` can also mean minimum.
 const SHORT_UNITS: [(&[&str], f64); 3] = [(&["min"], 60.0), (&["h"], 3600.0), (&["d"], 86_400.0)];
 
-/// Reads a trace: of each row one number, in seconds or in the unit that its title names. It is the first, if
-/// no title says another.
+/// Reads one duration per row, in the unit that the header names or else in seconds. Uses the first
+/// column unless a header identifies another.
 pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
     let table = Table::read(file).map_err(|source| TraceError::Read {
         file: file.to_owned(),
@@ -106,7 +106,7 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
     let column = column.unwrap_or(0);
     let words = table.words_of(column);
     if let Some((line, title)) = table.title(column) {
-        // `about 12` is a damaged value, `sessions 2024` is a title.
+        // `about 12` is a malformed value, but `sessions 2024` is a header.
         let has_value = title.split(' ').any(|word| number(word).is_some())
             && !words.iter().any(|word| LENGTHS.contains(&&word[..]));
         let is_index = number(title).is_some();

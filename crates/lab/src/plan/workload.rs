@@ -1,4 +1,4 @@
-//! When a workload does something, and who may be asked.
+//! Resolves a workload's start times and candidate peers.
 
 use peerglass_core::{Rng, Time};
 
@@ -6,18 +6,18 @@ use super::churn::{Diurnal, MOST};
 use super::{Members, Part, PlanError, Planner, dice, spread};
 use crate::scenario::{Pace, WorkloadSpec};
 
-/// A `[[workload]]`, resolved up to what it asks.
+/// The protocol-independent part of a resolved `[[workload]]`.
 pub(crate) struct Stream {
-    /// When each operation begins.
+    /// The start time of each operation.
     pub(crate) times: Vec<Time>,
-    /// Of whom one is drawn for each.
+    /// The peers from which each operation's initiator is chosen.
     pub(crate) who: Members,
-    /// The workload's own dice.
+    /// The workload's own RNG.
     pub(crate) rng: Rng,
 }
 
 impl Planner<'_> {
-    /// The `number`-th workload of the scenario.
+    /// Resolves the scenario's `number`-th workload.
     pub(crate) fn stream(
         &self,
         number: usize,
@@ -29,7 +29,7 @@ impl Planner<'_> {
         Ok(Stream { times, who, rng })
     }
 
-    /// When a workload does something.
+    /// Generates the start times of a workload's operations.
     fn times(&self, workload: &WorkloadSpec, rng: &mut Rng) -> Result<Vec<Time>, PlanError> {
         let end = self.scenario.duration;
         let from = workload.from.unwrap_or(self.scenario.phases.initialisation);

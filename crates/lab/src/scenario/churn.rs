@@ -1,4 +1,4 @@
-//! Peers that come and go by themselves: `[churn]`.
+//! Churn models (`[churn]`): peers repeatedly leave and return.
 //!
 //! ```toml
 //! [churn]                                             # or several [[churn]], for several groups
@@ -7,10 +7,10 @@
 //! diurnal = { period = "24 h", amplitude = 0.5, peak = "20 h" }
 //! ```
 //!
-//! With `downtime` every peer lives a life of its own: the share
-//! `E[session] / (E[session] + E[downtime])` is up. With `interarrival` there is one stream of
-//! arrivals, each of a peer drawn from those that are away: `E[session] / E[interarrival]` are up,
-//! by Little's law.
+//! With `downtime`, each peer alternates independently, and is online for the fraction
+//! `E[session] / (E[session] + E[downtime])` of the time. With `interarrival`, a single arrival
+//! process brings back random offline peers. By Little's law, `E[session] / E[interarrival]` peers
+//! are then online on average.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -72,7 +72,7 @@ pub enum Start {
     Fresh,
 }
 
-/// A rate that rises and falls as a cosine, its mean unchanged.
+/// A cosine modulation of a rate that preserves its mean.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiurnalSpec {
@@ -115,8 +115,8 @@ pub enum DistributionSpec {
     },
     /// An empirical distribution of measured durations.
     Trace {
-        /// A CSV file, one length in seconds a line (its first column), relative to the scenario
-        /// file.
+        /// A CSV file with one duration per line, by default in seconds and in the first column.
+        /// The path is relative to the scenario file.
         path: PathBuf,
     },
 }
@@ -148,7 +148,7 @@ impl Preset {
     /// Returns the preset's distribution of session lengths.
     #[must_use]
     pub fn sessions(self) -> DistributionSpec {
-        // Tenths of a minute.
+        // The scale is in tenths of a minute.
         let (shape, scale) = match self {
             Preset::Debian => (0.38, 424),
             Preset::Redhat => (0.34, 213),
@@ -304,7 +304,7 @@ impl fmt::Display for ChurnSpec {
     }
 }
 
-/// `[churn]` is a list of one.
+/// Deserializes a single `[churn]` table or a `[[churn]]` array as a list.
 pub(super) fn one_or_many<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Vec<ChurnSpec>, D::Error> {

@@ -1,4 +1,4 @@
-//! What can be wrong with a scenario file, and where in the file it stands.
+//! Scenario errors and their positions in the file.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -46,7 +46,7 @@ pub enum ScenarioError {
 }
 
 impl ScenarioError {
-    /// What is wrong, without where it stands: for a scenario that was made of another.
+    /// Returns the message without its position, for a scenario that was derived from another.
     pub(crate) fn message(&self) -> String {
         match self {
             Self::Read { .. } => self.to_string(),
@@ -60,23 +60,25 @@ impl ScenarioError {
 pub struct Origin {
     /// The scenario file. Paths in the scenario are relative to its directory.
     pub file: PathBuf,
-    /// Its text.
+    /// The text of the file.
     pub(crate) text: String,
-    /// Its `[model]`, for which [`Scenario`](super::Scenario) has no field.
+    /// The `[model]` table, for which [`Scenario`](super::Scenario) has no field.
     pub(crate) model: super::Model,
-    /// Its `[network] transport`, likewise.
+    /// The `[network] transport` key, which has no field either.
     pub(crate) transport: Transport,
-    /// The names of its contents with `resume`, likewise.
+    /// The names of the contents that set `resume`, which has no field either.
     pub(crate) resumed: BTreeSet<String>,
-    /// Its latency model, if that was built in advance: a repeated run must read no file.
+    /// The latency model, if it was built in advance. A repeated run must not read files.
     pub(crate) latency: Option<Latency>,
     /// The traces that were read in advance, by their paths in the scenario.
     pub(crate) traces: Vec<(PathBuf, Trace)>,
-    /// Whether a caller advances its run, and may share content that the scenario does not have.
+    /// Whether the caller steps the run. Such a caller may share content that the scenario does not
+    /// list.
     pub(crate) is_stepped: bool,
-    /// Whether its run uses every thread that it is allowed, even where fewer are faster.
+    /// Whether the run uses all permitted threads, even where fewer would be faster.
     pub(crate) uses_all_threads: bool,
-    /// The peers that such a caller has added. They follow `peers`, and belong to no group.
+    /// The peers added during a stepped run. They are numbered after `peers` and belong to no
+    /// group.
     pub(crate) newcomers: Vec<crate::plan::Join>,
 }
 
@@ -89,7 +91,8 @@ impl PartialEq for Origin {
 
 impl std::fmt::Debug for Origin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // The digest of a scenario is made of this text, so the default leaves no trace in it.
+        // The scenario's digest hashes this output. Defaults are omitted so that they do not change
+        // it.
         let mut shown = f.debug_tuple("Origin");
         if self.model != super::Model::default() {
             shown.field(&self.model);
@@ -105,7 +108,7 @@ impl std::fmt::Debug for Origin {
 }
 
 impl Origin {
-    /// An error at the line of `key` in a table.
+    /// Returns an error that points to the line of `key` in `table`.
     pub(crate) fn error(
         &self,
         table: Table<'_>,
@@ -119,8 +122,7 @@ impl Origin {
         }
     }
 
-    /// The line of `key` in a table; of the table itself if the key is not written; else the first
-    /// line.
+    /// Returns the line of `key` in `table`. Falls back to the table's own line, then to line 1.
     pub(crate) fn line_of(&self, table: Table<'_>, key: &str) -> usize {
         let offset = DeTable::parse(&self.text)
             .ok()
@@ -130,8 +132,8 @@ impl Origin {
     }
 }
 
-/// A table of a scenario file: its name, and which of those with this name. The top of the file has
-/// no name.
+/// Identifies a table in a scenario file by its name and its index among the tables of that name.
+/// The top-level table has an empty name.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Table<'a> {
     pub(crate) name: &'a str,
@@ -139,10 +141,10 @@ pub(crate) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// The top of the file.
+    /// The top-level table.
     pub(crate) const TOP: Table<'static> = Table { name: "", nth: 0 };
 
-    /// The only table with this name.
+    /// Refers to a table that occurs only once.
     pub(crate) fn only(name: &'a str) -> Self {
         Self { name, nth: 0 }
     }
@@ -174,7 +176,7 @@ fn offset(top: &DeTable<'_>, table: Table<'_>, key: &str) -> Option<usize> {
         .or(Some(found.span().start))
 }
 
-/// The line and column, from 1, of a byte offset.
+/// Converts a byte offset to a line and a column, both counted from 1.
 pub(crate) fn position(text: &str, offset: usize) -> (usize, usize) {
     let before = &text.as_bytes()[..offset.min(text.len())];
     let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;

@@ -1,4 +1,4 @@
-//! What goes wrong: `[[fault]]`, and `[[crash]]`, its shorthand.
+//! Fault injection: `[[fault]]`, and its shorthand `[[crash]]`.
 //!
 //! ```toml
 //! [[fault]]
@@ -10,8 +10,8 @@
 //! times = 4
 //! ```
 //!
-//! A fault says *what* ([`Fault`]) and *when* ([`FaultSpec`]). In the file both are keys of one
-//! table, and `kind` decides which keys there may be: the table in `faults/keys.rs`.
+//! [`Fault`] describes the failure, and [`FaultSpec`] adds its schedule. In the file, both are keys
+//! of one table. `kind` determines which keys are allowed; `faults/keys.rs` lists them.
 
 mod behaviour;
 mod keys;
@@ -195,7 +195,7 @@ pub struct CrashSpec {
 }
 
 impl Fault {
-    /// Follows a content to its new name.
+    /// Updates a reference to the content `before`, which was renamed to `name`.
     pub(crate) fn rename(&mut self, before: &str, name: &str) {
         if let Fault::Swarm {
             near: Near::Content(named),
@@ -242,7 +242,7 @@ impl FaultSpec {
             .take_while(move |moment| moment.0.saturating_add(lasts) <= end.0)
     }
 
-    /// From when it comes until it is over for the last of the peers.
+    /// Returns the time from the start of an occurrence until it has ended for every peer.
     pub(crate) fn lasts(&self) -> std::time::Duration {
         self.within
             .0

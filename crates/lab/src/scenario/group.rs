@@ -1,4 +1,4 @@
-//! Who is meant: scopes, and groups, which are scopes with a name.
+//! Peer selection. A *scope* selects peers, and a *group* is a named scope.
 //!
 //! ```toml
 //! [[group]]
@@ -6,13 +6,12 @@
 //! range = "0..100"            # or peers = [3, 5], fraction = 0.2, count = 20; the last two are chosen by the dice
 //! ```
 //!
-//! Wherever peers are asked for (`who`, `from`, `to`, `sides`, …), the name of a group stands for
-//! its members, and a table says them on the spot: `who = { fraction = 0.1, of = "servers" }`.
-//! A list stands for the peers with those numbers: `who = [3, 5]`.
-//! Three names are always there: `all`, and `publishers` and `fetchers`, those of the scenario's
+//! A key that selects peers (`who`, `from`, `to`, `sides`, …) accepts a group name, an inline table
+//! (`who = { fraction = 0.1, of = "servers" }`) or a list of peer numbers (`who = [3, 5]`). Three
+//! groups are predefined: `all`, and the `publishers` and `fetchers` of the scenario's
 //! `[[content]]`.
 //!
-//! Peers are counted from 0 in the order in which they come in.
+//! Peers are numbered from 0 in join order.
 
 use std::fmt;
 use std::str::FromStr;
@@ -87,8 +86,8 @@ impl Scope {
         }
     }
 
-    /// The same scope among another number of peers: ranges keep their proportions, and peers that
-    /// no longer are leave.
+    /// Adapts the scope when the number of peers changes from `from` to `to`. If it decreases,
+    /// ranges and counts shrink in proportion. Listed peers that no longer exist are dropped.
     pub(crate) fn scale(&mut self, from: u32, to: u32) {
         match self {
             Scope::Peers(peers) => peers.retain(|peer| *peer < to),
@@ -172,7 +171,7 @@ impl Serialize for PeerRange {
     }
 }
 
-/// The keys of which a scope has exactly one; `of` goes with the last two.
+/// The keys of a scope. Exactly one selector must be set; `of` requires `fraction` or `count`.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct ScopeKeys {
@@ -216,8 +215,7 @@ impl From<Scope> for ScopeKeys {
     fn from(scope: Scope) -> Self {
         let of = |name: String| Some(name).filter(|name| name != ALL);
         match scope {
-            // Only a group of all members of another: `count` and `fraction` have no word for it, a
-            // share of 1 is the same.
+            // No key names a whole group, but a fraction of 1 is equivalent.
             Scope::Group(name) => ScopeKeys {
                 fraction: Some(Share::ALL),
                 of: of(name),
@@ -351,7 +349,7 @@ impl From<GroupSpec> for GroupKeys {
     }
 }
 
-/// How many a scope means, if that does not depend on the dice.
+/// Returns the number of peers in `scope`, if it is known before the run is planned.
 pub(crate) fn size(scenario: &Scenario, scope: &Scope) -> Option<u32> {
     match scope {
         Scope::Peers(peers) => Some(peers.len() as u32),
@@ -369,7 +367,7 @@ pub(crate) fn size(scenario: &Scenario, scope: &Scope) -> Option<u32> {
     }
 }
 
-/// The very peers that a scope means, if that does not depend on the dice.
+/// Returns the peers in `scope`, if they do not depend on the seed.
 pub(crate) fn exact(scenario: &Scenario, scope: &Scope) -> Option<Vec<PeerRange>> {
     match scope {
         Scope::Peers(peers) => Some(

@@ -188,7 +188,7 @@ impl PhasesSpec {
     }
 }
 
-/// The way in which peers join (`[join]`).
+/// The join schedule and the choice of bootstrap contacts (`[join]`).
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct JoinSpec {
@@ -230,8 +230,7 @@ impl Scenario {
         }
     }
 
-    /// Everything that goes wrong, the shorthand `[[crash]]` first, each with its table in the
-    /// file.
+    /// Iterates over all faults, each with its table in the file. `[[crash]]` entries come first.
     pub(crate) fn faults(&self) -> impl Iterator<Item = (Table<'static>, FaultSpec)> {
         let crashes = self
             .crash
@@ -324,8 +323,8 @@ impl Scenario {
     #[must_use]
     pub fn hash(&self) -> String {
         let mut text = format!("{self:?}");
-        // Scenarios of file sharing keep the digest that they had before there were others: it
-        // stands in recorded runs.
+        // File-sharing scenarios omit the `protocol` field, which was added later. This keeps their
+        // digest equal to the one stored in recorded runs.
         if self.protocol.is_none() {
             let end = format!(", protocol: None, origin: {:?} }}", self.origin);
             if let Some(rest) = text.strip_suffix(&end) {
@@ -351,7 +350,8 @@ impl Scenario {
 pub struct FaultPlan<'a>(&'a Scenario);
 
 impl fmt::Display for FaultPlan<'_> {
-    /// One line for each fault and each churn, in the order in which they begin: `12.5 s  partition {a} | {b} for 10 s, every 30 s, 4 times`.
+    /// Writes one line per fault or churn model, ordered by start time. For example:
+    /// `12.5 s  partition {a} | {b} for 10 s, every 30 s, 4 times`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let churns = self
             .0
@@ -372,7 +372,7 @@ impl fmt::Display for FaultPlan<'_> {
     }
 }
 
-/// The `i`-th of `count` moments spread evenly over a span, the first at its start.
+/// Returns the `i`-th of `count` offsets spread evenly over `within`. The first is zero.
 pub(crate) fn spread(within: Span, i: u32, count: u32) -> Duration {
     Duration::from_nanos((within.0.as_nanos() * u128::from(i) / u128::from(count.max(1))) as u64)
 }

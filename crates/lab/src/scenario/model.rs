@@ -6,8 +6,9 @@
 //! permanent_crashes = true
 //! ```
 //!
-//! [`Scenario`] cannot get another field, and file sharing has no `ProtocolSpec`. The table is
-//! therefore taken out of the file beforehand, and kept in the scenario's [`Origin`](super::Origin).
+//! [`Scenario`] cannot gain a field without breaking its API, and file sharing has no
+//! `ProtocolSpec`. The table is therefore removed before deserialization, and stored in the
+//! scenario's [`Origin`](super::Origin).
 
 use peerglass_check::Model;
 use serde::de::IntoDeserializer;
@@ -16,7 +17,6 @@ use toml::de::DeTable;
 
 use super::{Fault, PeerTrouble, Scenario, ScenarioError, Table, Wrong};
 
-/// The name of the table.
 pub(crate) const MODEL: &str = "model";
 
 #[derive(Default, Deserialize, Serialize)]
@@ -31,14 +31,14 @@ struct Keys {
 }
 
 impl Scenario {
-    /// Returns what the scenario assumes about links and crashes.
+    /// Returns the scenario's assumptions about links and crashes.
     #[must_use]
     pub fn model(&self) -> Model {
         self.origin.model
     }
 
-    /// Returns the scenario under other assumptions. [`Scenario::check`] tells whether its faults
-    /// agree with them.
+    /// Replaces the scenario's assumptions. [`Scenario::check`] verifies that its faults are
+    /// consistent with them.
     #[must_use]
     pub fn with_model(mut self, model: Model) -> Self {
         self.origin.model = model;
@@ -77,7 +77,7 @@ impl Scenario {
     }
 }
 
-/// Takes the table out of a file.
+/// Removes `[model]` from a parsed file and deserializes it.
 pub(crate) fn take_model(file: &mut DeTable<'_>) -> Result<Model, Wrong> {
     let mut model = Model::default();
     if let Some(table) = file.remove(MODEL) {
@@ -87,7 +87,7 @@ pub(crate) fn take_model(file: &mut DeTable<'_>) -> Result<Model, Wrong> {
     Ok(model)
 }
 
-/// Returns the table as text; nothing for the default.
+/// Serializes `[model]`. Returns an empty string for the default model.
 pub(super) fn to_toml(model: Model) -> Result<String, toml::ser::Error> {
     if model == Model::default() {
         return Ok(String::new());

@@ -1,4 +1,4 @@
-//! A scenario in another file than it came from: paths in it start at the folder of the file.
+//! Adjusts a scenario's relative paths when it is saved in another directory.
 
 use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
@@ -38,7 +38,7 @@ impl Scenario {
     }
 }
 
-/// The path from the root, without `.` and `..`, as far as that can be known.
+/// Returns the canonical form of `path`. Falls back to an absolute path, then to `path` itself.
 fn absolute(path: &Path) -> PathBuf {
     let path = if path.as_os_str().is_empty() {
         Path::new(".")
@@ -50,7 +50,8 @@ fn absolute(path: &Path) -> PathBuf {
         .unwrap_or_else(|_| path.to_owned())
 }
 
-/// The way from `folder` to `path`, both from the root. It has slashes, which every system reads.
+/// Returns `path` relative to `folder`; both must be absolute. A relative result uses forward
+/// slashes, which every platform accepts.
 fn relative(folder: &Path, path: &Path) -> PathBuf {
     let shared = folder
         .components()

@@ -1,4 +1,4 @@
-//! What lies between peers: `[network]` and `[[nat]]`.
+//! The network model: `[network]` and `[[nat]]`.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -107,7 +107,7 @@ pub enum LatencySpec {
         #[serde(default = "one_millisecond")]
         min: Span,
     },
-    /// Peers at random places of a square; the delay grows with the distance.
+    /// Peers are placed at random points of a square, and latency grows with distance.
     Plane {
         /// The latency across the square's diagonal.
         across: Span,
@@ -144,7 +144,7 @@ fn usual_detour() -> f64 {
     1.5
 }
 
-/// Whether a latency is drawn anew for each packet.
+/// The granularity at which latency is sampled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SpreadSpec {

@@ -1,4 +1,4 @@
-//! Which protocol a scenario is about, and its parameters.
+//! The protocol that a scenario runs, and its parameters.
 //!
 //! ```toml
 //! protocol = "swim"
@@ -7,9 +7,9 @@
 //! period = "500 ms"
 //! ```
 //!
-//! Without the key, peers share files. What may stand in the table is the protocol's affair
-//! ([`crate::subject::Subject`]); so the two are taken out of the file before the tables that all
-//! scenarios have are read.
+//! Without the key, peers share files. The protocol defines the contents of its table
+//! ([`crate::subject::Subject`]). The key and the table are therefore removed before the tables
+//! common to all scenarios are deserialized.
 
 use std::fmt;
 use std::ops::Range;
@@ -33,7 +33,7 @@ const KEY: &str = "protocol";
 pub struct ProtocolSpec {
     protocol: &'static dyn AnyProtocol,
     parameters: toml::Table,
-    /// What happens, event by event; nothing if the simulator decides.
+    /// A fixed order of events (`[[order]]`). If it is empty, the simulator chooses the order.
     pub(crate) order: Vec<Turn>,
 }
 
@@ -65,8 +65,8 @@ impl ProtocolSpec {
         self.protocol
     }
 
-    /// The text of a scenario file with the protocol in it: the name first, because plain keys
-    /// stand before all tables, and its table last.
+    /// Adds the protocol to the serialized scenario `text`. The name comes first, because TOML
+    /// requires top-level keys before any table. The protocol's tables come last.
     pub(super) fn around(&self, text: &str) -> Result<String, toml::ser::Error> {
         let name = self.name();
         let mut whole = format!("{KEY} = \"{name}\"\n{text}");
@@ -101,7 +101,7 @@ impl fmt::Debug for ProtocolSpec {
     }
 }
 
-/// What is wrong with a file, and where in its text.
+/// An error message, with the byte range in the file that it refers to.
 pub(crate) struct Wrong {
     pub(crate) span: Range<usize>,
     pub(crate) message: String,
@@ -116,8 +116,8 @@ impl From<toml::de::Error> for Wrong {
     }
 }
 
-/// Takes the protocol, its table and its workloads out of a file, and leaves what all scenarios
-/// have. `None`: the file is about sharing files, and left as it is.
+/// Removes the protocol's name, table, workloads and event order from a parsed file, leaving the
+/// tables common to all scenarios. Returns `None` for file sharing, whose tables stay in place.
 pub(crate) fn take(
     file: &mut DeTable<'_>,
     known: &[&'static dyn AnyProtocol],
@@ -169,7 +169,7 @@ fn workloads(
     tables: Located<'_>,
 ) -> Result<Vec<WorkloadSpec>, toml::de::Error> {
     let DeValue::Array(list) = tables.get_ref() else {
-        // For the error that says what is expected.
+        // Let the deserializer report the expected type.
         return Vec::deserialize(tables.into_deserializer());
     };
     let read = |table: &Located<'_>| {

@@ -1,7 +1,8 @@
-//! `[[content]] resume`: whether a download goes on after its peer has restarted.
+//! `[[content]] resume`: resumes downloads after a peer restarts.
 //!
-//! [`ContentSpec`] cannot get another field. The key is therefore taken out of the file beforehand,
-//! and the scenario's [`Origin`](super::Origin) keeps the names of the contents that set it.
+//! [`ContentSpec`] cannot gain a field without breaking its API. The key is therefore removed
+//! before deserialization, and the scenario's [`Origin`](super::Origin) stores the names of the
+//! contents that set it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +15,13 @@ use super::{ContentSpec, Scenario, Wrong};
 const KEY: &str = "resume";
 
 impl Scenario {
-    /// Returns whether downloads of the content called `name` go on after a restart.
+    /// Returns whether downloads of the content called `name` resume after a restart.
     #[must_use]
     pub fn resumes(&self, name: &str) -> bool {
         self.origin.resumed.contains(name)
     }
 
-    /// Sets whether downloads of the content called `name` go on after a restart.
+    /// Sets whether downloads of the content called `name` resume after a restart.
     #[must_use]
     pub fn with_resume(mut self, name: &str, is_on: bool) -> Self {
         match is_on {
@@ -31,14 +32,14 @@ impl Scenario {
     }
 }
 
-/// Takes the key out of each content of a file, and returns the names of those that set it.
+/// Removes `resume` from each content, and returns the names of the contents that enable it.
 pub(crate) fn take_resume(file: &mut DeTable<'_>) -> Result<BTreeSet<String>, Wrong> {
     let Some(DeValue::Array(contents)) = file.get_mut("content").map(toml::Spanned::get_mut) else {
         return Ok(BTreeSet::new());
     };
     let mut settings = BTreeMap::new();
     for content in contents.iter_mut() {
-        // Deserializing the scenario reports a content that is no table, or has no name.
+        // A content that is not a table or has no name is reported later, by deserialization.
         let DeValue::Table(table) = content.get_mut() else {
             continue;
         };

@@ -1,4 +1,4 @@
-//! Random scenarios for tests: every table and key there is, and possible nearly always.
+//! Random scenarios for tests. They cover most tables and keys, and are usually valid.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use peerglass_core::Rng;
 use super::*;
 use crate::units::{Frequency, Rate, Share, Size, Skew};
 
-/// How long sample scenarios run.
+/// The duration of a sample scenario.
 const SECONDS: u64 = 600;
 
-/// A scenario that the dice make up.
+/// Generates a random scenario.
 pub(crate) fn scenario(rng: &mut Rng) -> Scenario {
     let peers = 20 + rng.below(60) as u32;
     let mut scenario = Scenario {
@@ -69,7 +69,7 @@ pub(crate) fn scenario(rng: &mut Rng) -> Scenario {
     };
     for name in ["first", "second"] {
         let names = names(&scenario);
-        // A group with a name of its own is never empty.
+        // A named group must not be empty.
         let members = if rng.chance(0.5) {
             Scope::Fraction(Share(0.3), ALL.to_owned())
         } else {
@@ -110,12 +110,12 @@ fn many<T>(rng: &mut Rng, most: usize, mut make: impl FnMut(&mut Rng) -> T) -> V
     (0..rng.index(most + 1)).map(|_| make(rng)).collect()
 }
 
-/// A time in the first part of the run, after all have joined.
+/// Returns a time in the first quarter of the run, after all peers have joined.
 fn early(rng: &mut Rng) -> Span {
     Span(rng.duration(Duration::from_secs(10), Duration::from_secs(SECONDS / 4)))
 }
 
-/// A short time, not zero.
+/// Returns a short, non-zero duration.
 fn length(rng: &mut Rng) -> Span {
     Span(rng.duration(Duration::from_nanos(1), Duration::from_secs(SECONDS / 20)))
 }

@@ -26,7 +26,7 @@ use crate::units::{Seconds, Span};
 /// Returns the keys of a scenario, or some of them, with their short forms expanded.
 ///
 /// # Errors
-/// Fails if a fault's `until` is invalid. Other mistakes are left for the reader of scenarios.
+/// Fails if a fault's `until` is invalid. Other errors are left to the scenario parser.
 pub fn expand_short_forms(keys: &toml::Table) -> Result<toml::Table, String> {
     let text = toml::to_string(keys).map_err(|why| why.to_string())?;
     let expanded = || -> Result<toml::Table, Wrong> {
@@ -63,7 +63,7 @@ pub(crate) fn expand(file: &mut DeTable<'_>) -> Result<(), Wrong> {
 
 fn expand_latency(latency: &mut Located<'_>) {
     let is_duration = match latency.get_ref() {
-        // A word such as "cities" is better answered with the form of the table.
+        // Leave a word such as "cities" as it is: its error then shows the table form.
         DeValue::String(text) => !text.starts_with(char::is_alphabetic),
         other => is_number(other),
     };
@@ -107,7 +107,8 @@ fn expand_until(fault: &mut DeTable<'_>) -> Result<(), Wrong> {
 /// table is kept as it is written, and is part of the scenario's hash.
 pub(super) fn add_units(table: &mut Located<'_>, protocol: &dyn AnyProtocol) {
     for nth in (0..numbers(table).len()).rev() {
-        // Only the protocol knows its types, and it names them when it refuses a value.
+        // Only the protocol knows its field types. Probe with a boolean: the error names the
+        // expected type.
         let mut probe = table.clone();
         *numbers(&mut probe)[nth].get_mut() = DeValue::Boolean(false);
         let refusal = protocol.read(probe).err();

@@ -8,7 +8,7 @@ proptest! {
     #[test]
     fn what_is_written_reads_as_the_same_scenario(seed: u64) {
         let scenario = samples::scenario(&mut Rng::new(seed));
-        // Dice that make up two faults that contradict each other prove nothing here.
+        // Skip samples whose faults contradict each other.
         prop_assume!(scenario.check().is_ok());
         let text = scenario.to_toml().unwrap();
         let read = Scenario::parse_elsewhere(&text, "sample.toml".as_ref());
@@ -22,7 +22,7 @@ fn most_samples_are_possible() {
     let refused: Vec<String> = (0..300)
         .filter_map(|seed| samples::scenario(&mut Rng::new(seed)).check().err())
         .map(|error| error.to_string())
-        // The one thing that dice make up often.
+        // Random samples often contain contradictory crashes and restarts.
         .filter(|error| {
             !error.contains("nobody has crashed")
                 && !error.contains("cannot crash")

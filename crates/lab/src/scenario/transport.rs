@@ -1,7 +1,8 @@
-//! `[network] transport`: what connections cost.
+//! `[network] transport`: the model of connection costs.
 //!
-//! [`NetworkSpec`](super::NetworkSpec) cannot get another field. The key is therefore taken out of
-//! the file beforehand, and kept in the scenario's [`Origin`](super::Origin).
+//! [`NetworkSpec`](super::NetworkSpec) cannot gain a field without breaking its API. The key is
+//! therefore removed before deserialization, and stored in the scenario's
+//! [`Origin`](super::Origin).
 
 use peerglass_sim::Transport;
 use serde::Deserialize;
@@ -34,7 +35,7 @@ impl Scenario {
     }
 }
 
-/// Takes the key out of a file.
+/// Removes `[network] transport` from a parsed file and deserializes it.
 pub(crate) fn take_transport(file: &mut DeTable<'_>) -> Result<Transport, Wrong> {
     let value = match file.get_mut("network").map(toml::Spanned::get_mut) {
         Some(DeValue::Table(network)) => network.remove(KEY),
@@ -59,7 +60,7 @@ pub(super) fn insert(scenario: &Scenario, text: String) -> Result<String, toml::
     if scenario.transport() != Transport::Quic {
         return Ok(text);
     }
-    // The header alone could also be a line of the lesson.
+    // Match the whole table, because the header alone could also occur in `lesson`.
     let table = [("network", &scenario.network)];
     let table = toml::to_string(&std::collections::BTreeMap::from(table))?;
     let with_key = table.replacen('\n', &format!("\n{KEY} = \"quic\"\n"), 1);

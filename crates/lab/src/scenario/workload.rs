@@ -9,7 +9,7 @@
 //! who = "clients"
 //! ```
 //!
-//! Each operation is asked of a member of a group. What there is to ask is the protocol's affair.
+//! Each operation is issued to a random member of `who`. The protocol defines the operations.
 
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +50,7 @@ pub enum Pace {
     Count(u32),
 }
 
-/// A workload as it is written; `K` is the word for what is done.
+/// The keys of a `[[workload]]` table. `K` is the type of the operation's name.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct WorkloadKeys<K> {
@@ -75,16 +75,16 @@ struct WorkloadKeys<K> {
     diurnal: Option<DiurnalSpec>,
 }
 
-/// A workload of another protocol than file sharing.
+/// A workload of a protocol other than file sharing.
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "WorkloadKeys<String>")]
 pub(crate) struct OtherWorkload(pub(crate) WorkloadSpec);
 
-/// The kind of workload that gives a peer a command of the user's own.
+/// The workload kind that issues a user-defined command.
 pub(crate) const ASK: &str = "ask";
 
-/// Returns whether the workloads of `protocol` with this `kind` are those of file sharing. Another
-/// implementation than the built-in one also takes commands of its own.
+/// Returns whether a workload of this `kind` is a file-sharing workload under `protocol`.
+/// Implementations other than the built-in one also accept their own commands (`ask`).
 pub(crate) fn is_file_workload(protocol: &dyn AnyProtocol, kind: Option<&str>) -> bool {
     protocol.shares_files() || (protocol.has_file_workloads() && kind != Some(ASK))
 }

@@ -1,10 +1,10 @@
-//! No peer accepts a block whose hash is wrong.
+//! Invariant: no peer accepts a block whose hash is wrong.
 //!
-//! Bytes are named by their hash, and a receiver computes the name itself: bytes that were changed
-//! on the way, or by their sender, arrive as a block of another name. So there is one way to accept
-//! wrong bytes, which is to take a block for a wanted one that is not. In a simulation all wanted
-//! blocks are of the run's contents, and the local application notes each arrival that is not
-//! ([`LabHost::wrong`]), or that has another size than the block of its name.
+//! Blocks are content-addressed, and the receiver computes the CID itself. Data altered in transit
+//! or by its sender therefore arrives under a different CID. The only way to accept wrong data is
+//! to mistake such a block for a wanted one. In a simulation, every wanted block belongs to one of
+//! the run's contents. The local application records each accepted block that does not, or whose
+//! size does not match its CID ([`LabHost::wrong`]).
 
 use peerglass_sim::Law;
 use peerglass_sim::laws::{Breach, Verdict, View};
@@ -12,7 +12,7 @@ use peerglass_stack::Stack;
 
 use crate::files::host::LabHost;
 
-/// The law of blocks.
+/// The invariant that no peer accepts a block whose hash is wrong.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Blocks;
 
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
     use crate::files::host::Catalogue;
 
-    /// A local application that is told of arrivals when it starts.
+    /// A local application that receives the given block arrivals when it starts.
     struct Told(LabHost, Vec<(Cid, u32)>);
 
     impl Host<Stack> for Told {

@@ -1,9 +1,11 @@
-//! Routing tables hold only peers that exist or existed: each once, never the owner, each in the
-//! bucket where its key belongs, and no bucket holds more than k.
+//! Invariant: routing tables are well-formed.
 //!
-//! Only a peer that has answered becomes a contact, so whoever is in a table has been up; where
-//! liars invent peers, or messages are damaged, that is what keeps the inventions out. A contact
-//! may have died since: tables notice that in their own time, and are allowed to.
+//! A table holds only peers that have joined, each at most once, and never its owner. Each contact
+//! is in the bucket for its key, and no bucket holds more than k contacts.
+//!
+//! A peer becomes a contact only after it has responded, so every contact has been up. This keeps
+//! out peers that a liar invents or that appear in corrupt messages. A contact may have crashed
+//! since; the invariant allows tables to detect that late.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +17,7 @@ use peerglass_stack::Stack;
 
 use crate::files::host::LabHost;
 
-/// The law of routing tables.
+/// The invariant that routing tables are well-formed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tables;
 
@@ -43,7 +45,7 @@ impl Law<Stack, LabHost> for Tables {
     }
 }
 
-/// What a table is held against.
+/// The ground truth against which a table is checked.
 struct World<'a> {
     k: usize,
     joined: &'a dyn Fn(Peer) -> bool,
@@ -102,7 +104,7 @@ mod tests {
 
     const SEED: u64 = 9;
 
-    /// The table of p0 with these contacts, in a world where keys derive from `seed`.
+    /// Builds p0's table with these contacts, whose keys derive from `seed`.
     fn table(contacts: std::ops::Range<u32>, seed: u64) -> Table {
         let mut table = Table::new(Key::derived(SEED, Peer(0)));
         for peer in contacts {
@@ -160,7 +162,7 @@ mod tests {
                 .expected
                 .contains("at most 5")
         );
-        // p7's own table, looked at as if it were p0's.
+        // Check p0's table as if it belonged to p7, which is one of its contacts.
         let foreign = World {
             k: 20,
             joined: &|_| true,

@@ -1,52 +1,53 @@
-//! Whatever was stored can be read once its replicas meet.
+//! Invariant: a stored record can be read once its replicas are reachable.
 //!
-//! # What is promised
+//! # Guarantees
 //!
-//! Kademlia promises little at any one moment: a lookup may run into a partition, into dead
-//! contacts, into loss. What it does promise is about later. Whoever stored something told the k
-//! peers closest to its key; whoever reads it asks the k peers closest to its key. So a record is
-//! found *if those two sets still have enough in common, and whoever reads can find out who is
-//! closest*. The law turns every word of that into a condition that can be looked up, and where the
-//! conditions hold, the record must be found:
+//! Kademlia guarantees little at any given moment: a lookup may run into a partition, dead contacts
+//! or packet loss. Its guarantee is eventual. A writer stores a record at the k peers closest to
+//! its key, and a reader queries the k closest peers. The record is found *if the two sets still
+//! overlap enough and the reader can locate the closest peers*. The invariant turns this into
+//! checkable conditions. When all of them hold, the record must be found:
 //!
-//! | condition | why, and how it is seen to |
+//! | condition | reason, and how it is established |
 //! |---|---|
-//! | the store was acknowledged | its peer was told of one replica or more; else nothing was promised |
-//! | half of the k closest peers that are up hold it | a replica that crashed without its state holds nothing; one that is far by now, because others came in nearer, is not asked. With a bare majority, a lookup that misses a few of the k still finds it |
-//! | those are sound | honest, behind no NAT that keeps strangers out, with a clock that never went wrong, so that nothing has expired early |
-//! | the network is whole and quiet | the law makes it so in a fork ([`View::calm`]): no loss, no partition, nobody frozen or slow. The run itself goes on, or ends, as it was |
-//! | tables have had time to heal | the fork waits for one refresh interval and a bit, in which every peer checks its contacts and looks itself up |
-//! | a chain of acquaintances leads from the reader to them | links are routing tables and the peers that each was to join through, in either direction, over peers that are up and say whom they know: where all who knew both parts are dead, or keep it to themselves, no code can bring them together |
-//! | the reader is up, sound and has a contact | two readers are drawn for each record; the publisher itself is none |
+//! | the store was acknowledged | the writer was notified of at least one replica; otherwise there is no guarantee |
+//! | at least half of the k closest online peers hold the record | a replica that lost its state holds nothing, and one displaced by closer peers is not queried. With half, a lookup that misses a few of the k still finds the record |
+//! | those holders are *sound* | they are honest, are not behind a NAT, and never had a clock fault, which could expire records early |
+//! | the network is fault-free | the check runs in a fork ([`View::calm`]): no loss, no partition, no frozen or slow peers. The run itself is unaffected |
+//! | routing tables have converged | the fork runs for a little over one refresh interval, in which every peer checks its contacts and looks itself up |
+//! | the reader is connected to the holders | routing table entries and bootstrap contacts form an undirected graph over the online peers that reveal their contacts. No implementation can reconnect separate components |
+//! | the reader is up, sound and has a contact | two random readers are chosen per record, excluding its author |
 //!
-//! Then the reader looks the record up, with the very code of the stack, and has until its
-//! operation must have ended.
+//! The reader then looks up the record with the real stack, and must find it within twice the
+//! operation timeout.
 //!
-//! # What is not promised
+//! # Limits
 //!
-//! That a record survives when most of its replicas die; that it is found during a partition, or
-//! through loss; that it is found when those around the key are attackers (an eclipse makes them
-//! the k closest, so nothing is promised); that it is found by a peer that came in through liars
-//! alone. All that a newcomer knows it has from those it joins through: if all of them keep back
-//! whom they know, it is alone with them, and no code can tell that from a small network. With 13
-//! liars among 32 peers and three contacts each, that befalls one newcomer in fifteen.
+//! There is no guarantee when most replicas are lost, during a partition, or under packet loss.
+//! There is none when attackers surround the key, because an eclipse makes them the k closest
+//! peers. Nor is there one for a reader that joined only through liars. A new peer learns all its
+//! contacts from its bootstrap peers. If they all withhold their contacts, it is isolated with
+//! them, and no implementation can distinguish that from a small network. With 13 liars among 32
+//! peers and three bootstrap contacts each, this happens to one new peer in fifteen.
 //!
-//! *Other liars may break this law*: honest holders are of no use to a reader who is led astray on
-//! the way. That is what the law is for: it finds where a stack without the means against it is
-//! weak. The same goes for a k that is too small. With k = 4, the four peers nearest to a key may
-//! all be late: a lookup passes over who takes longer than its patience, because it cannot tell
-//! them from the dead, and every lookup that meets a dead peer would take 10 s instead of 2. With k
-//! = 20 there are enough others that are near.
+//! *Other liars may violate this invariant*: honest holders do not help a reader whose lookup is
+//! misrouted. This is intended, as it exposes a stack that lacks defences. A k that is too small
+//! can also violate it. With k = 4, all four peers closest to a key may respond late. A lookup
+//! skips peers that exceed its timeout, because it cannot tell them from dead ones; otherwise every
+//! lookup that meets a dead peer would take 10 s instead of 2. With k = 20, enough other close
+//! peers remain.
 //!
-//! # Values that are replaced
+//! # Overwritten values
 //!
-//! What is stored in scenarios are provider records, who has which content, and values
-//! ([`crate::files::value`]). Of a value there may be several versions, and the promise is about the
-//! newest that was acknowledged: it is found, or a newer one. One more condition comes with it. A
-//! GET ends when it has seen [`Config::quorum`](peerglass_kad::Config::quorum) valid values, so
-//! those that it saw may all be old, if as many peers hold old ones: where a partition kept an
-//! author from the peers that hold the version before. *Fewer peers than the quorum may hold an
-//! older version.* Then one of the values that a GET has seen is new, and the newest wins.
+//! Scenarios store provider records, which map a content to a peer that has it, and values
+//! ([`crate::files::value`]). A value may have several versions. The reader must find the newest
+//! acknowledged version or a newer one, under one more condition.
+//!
+//! A GET ends after [`Config::quorum`](peerglass_kad::Config::quorum) valid values, which may all
+//! be stale if that many peers hold old versions. This happens when a partition separated the
+//! author from the holders of the previous version. The condition is that *fewer peers than the
+//! quorum hold an older version*. At least one value that the GET sees is then current, and the
+//! newest wins.
 
 mod record;
 
@@ -65,24 +66,24 @@ use crate::files::plan::{Orders, Plan};
 use crate::plan::Join;
 use record::Record;
 
-/// So many records are read: drawn, where there are more.
+/// The maximum number of records to read. If there are more, a random sample is read.
 const MOST_RECORDS: usize = 64;
-/// How many read each record.
+/// The maximum number of readers per record.
 const READERS: usize = 2;
-/// The dice of readers are apart from all others.
+/// A salt that separates this check's RNG stream from all others.
 const DICE: u64 = 0x7265_6164_6572_7321;
-/// Tags of reads, beyond those of plans.
+/// The tag of the first read. It is above all tags that plans use.
 const FIRST_TAG: Tag = 1 << 40;
 
-/// The law that what was stored can be read.
+/// The invariant that stored records can be read.
 #[derive(Clone, Debug)]
 pub struct Values {
     stored: Vec<Record>,
-    /// Through whom each peer was to join.
+    /// The bootstrap contacts of each peer.
     bootstrap: Vec<Vec<Peer>>,
 }
 
-/// A read under way.
+/// A pending read.
 struct Read<'a> {
     tag: Tag,
     reader: Peer,
@@ -91,7 +92,7 @@ struct Read<'a> {
 }
 
 impl Values {
-    /// The law over everything that `plan` has stored.
+    /// Creates the invariant for all records that `plan` stores.
     #[must_use]
     pub fn new(plan: &Plan, catalogue: &Catalogue) -> Self {
         let orders = Orders::stored_by(plan);
@@ -105,8 +106,8 @@ impl Values {
         }
     }
 
-    /// For each peer, the lowest number of the part of the network that it belongs to, by
-    /// acquaintances among those that are up and name whom they know.
+    /// Labels each peer with the lowest peer number in its connected component. Edges are routing
+    /// table entries and bootstrap contacts between online peers that reveal their contacts.
     fn parts(&self, view: &View<'_, Stack, LabHost>) -> Vec<usize> {
         let mut parts: Vec<usize> = (0..view.peers().count()).collect();
         let leads_on = |peer: Peer| view.alive(peer) && view.bend(peer).is_none_or(leads_on);
@@ -131,7 +132,7 @@ impl Values {
         parts
     }
 
-    /// Those that were acknowledged and not replaced since, in an order that the dice choose.
+    /// Returns the acknowledged records that no newer acknowledged version replaces, shuffled.
     fn acknowledged(&self, view: &View<'_, Stack, LabHost>, dice: &mut Rng) -> Vec<&Record> {
         let mut records: Vec<&Record> = self
             .stored
@@ -148,7 +149,7 @@ impl Values {
         records
     }
 
-    /// Whether so many peers hold an older version that a GET may see nothing else.
+    /// Returns whether a quorum of peers holds older versions, so that a GET may see only those.
     fn is_outvoted(&self, record: &Record, calm: &Simulation<Stack, LabHost, Off>) -> bool {
         let is_older =
             |other: &&Record| other.name == record.name && other.version() < record.version();
@@ -166,7 +167,7 @@ impl Values {
     }
 }
 
-/// The first of the part that `peer` belongs to; the way there is halved on the way (Tarjan and van
+/// Returns the representative of `peer`'s component: union-find with path halving (Tarjan and van
 /// Leeuwen 1984).
 fn root(parts: &mut [usize], mut peer: usize) -> usize {
     while parts[peer] != peer {
@@ -176,7 +177,7 @@ fn root(parts: &mut [usize], mut peer: usize) -> usize {
     peer
 }
 
-/// The peers that are up and closest to `key`.
+/// Returns the k online peers closest to `key`.
 fn closest(view: &View<'_, Stack, LabHost>, key: Key) -> Vec<Peer> {
     let mut near: Vec<(peerglass_core::Distance, Peer)> = view
         .peers()
@@ -188,7 +189,7 @@ fn closest(view: &View<'_, Stack, LabHost>, key: Key) -> Vec<Peer> {
     near.into_iter().map(|(_, peer)| peer).collect()
 }
 
-/// What the law states.
+/// The statement of the invariant.
 pub(super) const STATEMENT: &str = "what was stored can be read once its replicas meet";
 
 impl Law<Stack, LabHost> for Values {
@@ -293,7 +294,7 @@ mod tests {
 
     #[test]
     fn everybody_finds_the_first_of_its_part() {
-        // 4 and 2 through 1 to 0; 5 through 3 to itself.
+        // The parent links are 4 → 2 → 1 → 0 and 5 → 3.
         let mut parts = [0, 0, 1, 3, 2, 3];
         assert_eq!(
             (0..6)

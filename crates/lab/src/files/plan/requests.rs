@@ -1,6 +1,5 @@
-//! Requests that a caller makes of one peer while a run is in progress, with keys, values and
-//! contents of its own choice. They become the same orders as those of a scenario, so the summary
-//! counts them.
+//! Requests that a caller issues to one peer during a run, with its own keys, values and contents.
+//! They are recorded like the scenario's operations, so the summary counts them.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +15,16 @@ use crate::scenario::Scenario;
 use crate::stepping::InjectError;
 use crate::units::Size;
 
-/// The largest content that a request shares. Its DAG has a million blocks.
+/// The maximum size of a content shared by a request. Its DAG has a million blocks.
 const LARGEST: Size = Size(1 << 40);
 
-/// What a peer that shares files can be asked for.
+/// An operation that a caller can issue to a file-sharing peer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
     /// Finds the peers that are closest to a key.
     Lookup(Vec<u8>),
-    /// Stores the second, a value, under the first, a key.
+    /// Stores a value (the second field) under a key (the first).
     Put(Vec<u8>, Vec<u8>),
     /// Finds the newest value of a key.
     Get(Vec<u8>),
@@ -35,7 +34,7 @@ pub enum Request {
     Fetch(String),
 }
 
-/// How a request has ended.
+/// The result of a request.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {
@@ -47,7 +46,7 @@ pub enum Reply {
     Value(Option<(Time, Vec<u8>)>),
     /// The peer has the whole content.
     Fetched,
-    /// The reason for which it failed.
+    /// The request failed for this reason.
     Failed(String),
 }
 
@@ -68,7 +67,8 @@ impl Reply {
         })
     }
 
-    /// Returns it as the answer to the command with `tag`. A value has no valid seal.
+    /// Converts the reply to the result of the command with `tag`. A value in the result does not
+    /// have a valid checksum.
     pub(in crate::files) fn into_answer(self, tag: Tag) -> Answer {
         match self {
             Self::Replicas(replicas) if matches!(Asked::of(tag), Some(Asked::Share(_))) => {
@@ -89,7 +89,7 @@ impl Reply {
     }
 }
 
-/// A request, and where and when it is made.
+/// A request, with its peer and its time.
 pub struct Requested {
     pub(crate) request: Request,
     pub(crate) peer: Peer,
@@ -129,8 +129,8 @@ impl Orders {
         tag
     }
 
-    /// Returns the refusal of the put with `tag` if its value is too large. Kademlia's own refusal
-    /// counts the version and the seal, which the caller has not passed.
+    /// Returns a rejection if the value of the put with `tag` is too large. Kademlia's own error
+    /// would count the version and the checksum, which the caller did not pass.
     pub(in crate::files) fn oversize(&self, tag: Tag) -> Option<Answer> {
         let Asked::Put(number) = Asked::of(tag)? else {
             return None;
@@ -142,7 +142,7 @@ impl Orders {
         (bytes > most).then(|| Answer::Rejected(why()))
     }
 
-    /// Returns the content of the publication with `tag`.
+    /// Returns the content of the latest publication, if that has `tag`.
     pub(in crate::files) fn published_as(&self, tag: Tag) -> Option<usize> {
         let last = self.publishes.last().filter(|it| it.tag == tag);
         last.map(|publish| publish.content)
@@ -196,7 +196,8 @@ impl Asking<'_, '_> {
         tag
     }
 
-    /// A `[[content]]` is fetched as its keys say, and any other as `peerglass get` does it.
+    /// Plans a fetch. A `[[content]]` is fetched according to its settings. Any other content is
+    /// fetched as by `peerglass get`: rarest first, in a swarm.
     fn join_swarm(&mut self, content: usize, peer: Peer, at: Time) -> Tag {
         let tag = Asked::Fetch(self.orders.fetches.len() as u32).tag();
         self.fetch(content, peer, at);

@@ -1,4 +1,4 @@
-//! From workloads to values: who puts what into the DHT, who gets it, and when.
+//! Plans the DHT puts and gets of workloads.
 
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_kad::Name;
@@ -11,37 +11,36 @@ use crate::plan::Members;
 use crate::scenario::PopularitySpec;
 use crate::units::Size;
 
-/// A peer puts a value.
+/// A planned DHT put.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Put {
-    /// Of its command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// Who.
+    /// The peer that puts the value.
     pub peer: Peer,
-    /// When: also the version, which is newer than all that were put earlier.
+    /// The start time. It is also the value's version, so later puts are newer.
     pub at: Time,
-    /// Under which name.
+    /// The value's key.
     pub name: Name,
-    /// How long the value is.
+    /// The size of the value, including its version and checksum.
     pub size: Size,
 }
 
-/// A peer gets a value.
+/// A planned DHT get.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Get {
-    /// Of its command.
+    /// The tag of the command.
     pub tag: Tag,
-    /// Who.
+    /// The peer that gets the value.
     pub peer: Peer,
-    /// When it begins.
+    /// The start time.
     pub at: Time,
-    /// Under which name.
+    /// The value's key.
     pub name: Name,
 }
 
 impl Put {
-    /// The value itself. It is made anew whenever it is asked for: a plan may have a million of
-    /// them.
+    /// Generates the value. It is not stored, because a plan may have a million puts.
     #[must_use]
     pub fn value(&self) -> Vec<u8> {
         value::value(&self.name, self.at, self.size)
@@ -49,8 +48,8 @@ impl Put {
 }
 
 impl Asking<'_, '_> {
-    /// Each value is put once, the most popular first; then popular ones are put again, in a newer
-    /// version.
+    /// Puts each value once, in order of popularity. Further puts write newer versions of values
+    /// sampled by popularity.
     pub(super) fn plan_puts(
         &mut self,
         values: &PopularitySpec,

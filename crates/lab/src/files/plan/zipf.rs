@@ -1,10 +1,10 @@
-//! Zipf's law: few things are wanted by many, and many by few.
+//! The Zipf distribution, which models popularity: a few items get most of the requests.
 
 use peerglass_core::Rng;
 
-/// Items of which the i-th is drawn with a probability proportional to `i^-exponent`, i from 1.
+/// A distribution that gives the i-th item a probability proportional to `i^-exponent`, for i ≥ 1.
 pub(super) struct Zipf {
-    /// The share of draws up to each item.
+    /// The cumulative probability of each item.
     up_to: Vec<f64>,
 }
 
@@ -24,7 +24,7 @@ impl Zipf {
         self.up_to.len()
     }
 
-    /// The index of an item, from 0.
+    /// Samples an item and returns its zero-based index.
     pub(super) fn draw(&self, rng: &mut Rng) -> usize {
         let u = rng.unit();
         self.up_to

@@ -1,11 +1,10 @@
-//! What came of values: how many were found, and whether they were the right ones.
+//! The metrics of DHT puts and gets: how many values were found, and how many were current.
 //!
-//! Several versions of a value may be about: a put under way has reached some of the peers that
-//! hold it, another has missed those behind a partition. Which is right? Lamport's *regular
-//! register* says what one may expect of storage that many use at once (*On Interprocess
-//! Communication*, 1986): a get gives the newest version whose put had ended when the get began, or
-//! one that is newer. Anything older is *stale*. A DHT does not promise even that, and the summary
-//! tells how often it kept to it.
+//! Several versions of a value may coexist: a pending put has reached only some replicas, or a put
+//! has missed those behind a partition. The summary judges gets by Lamport's *regular register*
+//! (*On Interprocess Communication*, 1986). A get must return the newest version whose put had
+//! completed when the get started, or a newer one. Anything older is *stale*. A DHT does not
+//! guarantee this, and the summary reports how often it held.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -48,7 +47,7 @@ pub struct ValueSummary {
     pub seconds: Option<Quantiles>,
 }
 
-/// For each name: when a put had ended, and the newest version that was stored by then.
+/// For each key, the completion time of each put and the newest version stored by then.
 struct Stored(BTreeMap<Name, Vec<(Time, Time)>>);
 
 impl Stored {
@@ -65,7 +64,7 @@ impl Stored {
         Self(stored)
     }
 
-    /// The newest version whose put had ended by `at`.
+    /// Returns the newest version whose put had completed by `at`.
     fn newest(&self, name: &Name, at: Time) -> Option<Time> {
         let versions = self.0.get(name)?;
         let ended = versions.partition_point(|(ended, _)| *ended <= at);
@@ -148,8 +147,8 @@ mod tests {
     fn a_version_counts_from_the_moment_at_which_its_put_has_ended() {
         let name = |text: &str| Name::new(text.as_bytes()).unwrap();
         let secs = Time::from_secs;
-        // The second put ended before the first did: when that ends, the second is still the
-        // newest.
+        // The second put completes before the first, and remains the newest when the first
+        // completes.
         let stored = Stored::new(vec![
             (name("a"), secs(9), secs(1)),
             (name("a"), secs(5), secs(2)),

@@ -1,4 +1,4 @@
-//! How Byzantine peers behave.
+//! Behaviours of Byzantine peers.
 
 use std::fmt;
 
@@ -39,7 +39,7 @@ pub enum Lie {
     Providers,
 }
 
-/// The words for behaviours in scenario files.
+/// The values of the `behaviour` key in scenario files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum BehaviourWord {
@@ -53,7 +53,7 @@ pub(super) enum BehaviourWord {
     FreeRide,
 }
 
-/// The keys of a behaviour.
+/// The keys that together specify a behaviour.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct BehaviourKeys {
     pub(super) behaviour: Option<BehaviourWord>,
@@ -63,7 +63,7 @@ pub(super) struct BehaviourKeys {
 }
 
 impl BehaviourKeys {
-    /// The behaviour they say, if any.
+    /// Returns the behaviour that the keys specify, or `None` if no key is set.
     pub(super) fn read(self) -> Result<Option<Behaviour>, String> {
         let behaviour = match (self.behaviour, self.extra, self.share, self.lie) {
             (Some(BehaviourWord::Silent), None, None, None) => Behaviour::Silent,

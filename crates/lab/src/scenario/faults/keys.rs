@@ -1,7 +1,7 @@
-//! The keys of a `[[fault]]` table, and which of them each kind has.
+//! The keys of a `[[fault]]` table, and the keys that each kind accepts.
 //!
-//! All keys stand in one struct, so that a wrong value is reported at its own line; what they mean
-//! together is told by [`Kind::keys`] and the two conversions.
+//! One struct holds all keys, so that an invalid value is reported at its own line. [`Kind::keys`]
+//! and the two conversions define the valid combinations.
 
 use serde::{Deserialize, Serialize};
 
@@ -59,7 +59,7 @@ impl Kind {
         }
     }
 
-    /// Its word, with an article.
+    /// Returns the name with its indefinite article, for error messages.
     fn one(self) -> String {
         format!(
             "{} {}",
@@ -129,7 +129,7 @@ impl Kind {
     }
 }
 
-/// Every key there is.
+/// The keys of all kinds of faults.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct FaultKeys {
@@ -205,7 +205,7 @@ impl TryFrom<FaultKeys> for FaultSpec {
 }
 
 impl FaultKeys {
-    /// No key is written that this kind does not have.
+    /// Rejects keys that this kind does not accept.
     fn no_others(&self) -> Result<(), String> {
         let written = toml::Table::try_from(self).map_err(|error| error.to_string())?;
         let known = |key: &str| ["kind", "at"].contains(&key) || self.kind.keys().contains(&key);

@@ -1,4 +1,4 @@
-//! A fault as a line for people: `12.5 s  partition {a} | {b} for 10 s, every 30 s, 4 times`.
+//! Formats a fault as one line, such as `partition {a} | {b} for 10 s, every 30 s, 4 times`.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! What somebody was asked to store, and how to tell whether it is held and whether it has been
-//! found: provider records and values.
+//! Provider records and values, with checks for whether a peer holds one and whether a read found
+//! it.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use crate::files::value::version;
 #[derive(Clone, Debug)]
 pub(super) struct Record {
     pub(super) tag: Tag,
-    /// Who was asked.
+    /// The peer that writes the record.
     pub(super) author: Peer,
     pub(super) name: Name,
     what: What,
@@ -24,14 +24,14 @@ pub(super) struct Record {
 
 #[derive(Clone, Debug)]
 enum What {
-    /// That its author has this content.
+    /// A record that the author provides this content.
     Provider(Cid),
     /// A version of a value.
     Value(Box<Put>),
 }
 
 impl Record {
-    /// Everything that `orders` have stored.
+    /// Returns all records that `orders` store.
     pub(super) fn all(orders: &Orders, catalogue: &Catalogue) -> Vec<Self> {
         let provider = |publish: &Publish| {
             let cid = *catalogue.content(publish.content)?.root();
@@ -56,7 +56,7 @@ impl Record {
             .collect()
     }
 
-    /// Whether its author was told that others have it.
+    /// Returns whether the author was notified of at least one replica.
     pub(super) fn is_acknowledged(&self, author: Option<&LabHost>) -> bool {
         let answers = author.map_or(&[][..], LabHost::answers);
         let told = |answer: &Answer| matches!(answer, Answer::Shared { replicas } | Answer::Stored { replicas } if *replicas > 0);
@@ -65,7 +65,7 @@ impl Record {
             .any(|answered| answered.tag == self.tag && told(&answered.answer))
     }
 
-    /// Which version it is, of what can be replaced.
+    /// Returns the version of a value, or `None` for a provider record.
     pub(super) fn version(&self) -> Option<Time> {
         if let What::Value(put) = &self.what {
             Some(put.at)
@@ -74,7 +74,7 @@ impl Record {
         }
     }
 
-    /// Tells of a peer whether it holds the record.
+    /// Returns a predicate that tests whether a peer holds the record.
     pub(super) fn holds(&self) -> impl Fn(&Kad) -> bool {
         let value = if let What::Value(put) = &self.what {
             Some(put.value())
@@ -89,7 +89,7 @@ impl Record {
         }
     }
 
-    /// How a peer asks for it.
+    /// Returns the command that reads the record.
     pub(super) fn read(&self, tag: Tag) -> Command {
         match &self.what {
             What::Provider(cid) => Command::FindProviders {
@@ -104,7 +104,7 @@ impl Record {
         }
     }
 
-    /// Whether this is the answer; if not, what was found instead.
+    /// Checks the result of a read. The error describes what the reader got instead.
     pub(super) fn judge(&self, answer: Option<&Answer>) -> Result<(), String> {
         match (&self.what, answer) {
             (What::Provider(_), Some(Answer::Providers(found))) if found.contains(&self.author) => {
@@ -131,7 +131,7 @@ impl Record {
 }
 
 impl fmt::Display for Record {
-    /// What a reader is to find: `that p4 has CID`, `what p4 put under NAME at 12.5`.
+    /// Describes the expected result: `that p4 has CID`, or `what p4 put under NAME at 12.5`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.what {
             What::Provider(cid) => write!(f, "that {} has {cid}", self.author),
