@@ -42,7 +42,7 @@ pub enum Gap {
     UnknownPeer,
     /// A handler panicked, and the search does not restart that peer.
     Panic,
-    /// A run never comes to rest, and the search cannot decide the at-rest laws for it.
+    /// A run never becomes quiescent, and the search cannot decide the at-rest invariants for it.
     Livelock,
     /// There are too many peers to try every partition, so none was tried.
     Partitions,

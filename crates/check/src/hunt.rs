@@ -5,13 +5,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `runner` | executes one run, and evaluates the invariants |
-//! | `explorer` | makes the short runs, which are most |
+//! | `explorer` | makes the short runs, which are the majority |
 //! | `strategy` | chooses the events of a run |
 //! | `corpus` | the rarely seen states from which later runs start |
 //! | `timeline` | makes the runs that last as long as the scenario |
 //! | `settle` | ends a run without faults, and decides the at-rest invariants |
 //! | `shrink` | removes what a counterexample does not need |
-//! | `conclusion` | makes the result |
+//! | `conclusion` | builds the result |
 //! | `recheck` | looks for a recorded bug in a changed protocol |
 
 mod conclusion;
@@ -38,8 +38,8 @@ pub use recheck::{Recorded, recheck};
 use runner::{Runner, Stop};
 use timeline::Timelines;
 
-/// A search forgets all that it has seen after this many states of peers, handler calls, or states
-/// of the system. That bounds its memory.
+/// A search clears its caches above this many peer states, handler calls or system states. That
+/// bounds its memory.
 const MAX_LOCALS: usize = 20_000;
 const MAX_CALLS: usize = 300_000;
 const MAX_STATES: usize = 1_500_000;
@@ -47,12 +47,12 @@ const MAX_STATES: usize = 1_500_000;
 /// Makes random runs of `system` until one violates `always` or `at_rest`, and shrinks that run.
 /// After each run, `go_on` gets their number, and ends the search by returning `false`.
 ///
-/// A search that finds nothing proves nothing. One whose handlers read the clock, although
-/// [`System::reads_clock`] denies it, ends at once with [`Gap::Clock`].
+/// A search that finds nothing proves nothing. If a handler reads the clock although
+/// [`System::reads_clock`] returns `false`, the search ends immediately with [`Gap::Clock`].
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the invariants, with a shrunk run.
+/// Fails if a handler or an invariant returns an error. The error includes a shrunk run.
 pub fn hunt<'l, S: System>(
     system: &S,
     options: &Hunt,
@@ -86,12 +86,12 @@ pub(crate) fn probe<S: System>(
     found
 }
 
-/// Performs those of `cues` that can happen, and then settles the run if there is `at_rest`.
-/// [`Exploration::skipped`] lists the others.
+/// Performs the `cues` that are enabled, and then settles the run if `at_rest` is given.
+/// [`Exploration::skipped`] lists the other cues.
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the invariants.
+/// Fails if a handler or an invariant returns an error.
 #[doc(hidden)]
 pub fn follow<'l, S: System>(
     system: &S,

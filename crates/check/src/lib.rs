@@ -1,13 +1,17 @@
 //! A bounded model checker: searches the event orders of a small system for a counterexample to an
-//! invariant. A *law* is an invariant, and a *surprise* is an injected fault.
+//! invariant.
+//!
+//! In this crate's names, a *law* is an invariant, a *surprise* is an injected fault, and an *ask*
+//! is a request from a peer's application. A system is *at rest* (quiescent) when no message is in
+//! flight and no timer changes its state.
 //!
 //! A simulation samples one execution. A system of a few peers has few enough states to explore
 //! them all, which finds the bug that needs two messages to interleave in one particular way.
 //!
 //! ```text
 //!   System ──start──▶ state ──deliver, fire, ask──▶ states ──▶ … all of them, each once
-//!                       │                                         laws are checked in each
-//!                       └─lose, copy, crash, early timer──▶ the next round: one surprise more
+//!                       │                                         invariants checked in each
+//!                       └─lose, copy, crash, early timer──▶ the next round: one more fault
 //! ```
 //!
 //! # Performance
@@ -20,9 +24,9 @@
 //! # Search order
 //!
 //! The search runs in rounds with a growing fault budget. The first round allows any message order,
-//! the next also one surprise (a lost or duplicated message, a crash, or a timer that fires while
+//! the next also one fault (a lost or duplicated message, a crash, or a timer that fires while
 //! messages are in flight), and so on. Each round is breadth-first, so a counterexample has the
-//! fewest surprises and, among those, the fewest events.
+//! fewest faults and, among those, the fewest events.
 //!
 //! The first round of a protocol with a counter never ends. So a large search also makes a few
 //! random runs with faults, and returns their counterexample if it has to stop without one.
@@ -30,8 +34,8 @@
 //! # What a search proves
 //!
 //! A search that skips an execution within its limits reports the reason as a [`Gap`]. Only a
-//! search without gaps shows that the laws hold within the limits. `docs/reference/checking.md`
-//! states the system model.
+//! search without gaps shows that the invariants hold within the limits.
+//! `docs/reference/checking.md` states the system model.
 //!
 //! # Modules
 //!

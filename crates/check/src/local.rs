@@ -12,11 +12,11 @@ pub(crate) struct Local<S: System> {
     pub(crate) up: bool,
     pub(crate) timers: Timers<S::Timer>,
     pub(crate) told: Vec<S::Told>,
-    /// The number of asks that its application has made.
+    /// The number of requests that the peer's application has made.
     pub(crate) asked: usize,
-    /// Whether one of them came while the peer was down.
+    /// Set if one of those requests came while the peer was down.
     pub(crate) has_missed_ask: bool,
-    /// Always zero unless handlers read it.
+    /// The peer's clock. Always zero unless handlers read it.
     pub(crate) clock: Duration,
 }
 
@@ -34,7 +34,7 @@ impl<S: System> Local<S> {
         }
     }
 
-    /// Estimates its memory, as the number of bytes that it hashes.
+    /// Estimates the memory use as the number of bytes that are hashed.
     pub(crate) fn size(&self) -> usize {
         let mut counter = ByteCounter(0);
         self.hash(&mut counter);

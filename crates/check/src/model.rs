@@ -1,4 +1,4 @@
-//! [`Model`]: what a search assumes about links and crashes.
+//! [`Model`]: the assumptions of a search about links and crashes.
 
 use core::fmt;
 
@@ -14,15 +14,15 @@ use crate::partition::Partitions;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Model {
-    /// Whether the messages from one peer to another arrive in the order of sending. They can still
-    /// be lost or duplicated; a duplicate follows its original directly.
+    /// If set, messages from one peer to another arrive in the order of sending. They can still be
+    /// lost or duplicated; a duplicate follows its original directly.
     pub fifo: bool,
-    /// Whether a crashed peer stays down (crash-stop). A search then takes links to be reliable only
-    /// between correct peers: whichever handler sent them, any of a crashed peer's messages in flight
-    /// can be lost without a further surprise, or with `fifo` the last ones of each link.
+    /// If set, a crashed peer stays down (crash-stop). Links are then reliable only between correct
+    /// peers: any of a crashed peer's messages in flight can be lost without counting as a fault,
+    /// whichever handler sent them. With `fifo`, only the last ones of each link can.
     pub permanent_crashes: bool,
-    /// Which partitions a search injects. Each counts as one fault, however many messages it drops.
-    /// A scenario file does not store this.
+    /// The partitions that a search injects. Each counts as one fault, however many messages it
+    /// drops. A scenario file does not store this.
     pub partitions: Partitions,
 }
 

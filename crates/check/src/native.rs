@@ -20,11 +20,12 @@ use crate::system::{Event, Outcome, System};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "incarnation")]
 pub struct Life<P> {
-    /// Its protocol. Of a peer that is down, what its disk restores, or else its last memory.
+    /// The protocol's state. While the peer is down, this is the state restored from its disk, or
+    /// else its last state in memory.
     pub protocol: P,
-    /// What it has saved.
+    /// The peer's persistent storage.
     pub disk: Saved,
-    /// What a handler said that panicked. Nothing happens to the peer any more.
+    /// The panic message, if a handler has panicked. The peer then ignores all further events.
     pub panic: Option<String>,
 }
 
@@ -35,34 +36,35 @@ impl<P: Hash> Hash for Life<P> {
     }
 }
 
-/// What happens to a protocol.
+/// An input to a protocol's handlers.
 pub enum Input<P: Protocol> {
-    /// It comes up for the first time.
+    /// The peer starts for the first time.
     Start,
-    /// It comes up after a crash. Where nothing can be restored, this is a peer on its first day.
+    /// The peer restarts after a crash. The value is a new instance, used if nothing can be
+    /// restored.
     Return(P),
     /// A message arrives.
     Message(Peer, P::Message),
     /// A timer fires.
     Timer(P::Timer),
-    /// The application asks.
+    /// The application makes a request.
     Command(P::Command),
 }
 
-/// To whom something happens, and when.
+/// The context of a handler call: the peer, its clock and its RNG seed.
 pub struct Place<'a, P: Protocol> {
     /// The parameters of all peers.
     pub config: &'a P::Config,
-    /// The peer.
+    /// The peer whose handler is called.
     pub me: Peer,
-    /// Its clock.
+    /// The peer's clock.
     pub now: Time,
-    /// The seed of the dice of this one call.
+    /// The RNG seed for this call.
     pub dice: u64,
 }
 
 impl<P: Protocol> Life<P> {
-    /// A peer that has not come up yet.
+    /// Creates a peer that has not started yet.
     #[must_use]
     pub const fn new(protocol: P) -> Self {
         Self {
@@ -72,7 +74,7 @@ impl<P: Protocol> Life<P> {
         }
     }
 
-    /// Calls the handler for `input`. Writes what it saves to the disk, and returns its other
+    /// Calls the handler for `input`. Applies its writes to the disk, and returns its other
     /// effects.
     pub fn befall(&mut self, input: Input<P>, place: &Place<'_, P>) -> Vec<Effect<P>> {
         self.run(place, |protocol, disk, cx| input.apply(protocol, disk, cx))
@@ -100,7 +102,7 @@ impl<P: Protocol> Life<P> {
             return Vec::new();
         }
         let (protocol, disk) = (&mut self.protocol, &self.disk);
-        // After a panic the state is only looked at.
+        // Unwind safety: after a panic the state is only read.
         let (called, wanted) = place.lend(gaps, |cx| {
             catch_unwind(AssertUnwindSafe(|| handler(protocol, disk, cx)))
         });
@@ -123,7 +125,7 @@ impl<P: Protocol> Life<P> {
         place.lend(&mut Gaps::new(), restore).0
     }
 
-    /// The peer goes down: its memory is gone.
+    /// Crashes the peer: its state becomes the one restored from disk, or else `fresh`.
     pub fn crash(&mut self, fresh: P, place: &Place<'_, P>) {
         self.protocol = self.restored(place).unwrap_or(fresh);
     }
@@ -148,7 +150,7 @@ impl<P: Protocol> Input<P> {
 }
 
 impl<P: Protocol> Place<'_, P> {
-    /// Lends `handler` a context, and adds to `gaps` which of its variable inputs were used.
+    /// Calls `handler` with a context, and records in `gaps` any use of the clock, keys or RNG.
     fn lend<R>(
         &self,
         gaps: &mut Gaps,
@@ -179,26 +181,28 @@ impl Known for Keys {
     }
 }
 
-/// Peers of a protocol, and what their applications ask for.
+/// A system of peers that run a Rust protocol, with the requests of their applications.
 ///
 /// The protocol derives `Clone`, `PartialEq`, `Eq` and `Hash`, and so do its messages, timers and
-/// events. A `HashMap` has no `Hash`, so the compiler sees to it that no order of a hasher matters.
+/// events. `HashMap` does not implement `Hash`, so the compiler rules out state that depends on a
+/// hasher's iteration order.
 ///
-/// A handler's RNG gets one seed, which follows from the peer, its state and the event ([`dice`]).
-/// A handler that uses it makes the search incomplete ([`Gap::Random`]).
+/// A handler's RNG gets one seed, derived from the peer, its state and the event ([`dice`]). A
+/// handler that uses it makes the search incomplete ([`Gap::Random`]).
 pub struct Native<P: Protocol, F> {
-    /// Its parameters.
+    /// The protocol's configuration.
     pub config: P::Config,
-    /// A new peer.
+    /// Creates the initial state of the peer with a given index.
     pub fresh: F,
-    /// What the application of each peer asks for, one after the other. There are as many peers.
+    /// The requests of each peer's application, in order. The length is the number of peers.
     pub asks: Vec<Vec<P::Command>>,
-    /// Whether the clock is part of the state. A handler that reads it causes [`Gap::Clock`] either
-    /// way.
+    /// Makes the clock part of the state. A handler that reads the clock causes [`Gap::Clock`]
+    /// either way.
     pub reads_clock: bool,
 }
 
-/// A handler does something else at another time, and [`Native::reads_clock`] says that it does not.
+/// The error for a handler whose result depends on the time although [`Native::reads_clock`] is
+/// false.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadsClock;
 
@@ -210,7 +214,7 @@ impl<P: Protocol, F> Debug for Native<P, F> {
     }
 }
 
-/// A time that is not zero, to see whether a handler minds.
+/// A clock offset at which handlers run again, to detect a dependence on the time.
 const LATER: Duration = Duration::from_secs(86_400);
 
 impl<P, F> System for Native<P, F>
@@ -389,8 +393,7 @@ where
     }
 }
 
-/// The seed of the dice that a peer throws when this happens to it in this state: the same in every
-/// process.
+/// Returns the RNG seed for `peer` handling `event` in `state`. It is the same in every process.
 pub fn dice<S: System>(peer: usize, state: Option<&S::State>, event: &Event<'_, S>) -> u64 {
     let mut hasher = DefaultHasher::new();
     (peer, state).hash(&mut hasher);
@@ -400,6 +403,6 @@ pub fn dice<S: System>(peer: usize, state: Option<&S::State>, event: &Event<'_, 
         Event::Timer(timer) => (2, timer).hash(&mut hasher),
         Event::Ask(number) => (3, number).hash(&mut hasher),
     }
-    // Files of scenarios hold numbers of 63 bits.
+    // Scenario files store only 63-bit numbers.
     hasher.finish() >> 1
 }

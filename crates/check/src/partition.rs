@@ -5,19 +5,19 @@ use core::fmt;
 use peerglass_core::Rng;
 use serde::{Deserialize, Serialize};
 
-/// The most peers whose partitions are enumerated. Their number triples with each peer.
+/// The maximum number of peers for enumerating partitions, whose number triples with each peer.
 pub(crate) const MAX_PEERS: usize = 6;
 
-/// Which partitions are among the faults of a search.
+/// The kinds of partitions that a search injects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Partitions {
-    /// None.
+    /// No partitions.
     #[default]
     None,
-    /// Those that heal.
+    /// Partitions that heal.
     Healing,
-    /// Also those that last for ever, if a majority stays up and connected.
+    /// Also permanent partitions, if a majority stays up and connected.
     Any,
 }
 
@@ -29,10 +29,11 @@ pub struct Partition {
     pub from: Vec<u32>,
     /// Messages to these peers are dropped.
     pub to: Vec<u32>,
-    /// Whether messages in the other direction still arrive.
+    /// If set, messages in the other direction still arrive.
     #[serde(rename = "one_way")]
     pub is_one_way: bool,
-    /// Whether it stays when the other faults end, if a majority is then up and connected.
+    /// If set, the partition outlasts the other faults, provided that a majority is then up and
+    /// connected.
     #[serde(rename = "lasting")]
     pub is_lasting: bool,
 }
@@ -69,7 +70,7 @@ impl Partition {
         }
     }
 
-    /// Returns all that [`Self::draw`] can return, or none for more than [`MAX_PEERS`].
+    /// Returns every partition that [`Self::draw`] can return, or none above [`MAX_PEERS`] peers.
     pub(crate) fn all(peers: usize, allowed: Partitions) -> Vec<Self> {
         if allowed == Partitions::None || peers > MAX_PEERS {
             return Vec::new();
@@ -99,15 +100,16 @@ impl Partition {
         all
     }
 
-    /// Returns whether it drops a packet, or breaks a stream, from one peer to another.
+    /// Returns whether the partition drops a packet, or breaks a stream, from `from` to `to`.
     pub(crate) fn cuts(&self, from: u32, to: u32, is_streamed: bool) -> bool {
         let leads = |from, to| self.from.contains(&from) && self.to.contains(&to);
-        // A stream also needs the way back, for its acknowledgements.
+        // A stream also needs the reverse direction, for its acknowledgements.
         let needs_both = is_streamed || !self.is_one_way;
         from != to && (leads(from, to) || (needs_both && leads(to, from)))
     }
 
-    /// Returns whether it ends with the other faults, when `gone` peers have crashed for good.
+    /// Returns whether the partition ends with the other faults, given `gone` permanently crashed
+    /// peers.
     pub(crate) fn must_heal(&self, peers: usize, gone: usize) -> bool {
         !self.is_lasting || 2 * (self.from.len().min(self.to.len()) + gone) >= peers
     }

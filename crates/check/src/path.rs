@@ -3,15 +3,14 @@
 use crate::script::Act;
 use crate::system::{Surprise, System};
 
-/// The changes of the partition and the waits between the events of a run. Each has the number of
-/// events before it.
+/// The partition changes and waits in a run, each with the number of events that precede it.
 #[doc(hidden)]
 pub type GlobalEvents = Vec<(usize, Act)>;
 
 /// The events of a run.
 pub(crate) struct Trace<S: System> {
     pub(crate) path: Vec<Moment<S>>,
-    /// One for each event.
+    /// One entry for each event in `path`.
     pub(crate) details: Vec<Detail>,
     pub(crate) global_events: GlobalEvents,
 }
@@ -39,46 +38,46 @@ impl<S: System> Trace<S> {
     }
 }
 
-/// One event of a run: what happened, to whom, and what that peer did.
+/// One event of a run, with the peer's reaction to it.
 #[derive(Debug)]
 pub struct Moment<S: System> {
-    /// To whom.
+    /// The peer at which the event occurred.
     pub peer: usize,
-    /// What.
+    /// The event.
     pub what: What<S>,
-    /// Whether it was a surprise.
+    /// The kind of fault, if the event was one.
     pub surprise: Option<Surprise>,
-    /// The peer's state before; `None` when it had none.
+    /// The peer's state before the event, or `None` if it had none.
     pub before: Option<S::State>,
-    /// The peer's state after.
+    /// The peer's state after the event.
     pub after: Option<S::State>,
-    /// What it sent, and to whom.
+    /// The messages that the peer sent, each with its receiver.
     pub sent: Vec<(usize, S::Message)>,
-    /// What it told its application.
+    /// The events that the peer emitted to its application.
     pub told: Vec<S::Told>,
 }
 
-/// What happened.
+/// The event of a `Moment`.
 #[derive(Debug)]
 pub enum What<S: System> {
-    /// The peer came up.
+    /// The peer started or restarted.
     Start,
     /// A message arrived, was lost, or returned to its sender ([`Detail::is_unreachable`]).
     Message {
-        /// Who sent it.
+        /// The sender.
         from: usize,
-        /// What.
+        /// The message.
         message: S::Message,
     },
     /// A timer fired.
     Timer(S::Timer),
-    /// The application asked for the thing of this number. A peer that is down misses it.
+    /// The application made the request with this index. A peer that is down misses it.
     Ask(usize),
-    /// The peer went down.
+    /// The peer crashed.
     Crash,
 }
 
-/// What a replay needs to know about an event besides its [`Moment`].
+/// The data that a replay needs about an event besides its [`Moment`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Detail {
@@ -89,13 +88,13 @@ pub struct Detail {
     /// For a message, whether it is the peer's own, returned because `from` is unreachable. The
     /// peer handled it with [`System::unreachable`].
     pub is_unreachable: bool,
-    /// For a lost message, whether it is lost because its sender has crashed for good
-    /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)). That is part of the crash,
-    /// and does not count as a surprise of its own.
+    /// For a lost message, whether it is lost because its sender has crashed permanently
+    /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)) or was streaming it. That is
+    /// part of the crash, and does not count as a separate fault.
     pub is_cut_off: bool,
-    /// For a lost message, whether a partition has dropped it. That is no fault of its own either.
+    /// For a lost message, whether a partition dropped it. That is not a separate fault either.
     pub is_partitioned: bool,
-    /// What the handler got as the salt of [`System::handle_salted`].
+    /// The salt that was passed to [`System::handle_salted`].
     #[doc(hidden)]
     pub salt: u32,
 }

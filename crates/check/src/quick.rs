@@ -1,20 +1,21 @@
-//! [`Quick`]: hashing for maps whose keys are numbers of our own, or states of the protocol.
+//! [`Quick`]: a fast hasher for maps whose keys are internal indices or protocol states.
 //!
-//! Nobody chooses them to do harm, so they need no better hash. It saves a third of a search.
+//! No attacker controls these keys, so they need no HashDoS resistance. This hasher saves a third
+//! of a search's time.
 
 use core::hash::{BuildHasherDefault, Hasher};
 
-/// Makes the hashers of a map.
+/// The `BuildHasher` for such maps.
 pub(crate) type Quick = BuildHasherDefault<Mixed>;
 
-/// Numbers, multiplied together.
+/// A multiplicative hasher.
 #[derive(Default)]
 pub(crate) struct Mixed(u64);
 
 impl Mixed {
     fn add(&mut self, number: u64) {
-        // The golden ratio, as in Knuth's multiplicative hashing; the upper half of the product has
-        // something of each bit.
+        // The golden ratio, as in Knuth's multiplicative hashing. The upper half of the product
+        // depends on every input bit.
         let product = u128::from(self.0 ^ number) * 0x9e37_79b9_7f4a_7c15;
         self.0 = (product >> 64) as u64 ^ product as u64;
     }

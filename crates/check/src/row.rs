@@ -1,21 +1,21 @@
-//! [`Row`]: the state of a system as numbers, and the key by which it is known again.
+//! [`Row`]: a system state encoded as indices, and its fingerprint.
 
-/// A state of the system: a number for each peer, and the numbers of the messages under way.
+/// A system state: the indices of each peer's interned state and of the messages in flight.
 pub(crate) struct Row {
     pub(crate) peers: Vec<u32>,
     /// Sorted.
     pub(crate) packets: Vec<u32>,
-    /// The number of the present partition, or 0.
+    /// The number of the current partition, or 0.
     pub(crate) partition: u32,
-    /// The sum of a scattered number for each peer and message: a step changes it by a few terms.
+    /// The sum of one hash for each peer and message, so that a step updates only a few terms.
     sum: u128,
 }
 
-/// Equal for equal rows. That two of a million others have the same is one chance in 10^17. A search
-/// mostly waits for the table of these, which would be twice as large with all 128 bits.
+/// A row's 96-bit fingerprint. The chance of any collision among a million rows is 1 in 10^17.
+/// Lookups in the table of keys dominate a search, and 128 bits would double the table's size.
 pub(crate) type Key = [u32; 3];
 
-/// A row that is kept, in as little memory as it takes: the partition, the peers, the packets.
+/// A row in compact form for storage: the partition, then the peers, then the packets.
 pub(crate) struct Packed {
     numbers: Box<[u32]>,
     sum: u128,
@@ -46,7 +46,7 @@ impl Clone for Row {
 }
 
 impl Row {
-    /// These peers, and no message under way.
+    /// Creates a row with these peer states and no message in flight.
     pub(crate) fn of(peers: Vec<u32>) -> Self {
         Self {
             sum: of_peers(&peers),
@@ -69,7 +69,7 @@ impl Row {
         }
     }
 
-    /// Becomes a row that was kept, of so many peers.
+    /// Overwrites `self` with a packed row of `peers` peers.
     pub(crate) fn unpack(&mut self, row: &Packed, peers: usize) {
         let (peers, packets) = row.numbers[1..].split_at(peers);
         self.partition = row.numbers[0];
@@ -112,7 +112,7 @@ impl Row {
         windows.any(|window| window[0] == window[limit])
     }
 
-    /// The key of the peers alone.
+    /// Returns the fingerprint of the peer states alone.
     pub(crate) fn peers_key(&self) -> Key {
         key_of(of_peers(&self.peers))
     }
@@ -142,7 +142,7 @@ fn of_partition(partition: u32) -> u128 {
     }
 }
 
-/// A number among 2^128 for each of 2^64: sums of them are as good as random, whatever the order.
+/// Hashes 64 bits to 128. A sum of such hashes is pseudorandom and independent of their order.
 fn scatter(seed: u64) -> u128 {
     let half = |seed: u64| {
         // The finaliser of SplitMix64.

@@ -14,14 +14,14 @@ pub use crate::partition::Partition;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Cue {
-    /// What happens.
+    /// The action.
     #[serde(flatten)]
     pub act: Act,
-    /// To whom it happens. Partitions and waits ignore it.
+    /// The peer that the action applies to. Partitions and waits ignore it.
     pub peer: u32,
-    /// Which outcome the handler has, modulo their number.
+    /// The index of the handler's outcome, modulo the number of outcomes.
     pub outcome: u32,
-    /// Chooses the random numbers of which the outcomes are only a sample.
+    /// Varies the handler's random numbers, if its outcomes are only a sample.
     pub salt: u32,
 }
 
@@ -44,14 +44,14 @@ impl Cue {
     }
 }
 
-/// What a [`Cue`] does.
+/// The action of a [`Cue`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Act {
     /// The peer starts or restarts.
     Start,
-    /// The peer gets its next ask.
+    /// The peer receives its next request.
     Ask,
     /// The peer crashes.
     Crash,
@@ -60,10 +60,10 @@ pub enum Act {
     Fire {
         /// The index, in the order in which the timers were set.
         timer: u32,
-        /// Whether the same time passes at the other peers.
+        /// If set, the same time passes at the other peers.
         #[serde(rename = "timely")]
         is_timely: bool,
-        /// Whether messages may be in flight, which is a fault. Otherwise they arrive first.
+        /// If set, messages may be in flight, which is a fault. Otherwise they arrive first.
         #[serde(rename = "early")]
         is_early: bool,
     },
@@ -74,7 +74,7 @@ pub enum Act {
     Copy(Origin),
     /// A message is lost.
     Lose(Origin),
-    /// A partition replaces the present one.
+    /// A partition replaces the current one.
     Partition(Box<Partition>),
     /// The partition heals.
     Heal,
@@ -92,7 +92,7 @@ pub struct Origin {
     /// The index of the cue that sent it.
     #[serde(rename = "sent_by")]
     pub cue: u32,
-    /// How many messages that cue had sent to the same peer before.
+    /// The number of messages that the cue had sent to the same peer before this one.
     pub nth: u32,
 }
 

@@ -1,4 +1,4 @@
-//! [`explore`] and [`check`]: the search itself.
+//! [`explore`] and [`check`]: the exhaustive search.
 
 mod cues;
 mod graph;
@@ -21,17 +21,17 @@ use crate::world::{Happening, World};
 use graph::Edge;
 pub use report::{Aborted, Broken, Exploration, Failed, Injected, Report};
 
-/// How far a search goes.
+/// The bounds of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The most surprises in one run.
+    /// The fault budget: the maximum number of faults in one run.
     pub surprises: u32,
-    /// Which kinds of surprises there are.
+    /// The kinds of faults to inject.
     pub kinds: Vec<Surprise>,
-    /// The most states that are looked at: some 200 bytes each.
+    /// The maximum number of states to visit. Each takes about 200 bytes.
     pub states: usize,
-    /// The most events in one run, those included by which the peers come up: for protocols that go
-    /// on for ever.
+    /// The maximum number of events in one run, including the peers' starts. This bounds protocols
+    /// that never terminate.
     pub events: u32,
 }
 
@@ -46,26 +46,27 @@ impl Default for Limits {
     }
 }
 
-/// What must hold, as functions of the peers; the text says how it is broken.
+/// The invariants to check. Each is a function of the peers that describes a violation, or returns
+/// `None`.
 pub struct Laws<'a, S: System, E> {
-    /// In every state.
+    /// Must hold in every state.
     #[allow(
         clippy::type_complexity,
         reason = "a name would only hide the one signature there is"
     )]
     pub always: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
-    /// Whenever no message is in flight and no timer changes anything. A run that never comes to
-    /// rest violates it by staying in a fair cycle of states that all break it. It is not evaluated
-    /// after a peer has missed an ask.
+    /// Must hold whenever no message is in flight and no timer changes anything. A run that never
+    /// becomes quiescent violates it by staying in a fair cycle of states that all violate it. It
+    /// is not evaluated after a peer has missed a request.
     #[allow(clippy::type_complexity, reason = "the same")]
     pub at_rest: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
 }
 
-/// How a state was reached.
+/// The transition by which a state was reached.
 struct Node {
     from: u32,
     what: Happening,
-    /// Which outcome, where there are several.
+    /// The index of the handler's outcome.
     outcome: u32,
     depth: u32,
 }
@@ -74,24 +75,24 @@ const ROOT: u32 = u32::MAX;
 /// The state count at which a search that is not in its last round tries random runs with faults.
 const PROBE_AT: usize = 1 << 14;
 
-/// A state that waits to be looked at.
+/// A state in the frontier, not yet visited.
 struct Waiting {
     row: Packed,
     node: Node,
 }
 
-/// A state that was looked at, with its number. What surprises make of it is for the next round.
+/// A visited state with its node index. The next round expands it with faults.
 struct Looked {
     row: Packed,
     number: u32,
 }
 
-/// Does the same as [`explore`], and returns only a [`Report`]. As that cannot name gaps, it claims
-/// no coverage if there are any besides an early stop.
+/// Does the same as [`explore`], and returns only a [`Report`]. A report cannot list gaps, so it
+/// claims no coverage if there are any besides an early stop.
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the laws.
+/// Fails if a handler or an invariant returns an error.
 pub fn check<S: System>(
     system: &S,
     limits: &Limits,
@@ -112,7 +113,7 @@ pub fn check<S: System>(
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the laws.
+/// Fails if a handler or an invariant returns an error.
 pub fn explore<'l, S: System>(
     system: &S,
     limits: &Limits,
@@ -127,7 +128,7 @@ pub fn explore<'l, S: System>(
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the laws.
+/// Fails if a handler or an invariant returns an error.
 pub fn explore_under<'l, S: System>(
     system: &S,
     model: Model,
@@ -156,23 +157,23 @@ pub fn explore_under<'l, S: System>(
         at_rest,
     };
     let explored = search.run(go_on).map_err(|why| {
-        // What led there has gone well once, so it does again.
+        // The steps to this state have succeeded once, so their replay cannot fail.
         Aborted::after(search.trace(search.at, &[]).unwrap_or_default(), why)
     })?;
     search.with_probe(explored)
 }
 
-/// How a round ended.
+/// The result of a round.
 enum End {
     Covered,
-    /// Before all states after so many events were seen.
+    /// The search stopped before it had visited all states at this depth.
     Stopped {
         depth: u32,
     },
     Broken(Violation),
 }
 
-/// A state in which a law is broken.
+/// A state that violates an invariant.
 struct Violation {
     says: String,
     state: u32,
@@ -183,23 +184,24 @@ struct Violation {
 struct Search<'s, 'l, S: System> {
     world: World<'s, S>,
     limits: Limits,
-    /// Every state that was looked at or waits for that, with the fewest events that lead there.
+    /// Every visited or queued state, with its smallest known depth.
     seen: HashMap<Key, u32, Quick>,
     nodes: Vec<Node>,
-    /// The state that is looked at.
+    /// The node being visited.
     at: u32,
-    /// Laws look at peers only: each row of them once.
+    /// The combinations of peer states already checked. Invariants read only the peers.
     judged: HashSet<Key, Quick>,
-    /// States that were looked at once more, because fewer events lead there.
+    /// The number of states that were visited again because a shorter path was found.
     again: usize,
     steps: u64,
-    /// Whether runs were left out because they are too long.
+    /// Set if runs were skipped for exceeding the event limit.
     is_cut: bool,
-    /// Whether an event of this round led to a state that is no deeper, as one in every cycle does.
+    /// Set if an event of this round led to a state that is no deeper. Every cycle has such an
+    /// event.
     may_cycle: bool,
     has_rested: bool,
     injected: Injected,
-    /// Whether the fault budget allows a round after this one.
+    /// Set if the fault budget allows a round after this one.
     has_later_rounds: bool,
     model: Model,
     /// The result of the random runs, once they have been made.
@@ -275,7 +277,7 @@ impl<S: System> Search<'_, '_, S> {
         })
     }
 
-    /// Ends the round if `why` is an interrupt, so that the search can say what it has covered.
+    /// Ends the round if `why` is an interrupt, so that the search can report its coverage.
     fn interrupted(&mut self, why: S::Error) -> Result<End, S::Error> {
         if !self.world.system.is_interrupt(&why) {
             return Err(why);
@@ -285,7 +287,7 @@ impl<S: System> Search<'_, '_, S> {
         Ok(End::Stopped { depth })
     }
 
-    /// Adds what the random runs have found to a search that has stopped before it found anything.
+    /// Adds the result of the random runs to a search that stopped early without a counterexample.
     fn with_probe(self, mut explored: Exploration<S>) -> Result<Exploration<S>, Aborted<S>> {
         let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
         let Some(probed) = self.probed.filter(|_| has_stopped).transpose()? else {
@@ -303,8 +305,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok(explored)
     }
 
-    /// All peers come up, one after the other: the order does not matter before anybody has asked
-    /// for anything.
+    /// Starts all peers in turn and returns the initial states. The order is irrelevant, because no
+    /// request has been made yet.
     fn begin(&mut self) -> Result<Vec<Waiting>, S::Error> {
         let root = Node {
             from: ROOT,
@@ -341,9 +343,9 @@ impl<S: System> Search<'_, '_, S> {
         Ok(first.collect())
     }
 
-    /// All runs with one more surprise, those with the fewest events first: from the `first`
-    /// states, and from what one more surprise makes of the states `looked` at in the round before.
-    /// Those of this round are left in their place.
+    /// Explores breadth-first all runs with one more fault. The round starts from the `first`
+    /// states, and from the previous round's states in `looked` with one fault applied. On return,
+    /// `looked` holds the states of this round.
     fn round(
         &mut self,
         first: Vec<Waiting>,
@@ -421,8 +423,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok(gap)
     }
 
-    /// Evaluates the laws in a state and puts its successors into `next`. Returns how a law is
-    /// broken.
+    /// Checks the invariants in a state and appends its successors to `next`. Returns the
+    /// violation, if any.
     fn visit(
         &mut self,
         row: &Row,
@@ -445,7 +447,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok(None)
     }
 
-    /// No protocol can complete an ask that it never received, so such runs are exempt.
+    /// Checks the at-rest invariant. Runs with a missed request are exempt, because no protocol can
+    /// complete a request that it never received.
     fn judge_at_rest(&mut self, row: &Row) -> Result<Option<String>, S::Error> {
         match &mut self.at_rest {
             Some(law) if !self.world.has_missed_ask(row) => law(&self.world.views(row)),
@@ -453,8 +456,8 @@ impl<S: System> Search<'_, '_, S> {
         }
     }
 
-    /// Puts what may happen next to a state into `next`: only surprises, or only what is none. Says
-    /// whether nothing changes.
+    /// Appends a state's new successors to `next`: those by faults if `surprising`, and otherwise
+    /// those by ordinary events. Returns `true` if no event changes the state.
     fn follow(
         &mut self,
         row: &Row,
@@ -466,7 +469,8 @@ impl<S: System> Search<'_, '_, S> {
         let depth = self.nodes[number as usize].depth + 1;
         let (mut is_at_rest, mut after) = (true, row.clone());
         for what in self.happenings(row, surprising) {
-            // More states wait than will be looked at: keeping others would only take time and memory.
+            // More states are queued than will be visited, so queuing others would waste time and
+            // memory.
             let is_full = self.seen.len() > self.limits.states;
             if is_full && !is_at_rest {
                 break;
@@ -506,8 +510,8 @@ impl<S: System> Search<'_, '_, S> {
         all
     }
 
-    /// Whether a state is to be looked at that so many events lead to. Where runs may not be long, a
-    /// shorter way to a known state leads further.
+    /// Returns whether a state reached at `depth` should be visited. Under an event limit, a known
+    /// state is visited again if the new path is shorter, since the run can then go further.
     fn is_new(&mut self, key: Key, depth: u32) -> bool {
         if depth > self.limits.events {
             let is_known = self.seen.contains_key(&key);
@@ -532,7 +536,7 @@ impl<S: System> Search<'_, '_, S> {
         }
     }
 
-    /// Whether one more surprise would lead to states that nobody has looked at.
+    /// Returns whether one more fault would lead to an unseen state.
     fn goes_on(&mut self, looked: &[Looked]) -> Result<bool, S::Error> {
         let (mut row, mut after) = (self.world.empty(), self.world.empty());
         for state in looked {

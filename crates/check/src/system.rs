@@ -6,24 +6,24 @@ use core::time::Duration;
 
 use crate::gap::Gaps;
 
-/// A few peers and what they do. Everything is a function of its arguments: the checker calls a
-/// handler once and remembers what came of it.
+/// A small set of peers and their handlers. Every handler must be a pure function of its arguments:
+/// the checker calls it once and caches the result.
 pub trait System {
-    /// What a peer's protocol holds.
+    /// The protocol state of one peer.
     type State: Clone + Eq + Hash + Debug;
-    /// What crosses the network.
+    /// A message between peers.
     type Message: Clone + Eq + Hash + Debug;
-    /// What comes back after a delay.
+    /// The value that identifies a timer when it fires.
     type Timer: Clone + Eq + Hash + Debug;
-    /// What a peer tells its application.
+    /// An event that a peer emits to its application.
     type Told: Clone + Eq + Hash + Debug;
-    /// What ends the search at once: a handler that failed.
+    /// A handler's error, which ends the search immediately.
     type Error;
 
-    /// How many peers there are.
+    /// Returns the number of peers.
     fn peers(&self) -> usize;
 
-    /// How many things the application of `peer` asks for, one after the other.
+    /// Returns the number of requests ("asks") that the application of `peer` makes, in sequence.
     fn asks(&self, peer: usize) -> usize;
 
     /// Returns whether handlers read the clock. The clock is then part of the state, and advances
@@ -33,9 +33,9 @@ pub trait System {
         false
     }
 
-    /// What `peer` does when `event` happens to it in `state`, which is `None` before it has come
-    /// up for the first time. `now` is its clock. Where the peer throws dice, there is an outcome
-    /// for each throw.
+    /// Handles `event` at `peer` in `state`, which is `None` before the peer's first start. `now`
+    /// is the peer's clock. A handler that makes random choices returns one outcome for each
+    /// choice.
     fn handle(
         &self,
         peer: usize,
@@ -44,8 +44,8 @@ pub trait System {
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, Self::Error>;
 
-    /// Does the same as [`System::handle`], and adds to `gaps` why the outcomes are not all that
-    /// are possible. The search calls this method.
+    /// Does the same as [`System::handle`], and records in `gaps` why possible outcomes are
+    /// missing. The search calls this method.
     fn handle_with_gaps(
         &self,
         peer: usize,
@@ -57,8 +57,8 @@ pub trait System {
         self.handle(peer, state, now, event)
     }
 
-    /// Does the same as [`System::handle_with_gaps`]. Where that reports
-    /// [`Gap::Random`](crate::Gap::Random), each `salt` other than 0 draws other numbers.
+    /// Does the same as [`System::handle_with_gaps`]. If that reports
+    /// [`Gap::Random`](crate::Gap::Random), each nonzero `salt` gives different random numbers.
     #[doc(hidden)]
     fn handle_salted(
         &self,
@@ -85,7 +85,7 @@ pub trait System {
         false
     }
 
-    /// Returns what `peer` does when it learns that a message to `other` could not be delivered.
+    /// Handles the notice to `peer` that a message to `other` could not be delivered.
     fn unreachable(
         &self,
         _peer: usize,
@@ -102,8 +102,8 @@ pub trait System {
         }])
     }
 
-    /// Fails if a peer has answered an ask that was not made. `asked` returns how many asks a
-    /// peer's application has made, which a handler of another peer cannot know.
+    /// Fails if a peer has answered a request that was not made. `asked` returns the number of
+    /// requests that a peer's application has made, which another peer's handler cannot know.
     #[doc(hidden)]
     fn check_answers(
         &self,
@@ -113,9 +113,9 @@ pub trait System {
         Ok(())
     }
 
-    /// Returns an event that `peer` emits on receiving its ask of this number, before the handler
-    /// runs. `told` is what all peers have emitted so far. States hold no order across peers, so
-    /// this is how a law can know what had happened before an ask began.
+    /// Returns an event that `peer` emits on receiving the request with index `ask`, before the
+    /// handler runs. `told` yields the events that all peers have emitted so far. States record no
+    /// order across peers, so an invariant needs this to know which events preceded a request.
     #[doc(hidden)]
     fn invocation(
         &self,
@@ -133,7 +133,8 @@ pub trait System {
         false
     }
 
-    /// Says that states which invariants have seen are freed, so their addresses may be used again.
+    /// Signals that the states which invariants have seen are freed, so their addresses may be
+    /// reused.
     #[doc(hidden)]
     fn forget(&self) {}
 
@@ -145,8 +146,8 @@ pub trait System {
         true
     }
 
-    /// Clears the memory of the invariants before a random run, and returns whether they have any.
-    /// If so, they see every state of the run, and in order.
+    /// Resets the invariants before a random run, and returns whether they are stateful. Stateful
+    /// invariants see every state of the run, in order.
     #[doc(hidden)]
     fn reset_invariants(&self) -> Result<bool, Self::Error> {
         Ok(false)
@@ -170,7 +171,7 @@ pub trait System {
         format!("{timer:?}")
     }
 
-    /// What is left of `state` after a crash.
+    /// Returns the part of `state` that survives a crash.
     fn survivor(
         &self,
         peer: usize,
@@ -178,45 +179,45 @@ pub trait System {
     ) -> Result<Option<Self::State>, Self::Error>;
 }
 
-/// What happens to a peer.
+/// An input to a peer.
 #[derive(Debug)]
 pub enum Event<'a, S: System + ?Sized> {
-    /// It comes up, for the first time or after a crash.
+    /// The peer starts, for the first time or after a crash.
     Start,
     /// A message arrives.
     Message {
-        /// Who sent it.
+        /// The sender.
         from: usize,
-        /// What.
+        /// The message.
         message: &'a S::Message,
     },
     /// A timer fires.
     Timer(&'a S::Timer),
-    /// Its application asks for the thing of this number.
+    /// The application makes the request with this index.
     Ask(usize),
 }
 
-/// What a peer did.
+/// The result of one handler call.
 #[derive(Debug)]
 pub struct Outcome<S: System + ?Sized> {
-    /// Its state afterwards.
+    /// The peer's new state.
     pub state: S::State,
-    /// What it sent, and to whom.
+    /// The messages sent, each with its receiver.
     pub sent: Vec<(usize, S::Message)>,
-    /// Which timers it set.
+    /// The timers set, each with its delay.
     pub timers: Vec<(Duration, S::Timer)>,
-    /// What it told its application.
+    /// The events emitted to the application.
     pub told: Vec<S::Told>,
 }
 
-/// A peer as laws see it.
+/// A read-only view of a peer, for invariants.
 #[derive(Debug)]
 pub struct View<'a, S: System + ?Sized> {
-    /// Its state; `None` while it is down and has lost everything.
+    /// The peer's state, or `None` while it is down and no state has survived.
     pub state: Option<&'a S::State>,
-    /// Whether it is up.
+    /// True if the peer is running.
     pub up: bool,
-    /// What it told its application so far, in order.
+    /// The events that the peer has emitted to its application so far, in order.
     pub told: &'a [S::Told],
 }
 
@@ -231,18 +232,18 @@ pub type Law<'a, S> =
 pub enum Surprise {
     /// A message is lost.
     Lost,
-    /// A message arrives, and once more later.
+    /// A message is duplicated: it arrives, and a copy stays in flight.
     Copied,
-    /// A peer goes down.
+    /// A peer crashes.
     Crash,
-    /// A timer fires although messages are under way.
+    /// A timer fires while messages are in flight.
     Early,
 }
 
 impl Surprise {
     pub(crate) const ALL: [Self; 4] = [Self::Lost, Self::Copied, Self::Crash, Self::Early];
 
-    /// Its name: `lost`.
+    /// Returns the fault's name, such as `lost`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -21,7 +21,8 @@ const UNBOUNDED: i128 = i128::MAX;
 /// The pending timers of one peer, in the order in which they were set.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Timers<T> {
-    /// Each with the rest of its delay on the peer's clock; zero if no handler reads the clock.
+    /// Each timer with its remaining delay on the peer's clock, or zero if no handler reads the
+    /// clock.
     pending: Vec<(Duration, T)>,
     /// For variables `a` and `b`, the least upper bound of `a − b` in nanoseconds, row by row.
     /// Variable 0 is the present, and variable `n + 1` the deadline of timer `n`. Empty while no
@@ -138,8 +139,8 @@ mod tests {
 
     use super::*;
 
-    /// The delays that each handler call sets, in seconds. A call is a timer's if it says `true`
-    /// and a timer is pending. Timers are numbered in the order in which they are set.
+    /// The delays that each handler call sets, in seconds. A call fires a timer if its flag is
+    /// `true` and a timer is pending. Timers are numbered in the order in which they are set.
     type Script = [(bool, Vec<u64>)];
 
     /// The orders of firing that [`Timers`] allows.

@@ -1,4 +1,4 @@
-//! [`World`]: what the numbers of a [`Row`] stand for, and what may happen to it next.
+//! [`World`]: the interned values behind the indices of a [`Row`], and the transition relation.
 
 mod fifo;
 mod moments;
@@ -19,7 +19,7 @@ use crate::row::Row;
 use crate::system::{Event, Law, Outcome, Surprise, System, View};
 use crate::timers::Timers;
 
-/// Things that are equal have the same number.
+/// An interner: equal values get the same index.
 struct Numbers<T> {
     all: Vec<Rc<T>>,
     of: HashMap<Rc<T>, u32, Quick>,
@@ -44,17 +44,17 @@ impl<T: Eq + Hash> Numbers<T> {
     }
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Packet<M> {
     pub(crate) from: usize,
     pub(crate) to: usize,
     pub(crate) message: M,
-    /// Whether it returns to its sender `to`, as the notice that `from` is unreachable.
+    /// Set if the packet returns to its sender `to`, as the notice that `from` is unreachable.
     pub(crate) is_returned: bool,
-    /// Whether it travels on a stream ([`System::is_streamed`]).
+    /// Set if the packet travels on a stream ([`System::is_streamed`]).
     pub(crate) is_streamed: bool,
-    /// How many packets are ahead of it on a FIFO link or a stream; otherwise 0.
+    /// The number of packets ahead of this one on a FIFO link or a stream; otherwise 0.
     place: u32,
 }
 
@@ -66,7 +66,7 @@ impl<M> Packet<M> {
     }
 }
 
-/// What may happen next.
+/// An event that causes a transition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Happening {
     Start {
@@ -82,7 +82,7 @@ pub(crate) enum Happening {
     Lose {
         packet: u32,
     },
-    /// A message is lost together with its sender, which has crashed for good or was streaming it.
+    /// A message is lost because its sender has crashed, either permanently or while streaming it.
     CutOff {
         packet: u32,
     },
@@ -94,7 +94,7 @@ pub(crate) enum Happening {
     Crash {
         peer: u32,
     },
-    /// The partition with this number replaces the present one.
+    /// The partition with this number replaces the current one.
     Split {
         number: u32,
         is_lasting: bool,
@@ -118,19 +118,20 @@ impl Happening {
     }
 }
 
-/// What a handler did, in numbers.
+/// One outcome of a handler call, as interned indices.
 #[derive(Clone)]
 struct Effect {
     local: u32,
     sent: Rc<[u32]>,
-    /// Those of the timers that it set.
+    /// The delays of the timers that the handler set.
     delays: Rc<[Duration]>,
-    /// Whether it drew random numbers of which only some were tried.
+    /// Set if the handler drew random numbers, of which only some were tried.
     is_sampled: bool,
 }
 
 impl Effect {
-    /// Returns what happens without a handler: the peer becomes `local`, and `sent` is in flight.
+    /// Returns an effect without a handler call: the peer's state becomes `local`, and `sent` is
+    /// put in flight.
     fn sending(local: u32, sent: &[u32]) -> Self {
         Self {
             local,
@@ -145,13 +146,13 @@ fn is_sampled(effects: &[Effect]) -> bool {
     effects.first().is_some_and(|it| it.is_sampled)
 }
 
-/// What something does to the system.
+/// The changes that one event makes to a system state.
 pub(crate) struct Step {
-    /// The message that is no longer under way.
+    /// The message that is no longer in flight.
     gone: Option<u32>,
     /// The packets that move up on a FIFO link, before and after.
     moved: Vec<(u32, u32)>,
-    /// Whose handler was called, and what came of it for each throw of the dice.
+    /// The peer whose handler was called. `effects` has one entry for each random outcome.
     peer: u32,
     effects: Option<Rc<[Effect]>>,
     /// The number of the partition afterwards, if that changes.
@@ -159,7 +160,7 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    /// How many things may come of it.
+    /// Returns the number of possible outcomes.
     pub(crate) fn outcomes(&self) -> usize {
         self.effects.as_ref().map_or(1, |effects| effects.len())
     }
@@ -181,7 +182,7 @@ impl Step {
         effects.map_or(&[], |effects| &effects[outcome].delays)
     }
 
-    /// Makes `next` what `row` becomes by one outcome.
+    /// Writes to `next` the successor of `row` for one outcome.
     pub(crate) fn take(&self, row: &Row, outcome: usize, next: &mut Row) {
         next.clone_from(row);
         if let Some(packet) = self.gone {
@@ -201,26 +202,27 @@ impl Step {
     }
 }
 
-/// All that is known of a system so far.
+/// The interned peer states and messages of a system, and its cache of handler calls.
 pub(crate) struct World<'s, S: System> {
     pub(crate) system: &'s S,
     model: Model,
-    /// Those that the exhaustive search tries.
+    /// The partitions that the exhaustive search tries.
     partitions: Vec<Partition>,
     locals: Numbers<Local<S>>,
     packets: Numbers<Packet<S::Message>>,
-    /// For FIFO links: the number of a packet at another place, and the way back to place 0.
+    /// For FIFO links: `places` maps a packet at place 0 and a queue position to the packet at that
+    /// position, and `heads` maps back.
     places: HashMap<(u32, u32), u32, Quick>,
     heads: HashMap<u32, u32, Quick>,
-    /// Whether any packet so far travels on a stream.
+    /// Set once any packet has been sent on a stream.
     has_streams: bool,
-    /// What came of a handler's call with a salt: it is made once.
+    /// The cached results of handler calls, by peer state, input and salt.
     calls: HashMap<(u32, Call, u32), Rc<[Effect]>, Quick>,
-    /// Why runs were skipped.
+    /// The reasons why runs were skipped.
     pub(crate) gaps: Gaps,
 }
 
-/// What a handler is called with.
+/// The input of a handler call.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Call {
     Start(u32),
@@ -247,7 +249,7 @@ impl<'s, S: System> World<'s, S> {
         }
     }
 
-    /// Adds the partitions of the model to what may happen.
+    /// Adds the model's partitions to the possible events.
     pub(crate) fn with_partitions(mut self) -> Self {
         let (peers, allowed) = (self.system.peers(), self.model.partitions);
         self.partitions = Partition::all(peers, allowed);
@@ -256,12 +258,12 @@ impl<'s, S: System> World<'s, S> {
         self
     }
 
-    /// How many times a handler was called.
+    /// Returns the number of handler calls so far.
     pub(crate) fn calls(&self) -> usize {
         self.calls.len()
     }
 
-    /// Returns how many states of peers are known.
+    /// Returns the number of interned peer states.
     pub(crate) fn locals(&self) -> usize {
         self.locals.all.len()
     }
@@ -279,13 +281,13 @@ impl<'s, S: System> World<'s, S> {
         self.packets.all.iter().map(|packet| &packet.message)
     }
 
-    /// The system before anybody has come up.
+    /// Returns the state before any peer has started.
     pub(crate) fn empty(&mut self) -> Row {
         let unstarted = self.locals.number(Local::new());
         Row::of(vec![unstarted; self.system.peers()])
     }
 
-    /// The peers as laws see them.
+    /// Returns the views of the peers that invariants read.
     pub(crate) fn views(&self, row: &Row) -> Vec<View<'_, S>> {
         let locals = row.peers.iter().map(|number| self.local(*number));
         locals
@@ -297,7 +299,7 @@ impl<'s, S: System> World<'s, S> {
             .collect()
     }
 
-    /// Returns how `row` violates the invariant, if it does.
+    /// Checks the invariant in `row`, and returns the violation, if any.
     pub(crate) fn judge(&self, row: &Row, always: Law<'_, S>) -> Result<Option<String>, S::Error> {
         let (views, asked) = (self.views(row), |peer: usize| {
             self.local(row.peers[peer]).asked
@@ -316,8 +318,8 @@ impl<'s, S: System> World<'s, S> {
         }
     }
 
-    /// Returns whether a peer has missed an ask while it was down, or has crashed for good before
-    /// its last one.
+    /// Returns whether a peer has missed a request while it was down, or has crashed permanently
+    /// before its last request.
     pub(crate) fn has_missed_ask(&self, row: &Row) -> bool {
         row.peers.iter().enumerate().any(|(peer, number)| {
             let local = self.local(*number);
@@ -362,7 +364,8 @@ impl<'s, S: System> World<'s, S> {
         all
     }
 
-    /// Everything that may happen to the system: first what is ordinary.
+    /// Returns the enabled events, including faults of the kinds in `surprises`. A packet that
+    /// crosses the partition is dropped before any other event.
     pub(crate) fn happenings(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
         match self.crossing(row).next() {
             Some(packet) => vec![Happening::Drop { packet }],
@@ -370,20 +373,20 @@ impl<'s, S: System> World<'s, S> {
         }
     }
 
-    /// Returns what could happen if the partition had nothing to drop.
+    /// Returns the events that would be enabled if the partition had nothing to drop.
     fn options(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
         let mut all = Vec::with_capacity(3 * (row.packets.len() + row.peers.len()));
         let may = |surprise| surprises.contains(&surprise);
         let mut last = None;
         for packet in row.packets.iter().copied() {
-            // Equal messages lead to the same.
+            // Equal messages lead to the same state.
             if last.replace(packet) == Some(packet) {
                 continue;
             }
             if self.is_orphaned(row, packet) && self.is_last(row, packet) {
                 all.push(Happening::CutOff { packet });
             }
-            // To lose a packet further back is the same as to lose it once it is first.
+            // Losing a packet further back is equivalent to losing it once it is first.
             if self.packet(packet).place > 0 {
                 continue;
             }
@@ -408,7 +411,7 @@ impl<'s, S: System> World<'s, S> {
             }
             if !local.up {
                 all.push(Happening::Start { peer });
-                // To miss the last ask is the same as not to have been asked yet.
+                // Missing the last request is equivalent to not having received it yet.
                 if asks > 1 {
                     all.push(Happening::Ask { peer });
                 }
@@ -439,8 +442,7 @@ impl<'s, S: System> World<'s, S> {
         }
     }
 
-    /// What the system may be after something happened to it: one state, or one for each throw of
-    /// the dice.
+    /// Returns the successors of `row` after `what`, one for each random outcome.
     pub(crate) fn after(&mut self, row: &Row, what: Happening) -> Result<Vec<Row>, S::Error> {
         let step = self.step(row, what)?;
         let mut all = Vec::new();
@@ -452,7 +454,7 @@ impl<'s, S: System> World<'s, S> {
         Ok(all)
     }
 
-    /// What something does to the system.
+    /// Returns the changes that `what` makes to `row`.
     pub(crate) fn step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
         let step = self.unordered_step(row, what, 0)?;
         Ok(if self.has_queues() {
@@ -462,7 +464,7 @@ impl<'s, S: System> World<'s, S> {
         })
     }
 
-    /// Does the same for links that reorder. `salt` is for [`System::handle_salted`].
+    /// Like `step`, but ignores the order of queues. `salt` is for [`System::handle_salted`].
     pub(crate) fn unordered_step(
         &mut self,
         row: &Row,
@@ -535,7 +537,7 @@ impl<'s, S: System> World<'s, S> {
         Ok(effects)
     }
 
-    /// Returns `peer` with the event of [`System::invocation`] for its next ask, if there is one.
+    /// Returns `peer` with the event of [`System::invocation`] for its next request, if any.
     fn invoked(&mut self, row: &Row, peer: usize) -> u32 {
         let (number, all) = (row.peers[peer], &self.locals.all);
         let local = &all[number as usize];
@@ -549,7 +551,7 @@ impl<'s, S: System> World<'s, S> {
         self.locals.number(local)
     }
 
-    /// Calls a handler, for the first and last time with these arguments.
+    /// Calls a handler. The cache ensures that this happens only once for the same arguments.
     fn call(
         &mut self,
         peer: usize,
@@ -614,7 +616,7 @@ impl<'s, S: System> World<'s, S> {
         Effect::sending(self.locals.number(local), &[])
     }
 
-    /// A message reaches a peer that is down: it vanishes, or returns to its sender.
+    /// Handles a message to a peer that is down: it is dropped, or returned to its sender.
     fn refuse(&mut self, local: u32, packet: &Packet<S::Message>) -> Vec<Effect> {
         let notice = self.notice(packet.from, packet.to, &packet.message);
         [&[][..], &[notice]]

@@ -12,7 +12,7 @@ use crate::system::System;
 /// The search reports a gap if at least `1 / CUT_PART` of its runs are cut at a limit.
 const CUT_PART: u64 = 10;
 
-/// Reports how the search has ended. `cues` lead to the `stop`.
+/// Builds the result of a search. `cues` are the events that lead to `stop`.
 pub(super) fn conclude<S: System>(
     runner: &mut Runner<'_, '_, S>,
     mut stop: Option<Stop<S::Error>>,

@@ -1,10 +1,11 @@
-//! [`Corpus`]: the beginnings of runs that have reached something rare.
+//! [`Corpus`]: prefixes of runs that reached a rare state, as in coverage-guided fuzzing.
 //!
 //! A deep bug needs several unlikely steps. A run that starts after one of them has to find only
-//! the next. What counts is a pair: the state of a peer, with a message that it has in flight.
-//! A message that has outlived its sender's memory of it, for example, makes a new pair.
+//! the next. The unit of coverage is a pair: a peer's state, and a message that it has in flight.
+//! For example, a message that outlives its sender's record of it makes a new pair.
 //!
-//! Where nearly every state is new, a pair is what a peer sends, with what another has sent last.
+//! If nearly every state is new, a pair is instead a message that a peer sends, and the last
+//! message that another peer sent.
 
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
@@ -16,11 +17,11 @@ use crate::quick::Quick;
 use crate::script::Cue;
 use crate::system::System;
 
-/// The part of the runs that start from the beginning.
+/// The fraction of runs that start from the initial state.
 const FRESH: f64 = 0.2;
-/// The number of entries of which the best is chosen, or the worst is replaced.
+/// The tournament size for choosing the best entry or replacing the worst.
 const CONTESTANTS: usize = 8;
-/// The most entries of one stage, the longest entry, and the most pairs.
+/// Limits on the entries of one stage, the length of an entry, and the number of pairs.
 const MAX_ENTRIES: usize = 256;
 const MAX_CUES: usize = 200;
 const MAX_PAIRS: usize = 1 << 20;
@@ -32,17 +33,17 @@ pub(super) enum Novelty {
     Messages,
 }
 
-/// The number of a peer's state or of a message, and that of a message. A pair of messages also has
-/// the number of faults so far: with fewer, a run can go further from there.
+/// The index of a peer state or of a message, and the index of a message. A pair of messages also
+/// includes the fault count so far: with fewer faults, a run can go further from there.
 type Pair = (u32, u32, u32);
 type Counts = HashMap<Pair, u32, Quick>;
-/// The asks and the faults that a run has had.
+/// The numbers of requests and faults in a run so far.
 type Stage = (usize, u64);
 
 struct Entry {
     cues: Rc<[Cue]>,
     pair: Pair,
-    /// Grows with the number of its cues.
+    /// Grows with the number of cues.
     weight: u64,
 }
 
@@ -55,11 +56,12 @@ impl Entry {
 
 pub(super) struct Corpus {
     novelty: Novelty,
-    /// How often each pair has been seen, or chosen.
+    /// The number of times that each pair has been seen or chosen.
     counts: Counts,
-    /// Late stages have the most states and the fewest options, and would displace the others.
+    /// The entries by stage. In one pool, late stages would displace the others, since they have
+    /// the most states and the fewest options.
     stages: BTreeMap<Stage, Vec<Entry>>,
-    /// The new pairs of the present run, each with its number of cues and their weight.
+    /// The new pairs of the current run, each with its stage, number of cues and weight.
     found: Vec<(Pair, Stage, usize, u64)>,
 }
 
@@ -90,7 +92,7 @@ impl Corpus {
         Rc::clone(&entry.cues)
     }
 
-    /// Counts the pairs of `peer`, to which the latest event has happened.
+    /// Counts the pairs of `peer`, which handled the latest event.
     pub(super) fn see<S: System>(&mut self, runner: &Runner<'_, '_, S>, peer: u32) {
         let run = &runner.run;
         // Pairs of states multiply much faster with the length of a run.
@@ -128,7 +130,7 @@ impl Corpus {
         }
     }
 
-    /// Adds what the run with these `cues` has found.
+    /// Adds an entry for each new pair of the run with these `cues`.
     pub(super) fn keep(&mut self, cues: &[Cue], rng: &mut Rng) {
         for (pair, stage, length, weight) in self.found.drain(..) {
             let entries = self.stages.entry(stage).or_default();

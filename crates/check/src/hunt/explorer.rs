@@ -1,8 +1,8 @@
 //! [`Explorer`]: makes the short runs of a search, most of them from a state of a corpus.
 //!
 //! Real protocols count ticks. Nearly every tick gives a new state, and a timeout takes many, so a
-//! search that is guided by states never gets far. Once it has seen such ticks, every other run
-//! therefore skips them, and is guided by what peers send.
+//! search guided by states never gets far. Once the search has seen such ticks, every other run
+//! therefore skips them, and is guided by the messages that peers send.
 
 use core::time::Duration;
 
@@ -13,7 +13,8 @@ use super::runner::{Runner, Stop};
 use super::strategy::Strategy;
 use crate::system::System;
 
-/// The first runs take each tick singly, which gives the shortest counterexamples of shallow bugs.
+/// The number of initial runs that take ticks one at a time, which gives the shortest
+/// counterexamples for shallow bugs.
 const PLAIN_RUNS: u64 = 100;
 
 pub(super) struct Explorer {
@@ -31,7 +32,7 @@ impl Explorer {
         }
     }
 
-    /// Empties the corpora, whose numbers are those of a world that is gone.
+    /// Empties the corpora, whose indices are invalid once the world has been reset.
     pub(super) fn forget(&mut self) {
         self.of_states = Corpus::new(Novelty::States);
         self.of_messages = Corpus::new(Novelty::Messages);

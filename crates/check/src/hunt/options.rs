@@ -14,27 +14,28 @@ pub struct Hunt {
     pub model: Model,
     /// The same seed gives the same runs.
     pub seed: u64,
-    /// The most faults in one run. A partition counts once, however many messages it drops.
+    /// The maximum number of faults in one run. A partition counts once, however many messages it
+    /// drops.
     pub max_faults: u32,
     /// The kinds of faults.
     pub kinds: Vec<Surprise>,
-    /// Whether [any](Partitions::Any) partitions are among them, and not only those of `model`.
+    /// If set, the faults include [any](Partitions::Any) partitions, not only those of `model`.
     pub has_partitions: bool,
-    /// In a run that never comes to rest, an at-rest invariant has at least this long to become
-    /// true after the last fault.
+    /// The timeout for a run that never becomes quiescent: an at-rest invariant has at least this
+    /// long after the last fault to become true.
     pub patience: Duration,
-    /// If it is not zero, the search also makes runs that last so long, with all clocks in step.
-    /// They do not count as runs.
+    /// If nonzero, the search also makes runs of this duration, with all clocks in step. They are
+    /// not included in the run count.
     #[doc(hidden)]
     pub duration: Duration,
-    /// The time and the peer of each ask in those runs.
+    /// The time and peer of each request in those runs.
     #[doc(hidden)]
     pub asks: Vec<(Duration, u32)>,
-    /// The most events of one of those runs.
+    /// The maximum number of events in one of those runs.
     #[doc(hidden)]
     pub max_events: usize,
-    /// Whether the simulator can replay the runs: time then passes only at a peer whose timer
-    /// fires, and handlers get no salt.
+    /// If set, the simulator can replay the runs: time passes only at a peer whose timer fires, and
+    /// handlers get no salt.
     pub(super) is_replayable: bool,
 }
 

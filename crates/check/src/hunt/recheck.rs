@@ -1,7 +1,8 @@
 //! [`recheck`]: looks for a recorded bug in a protocol that has changed since.
 //!
-//! A script names messages and timers by their places, which one more message shifts. So a run that
-//! passes shows only that the bug is not where it was. Three attempts follow each other:
+//! A script identifies messages and timers by position, and one additional message shifts the
+//! positions. A passing run thus shows only that the bug is not where it was. There are three
+//! attempts:
 //!
 //! 1. the script as it is;
 //! 2. the script with each message and timer chosen by its text. Messages of new kinds arrive at
@@ -9,8 +10,8 @@
 //! 3. if the protocol acts differently or draws random numbers: the same with other numbers, and
 //!    random runs with the script's faults.
 //!
-//! If some events cannot happen, and places have shifted or kinds of messages have been replaced,
-//! the result has [`Gap::Outdated`].
+//! If some events are not enabled, and positions have shifted or kinds of messages have been
+//! replaced, the result has [`Gap::Outdated`].
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -28,9 +29,9 @@ use crate::script::{Act, Cue, Origin};
 use crate::search::report::{Aborted, Exploration};
 use crate::system::{Law, Surprise, System};
 
-/// The events of the third attempt.
+/// The event budget of the third attempt.
 const VARIED_STEPS: u64 = 10_000;
-/// The most new messages, and the most new timers, before one cue.
+/// The maximum number of new messages, and of new timers, before one cue.
 const MAX_INSERTED: usize = 1000;
 
 /// A counterexample, with the texts of [`System::message_text`] and [`System::timer_text`].
@@ -43,16 +44,16 @@ pub struct Recorded {
     pub inputs: Vec<Option<String>>,
     /// All messages that were sent.
     pub sent: Vec<String>,
-    /// The time from which an at-rest invariant was violated. Each run lasts at least so long.
+    /// The time from which an at-rest invariant was violated. Each run lasts at least this long.
     pub violated_from: Duration,
 }
 
-/// Repeats `recorded`, and runs like it. Of `options`, the faults are ignored.
-/// [`Exploration::skipped`] lists the cues that cannot happen.
+/// Replays `recorded` and similar runs. The fault settings in `options` are ignored.
+/// [`Exploration::skipped`] lists the cues that were not enabled.
 ///
 /// # Errors
 ///
-/// Those of the system's handlers and of the invariants.
+/// Fails if a handler or an invariant returns an error.
 pub fn recheck<'l, S: System>(
     system: &S,
     options: &Hunt,
@@ -157,15 +158,15 @@ fn vary<S: System>(
     Ok(())
 }
 
-/// How a recorded run fits the present protocol.
+/// Matches a recorded run against the current protocol.
 struct Fit<'r> {
     recorded: &'r Recorded,
     /// The kinds of the recorded messages.
     kinds: BTreeSet<&'r str>,
     skipped: Vec<usize>,
-    /// Whether a message or a timer is new, or has another text.
+    /// Set if a message or a timer is new, or has a different text.
     differs: bool,
-    /// Whether one is at another place.
+    /// Set if a message is at a different position.
     has_shifted: bool,
     has_new_kind: bool,
     has_choice: bool,
@@ -249,7 +250,7 @@ impl<'r> Fit<'r> {
         Ok(())
     }
 
-    /// Makes `origin` that of the message on `link` that is most like `text`.
+    /// Points `origin` at the message on `link` that is most similar to `text`.
     fn find_message<S: System>(
         &mut self,
         runner: &Runner<'_, '_, S>,

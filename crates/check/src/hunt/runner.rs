@@ -19,23 +19,23 @@ use crate::world::{Happening, World};
 
 /// A long run is cut once the states in memory have about this many bytes.
 const MAX_BYTES: usize = 200_000_000;
-/// It tests that limit, and the time, after this many cues.
+/// The number of cues between two checks of that limit and of the time limit.
 const CUES_PER_TEST: usize = 256;
 
-/// Why a run ends early.
+/// The reason why a run ends early.
 pub(super) enum Stop<E> {
     /// An invariant is violated.
     Unsafe(String),
-    /// An at-rest invariant is.
+    /// An at-rest invariant is violated.
     Stuck(Stuck),
     /// A handler or an invariant has failed.
     Failed(E),
-    /// It is undecided for this reason, or a handler has no outcome.
+    /// The run is undecided because of this gap. `None` means that a handler had no outcome.
     Cut(Option<Gap>),
 }
 
 impl<E> Stop<E> {
-    /// Fails with itself if it also ends the search, which a cut does not.
+    /// Returns `Ok` for a cut, which ends only the run, and otherwise `Err(self)`.
     pub(super) fn unless_cut(self) -> Result<(), Self> {
         match self {
             Stop::Cut(_) => Ok(()),
@@ -60,35 +60,35 @@ pub(super) struct Flight {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) origin: Origin,
-    /// Whether it is a packet on a link: not streamed, to oneself, or an unreachable notice.
+    /// True for a packet on a link: not streamed, not sent to self, and not an unreachable notice.
     pub(super) can_fail: bool,
 }
 
-/// The present run.
+/// The state of the current run.
 pub(super) struct Run {
     pub(super) row: Row,
     /// In the order of sending.
     pub(super) flights: Vec<Flight>,
-    /// How long each pending timer of each peer has left.
+    /// The remaining delay of each pending timer, by peer.
     pub(super) timers: Vec<Vec<Duration>>,
     pub(super) partition: Option<Box<Partition>>,
-    /// The time that its timers and waits have taken.
+    /// The simulated time that timers and waits have taken.
     pub(super) now: Duration,
     pub(super) cues: Vec<Cue>,
     /// The number of events. A cue can cause several, if a partition drops what it sends.
     pub(super) events: usize,
     pub(super) faults: Injected,
-    /// Whether a handler could have had another outcome. Its reader resets it.
+    /// Set if a handler could have had another outcome. The code that reads this resets it.
     pub(super) has_choice: bool,
     /// The last message that each peer has sent.
     pub(super) last_sent: Vec<Option<u32>>,
-    /// Whether the last cue has sent a message.
+    /// Set if the last cue sent a message.
     pub(super) has_sent: bool,
-    /// Whether the last cue was a *tick*: a timer that has set another, and sent nothing.
+    /// Set if the last cue was a *tick*: a timer that set another timer and sent nothing.
     pub(super) has_ticked: bool,
     /// The number of ticks.
     pub(super) ticks: usize,
-    /// Whether it has settled, and goes on only to reach [`Runner::until`].
+    /// Set if the run has settled, and continues only to reach [`Runner::until`].
     pub(super) has_settled: bool,
 }
 
@@ -98,7 +98,7 @@ pub(super) struct Totals {
     pub(super) runs: u64,
     pub(super) steps: u64,
     pub(super) states: usize,
-    /// The handler calls of the worlds that were forgotten.
+    /// The handler calls made before the caches were last cleared.
     pub(super) calls: usize,
     pub(super) injected: Injected,
     pub(super) has_rested: bool,
@@ -110,24 +110,24 @@ pub(super) struct Totals {
 }
 
 pub(super) struct Runner<'s, 'l, S: System> {
-    /// It takes unordered steps, because [`Run::flights`] has the order of FIFO links.
+    /// Used with unordered steps only, because [`Run::flights`] keeps the order of FIFO links.
     pub(super) world: World<'s, S>,
     pub(super) options: &'s Hunt,
     pub(super) run: Run,
     pub(super) totals: Totals,
-    /// The time before which a run does not end when it settles.
+    /// A run that has settled continues until this time.
     pub(super) until: Duration,
     /// The time that a repeated run has to reach to show its recorded violation.
     pub(super) needed: Duration,
-    /// Whether time and memory limit the run. They must not cut one that is known to fail.
+    /// Enables the time and memory limits. They must not cut a run that is known to fail.
     pub(super) is_limited: bool,
     pub(super) at_rest: Option<Law<'l, S>>,
     always: Law<'l, S>,
     /// The states in which `always` holds.
     judged: HashSet<Key, Quick>,
-    /// The verdicts of `at_rest`.
+    /// The cached results of `at_rest`.
     judged_at_rest: HashMap<Key, Option<String>, Quick>,
-    /// Whether the invariants have a memory, so that no verdict can be used twice.
+    /// Set if the invariants are stateful, so that their results cannot be cached.
     has_memory: bool,
     /// The state before the latest event.
     before: Row,
@@ -160,12 +160,12 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         }
     }
 
-    /// Returns the number of states that it remembers.
+    /// Returns the number of cached states.
     pub(super) fn states(&self) -> usize {
         self.judged.len()
     }
 
-    /// Frees all states. The present run is then invalid.
+    /// Frees all states. The current run is then invalid.
     pub(super) fn forget(&mut self) {
         let system = self.world.system;
         system.forget();
@@ -260,7 +260,8 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         }
     }
 
-    /// Begins a new run with `cues`, and adds to `skipped` the indices of those that cannot happen.
+    /// Begins a new run with `cues`, and adds to `skipped` the indices of those that are not
+    /// enabled.
     pub(super) fn follow<'c>(
         &mut self,
         cues: impl Iterator<Item = Option<&'c Cue>>,
@@ -269,7 +270,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.follow_with(cues, skipped, &mut |_, _, _| Ok(()))
     }
 
-    /// Does the same, and lets `adapt` change each cue, which it gets with its index.
+    /// Like `follow`, but lets `adapt` change each cue, which it receives with its index.
     pub(super) fn follow_with<'c>(
         &mut self,
         cues: impl Iterator<Item = Option<&'c Cue>>,
@@ -305,7 +306,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         Ok(())
     }
 
-    /// Returns the cues with which [`Self::follow`] reaches the `stop` of the present run.
+    /// Returns the cues with which [`Self::follow`] reaches the `stop` of the current run.
     pub(super) fn script(&self, stop: Option<&Stop<S::Error>>) -> Vec<Cue> {
         match stop {
             Some(Stop::Stuck(stuck)) => self.run.cues[..stuck.cues].to_vec(),
@@ -323,7 +324,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.trace.take().unwrap_or_default()
     }
 
-    /// Performs `cue` if it can happen, and returns whether it did.
+    /// Performs `cue` if it is enabled, and returns whether it was.
     pub(super) fn perform(&mut self, mut cue: Cue) -> Result<bool, Stop<S::Error>> {
         (self.run.has_sent, self.run.has_ticked) = (false, false);
         if matches!(cue.act, Act::Partition(_) | Act::Heal | Act::Wait { .. }) {
@@ -334,7 +335,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         };
         let (peer, drawn) = (cue.peer as usize, (cue.outcome, cue.salt));
         let is_timely = matches!(cue.act, Act::Fire { is_timely, .. } if is_timely);
-        // Before the handler, so that the script of one that fails includes it.
+        // Record the cue first, so that the script includes it if the handler fails.
         self.run.cues.push(cue);
         match what {
             Happening::Fire { timer, .. } => self.fire(peer, timer as usize, is_timely),
@@ -386,7 +387,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.drop_across(0)
     }
 
-    /// Returns what `cue` means in the present state, and the index of its message.
+    /// Resolves `cue` in the current state to an event and the index of its message.
     fn happening(&self, cue: &mut Cue) -> Option<(Happening, Option<usize>)> {
         let peer = Some(cue.peer).filter(|peer| *peer < self.peers())?;
         let (local, flights) = (self.local(peer), &self.run.flights);
@@ -447,7 +448,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.world.wait(&mut self.run.row, peer as u32, time);
     }
 
-    /// Lets `what` happen to `peer`, and returns the outcome and the salt in their simplest form.
+    /// Applies `what` at `peer`, and returns the normalized outcome and salt.
     fn step(
         &mut self,
         what: Happening,
@@ -513,7 +514,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         Ok(())
     }
 
-    /// Returns how the present state violates the at-rest invariants, if it does.
+    /// Checks the at-rest invariants in the current state, and returns the violation, if any.
     pub(super) fn judge_at_rest(&mut self) -> Result<Option<String>, S::Error> {
         let (Some(law), key) = (&mut self.at_rest, self.run.row.peers_key()) else {
             return Ok(None);

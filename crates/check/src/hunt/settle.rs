@@ -1,13 +1,14 @@
-//! The end of a run: faults cease, messages arrive at once, and timers fire on time.
+//! Settling, the final phase of a run: faults stop, messages arrive immediately, and timers fire on
+//! time.
 //!
 //! The at-rest invariants are evaluated whenever no message is in flight. A run violates them if
 //!
-//! - it is at rest, and they do not hold;
-//! - it repeats a state, and they have not held since, and nothing was left to chance; or
+//! - it is quiescent, and they do not hold;
+//! - it repeats a state, with no random choice in between, and they have not held since; or
 //! - they have not held for [a long time](Streak::is_long). This covers heartbeats that are
 //!   numbered or read the clock.
 //!
-//! While they hold, a run goes on up to [`Runner::until`], unless it repeats a state.
+//! While they hold, a run continues up to [`Runner::until`], unless it repeats a state.
 
 use core::time::Duration;
 use std::collections::HashMap;
@@ -20,14 +21,16 @@ use crate::row::Key;
 use crate::script::{Act, Cue};
 use crate::system::System;
 
-/// An invariant must stay violated for this many timers a peer, and this multiple of the longest.
+/// An invariant must stay violated for `FIRINGS` timer firings per peer, and for `LONGEST` times
+/// the longest pending timer.
 const FIRINGS: u32 = 100;
 const LONGEST: u32 = 10;
-/// The timers a peer for which it must hold, before the run ends without having come to rest.
+/// The timer firings per peer for which an invariant must hold before a run ends without becoming
+/// quiescent.
 const CONFIRMING: u32 = 3;
-/// The most timers a peer that a counterexample shows of a run without progress.
+/// The maximum number of timer firings per peer that a counterexample shows of a stalled run.
 const SHOWN: u32 = 20;
-/// The most messages in a row among few peers, and the most events. A run that needs more stays
+/// Limits on consecutive messages (in a small system) and on events. A run that needs more stays
 /// undecided.
 const MAX_MESSAGES: usize = 2000;
 const MAX_EVENTS: usize = 50_000;
@@ -35,25 +38,25 @@ const MAX_EVENTS: usize = 50_000;
 /// A violation of an at-rest invariant.
 pub(super) struct Stuck {
     pub(super) says: String,
-    /// The time at which it began.
+    /// The time at which the violation began.
     pub(super) since: Duration,
     /// The number of cues before the run began to settle.
     pub(super) cues: usize,
-    /// The number of events that show the violation, and the first that repeats for ever.
+    /// The number of events that show the violation. `cycle` is the first that repeats forever.
     pub(super) events: usize,
     pub(super) cycle: Option<usize>,
-    /// The first of those that make no progress, if they repeat no state.
+    /// The first event of the stall, if the run makes no progress but repeats no state.
     pub(super) stall: Option<usize>,
 }
 
-/// The time for which an invariant has been violated, or has held.
+/// A period during which an invariant has been continuously violated, or has continuously held.
 #[derive(Default)]
 struct Streak {
     is_violated: bool,
-    /// The events and the time before it.
+    /// The event count at the start of the streak. `since` is the time.
     start: usize,
     since: Duration,
-    /// The events up to its first few timers that send something, which show what goes on.
+    /// The event count up to the first few timers that send a message. These illustrate the stall.
     events: usize,
     /// The number of those timers, and whether the last timer is one of them.
     sending: u32,
@@ -61,12 +64,13 @@ struct Streak {
     patience: Duration,
     firings: u32,
     time: Duration,
-    /// The states since the last random outcome, each with its number of events.
+    /// The states since the last random outcome, each with the event count at which it occurred.
     seen: HashMap<(Key, Vec<Vec<Duration>>), usize>,
 }
 
 impl Streak {
-    /// Timers that back off without a bound would overflow before they have fired often enough.
+    /// Returns whether the streak has lasted long enough. The first condition covers timers with
+    /// unbounded backoff, which would overflow before they have fired often enough.
     fn is_long(&self, peers: u32) -> bool {
         self.time >= self.patience.saturating_mul(FIRINGS)
             || (self.time >= self.patience && self.firings >= FIRINGS * peers)
@@ -137,7 +141,8 @@ impl<S: System> Runner<'_, '_, S> {
         }
     }
 
-    /// Restarts the peers, heals the partition unless it may last, and makes the remaining asks.
+    /// Restarts the peers, heals the partition unless it may be permanent, and makes the remaining
+    /// requests.
     fn recover(&mut self, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
         let peers = self.peers();
         let partition = self.run.partition.as_ref();
@@ -154,7 +159,8 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(())
     }
 
-    /// Returns how many messages in a row count as a livelock. A few rounds from all to all do not.
+    /// Returns the number of consecutive messages that counts as a livelock. It allows for a few
+    /// all-to-all rounds.
     pub(super) fn max_messages(&self) -> usize {
         MAX_MESSAGES.max(4 * (self.peers() as usize).pow(2))
     }
@@ -170,7 +176,7 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(false)
     }
 
-    /// Refuses what is left of the streams to `peer`, if it is down, so that it can restart.
+    /// Refuses the remaining stream messages to `peer`, if it is down, so that it can restart.
     pub(super) fn close_streams(&mut self, peer: u32, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
         while let Some(index) = self.broken_stream(peer) {
             self.deliver(index, rng)?;
@@ -191,7 +197,7 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(())
     }
 
-    /// Returns the violation, if it is final. `cues` came before the run began to settle.
+    /// Returns the violation, if it is final. `cues` is the number of cues before settling began.
     fn verdict(
         &mut self,
         mut says: String,
@@ -226,8 +232,8 @@ impl<S: System> Runner<'_, '_, S> {
         }))
     }
 
-    /// Returns the number of events after which the run was in its present state before, if nothing
-    /// was left to chance since.
+    /// Returns the event count at which the run was last in its current state, provided that there
+    /// was no random choice since.
     fn repetition(&mut self, streak: &mut Streak) -> Option<usize> {
         if core::mem::take(&mut self.run.has_choice) {
             streak.seen.clear();
@@ -255,7 +261,7 @@ impl<S: System> Runner<'_, '_, S> {
         Ok(true)
     }
 
-    /// Returns how long the earliest timer has left, its peer and its index.
+    /// Returns the earliest timer's remaining delay, peer and index.
     pub(super) fn next_timer(&self) -> Option<(Duration, u32, u32)> {
         let of_peer = |peer: u32| {
             let left = &self.run.timers[peer as usize];

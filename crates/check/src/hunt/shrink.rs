@@ -1,7 +1,7 @@
-//! Shrinking: removes cues and weakens faults, for as long as the run fails in the same way.
+//! Shrinking: removes cues and weakens faults while the run still fails in the same way.
 //!
-//! The result has no cue that can be left out alone, unless the work runs out. It need not be the
-//! shortest counterexample.
+//! No single cue can be removed from the result, unless the budget runs out. The result need not be
+//! the shortest counterexample.
 
 use core::mem::discriminant;
 
@@ -11,11 +11,11 @@ use crate::script::{Act, Cue, Partition};
 use crate::search::report::Injected;
 use crate::system::System;
 
-/// The most events, and the most handler calls, that shrinking takes.
+/// The shrinking budget, in events and in handler calls.
 const MAX_STEPS: u64 = 3_000_000;
 const MAX_CALLS: usize = 30_000;
 
-/// Shrinks the present run of `runner`, which has ended with `stop`.
+/// Shrinks the current run of `runner`, which has ended with `stop`.
 pub(super) fn shrink<S: System>(
     runner: &mut Runner<'_, '_, S>,
     stop: Stop<S::Error>,
@@ -51,7 +51,7 @@ struct Shrinker<'r, 's, 'l, S: System> {
     faults: Injected,
     last_step: u64,
     last_call: usize,
-    /// The cues of all attempts. Those that cannot happen take time too.
+    /// The total number of cues in all attempts. Cues that are skipped take time too.
     tried: u64,
     is_interrupted: bool,
 }

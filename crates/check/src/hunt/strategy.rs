@@ -1,16 +1,16 @@
-//! [`Strategy`]: how one run chooses its events. Each run draws its own.
+//! [`Strategy`]: the policy by which a run chooses its events. Each run draws a random one.
 //!
 //! | what is drawn | why |
 //! |---|---|
 //! | a subset of the kinds of faults | one fault often hides another (Groce et al., *Swarm Testing*, 2012) |
 //! | which messages are held back | most bugs need a few very late messages, and many prompt ones |
-//! | how often an ask, timer or fault interrupts the prompt messages | with many interruptions, the run is a random walk |
+//! | how often a request, timer or fault interrupts the prompt messages | with many interruptions, the run is a random walk |
 //! | how often an interruption stays at the peer of the last | a bug often needs several events at one peer |
 //! | priorities of the peers, which change a few times | one peer gets far ahead (Burckhardt et al., *PCT*, 2010) |
 //!
-//! A run that skips ticks is for bugs of timeouts, which need several partitions at just the right
-//! moments. So it is short, often cuts off a peer that has just sent something, heals soon, and
-//! ends with a partition that may last.
+//! A run that skips ticks targets timeout bugs, which need several precisely timed partitions. Such
+//! a run is short, often isolates a peer that has just sent a message, heals soon, and ends with a
+//! partition that may be permanent.
 
 use core::ops::Range;
 use core::time::Duration;
@@ -22,21 +22,21 @@ use crate::partition::{Partition, Partitions};
 use crate::script::{Act, Cue};
 use crate::system::{Surprise, System};
 
-/// Longer timers do not fire, or one that backs off without a bound would overflow.
+/// Longer timers never fire, because unbounded backoff would overflow.
 const LONGEST_TIMER: Duration = Duration::from_secs(1 << 30);
-/// The most ticks in a row that count as one event.
+/// The maximum number of consecutive ticks that count as one event.
 const MAX_TICKS: u32 = 100;
 
 pub(super) struct Strategy {
     /// The number of events that are left.
     steps: u32,
-    /// The most faults of the whole run.
+    /// The fault budget of the whole run.
     max_faults: u64,
     kinds: Vec<Kind>,
     /// The probability that messages are held back, and which of them share that decision.
     holding: f64,
     together: Together,
-    /// For links it changes from time to time.
+    /// Seeds that decision. With `Together::Link` it changes occasionally.
     holding_seed: u64,
     /// The messages of the cues before this one arrive only if they are released.
     first_prompt: u32,
@@ -44,17 +44,17 @@ pub(super) struct Strategy {
     /// The peer of the last interruption, and the probability that the next is tried there first.
     focus: u32,
     sticking: f64,
-    /// Those of the [`CHOICES`].
+    /// The weights of the [`CHOICES`].
     weights: [u64; 6],
-    /// The peers, in the order in which they get their turn. Empty if all are equal.
+    /// The peers in order of priority. Empty if all are equal.
     priorities: Vec<u32>,
     /// The probability that the peer whose turn it is drops to the lowest priority.
     demoting: f64,
     is_timely: bool,
-    /// Whether a peer's timers go on firing until one sends something, and how many have so far.
+    /// If set, a peer's timers keep firing until one sends a message. `ticks` counts them.
     skips_ticks: bool,
     ticks: u32,
-    /// Whether the last event is a partition that may last.
+    /// If set, the last event is a partition that may be permanent.
     ends_split: bool,
 }
 
@@ -69,11 +69,11 @@ enum Together {
     Never,
     Handler,
     Link,
-    /// All that an interruption sends, and nothing else.
+    /// Holds back only the messages that an interruption sends.
     Interruption,
 }
 
-/// What can happen instead of a prompt message.
+/// An interruption: an event that happens instead of the delivery of a prompt message.
 #[derive(Clone, Copy)]
 enum Choice {
     Release,
@@ -99,7 +99,7 @@ pub(super) fn any<T>(mut options: impl Iterator<Item = T> + Clone, rng: &mut Rng
     options.nth(rng.index(count))
 }
 
-/// Returns some of the kinds of faults that the search may inject.
+/// Returns a random subset of the fault kinds that the search may inject.
 pub(super) fn draw_kinds<S: System>(runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Vec<Kind> {
     let mut kinds = Vec::from_iter(runner.options.kinds.iter().copied().map(Kind::Of));
     let has_partitions = runner.options.partitions() != Partitions::None;
@@ -110,7 +110,7 @@ pub(super) fn draw_kinds<S: System>(runner: &Runner<'_, '_, S>, rng: &mut Rng) -
 }
 
 impl Strategy {
-    /// Draws a strategy with which the present run of `runner` goes on.
+    /// Draws a strategy for the rest of the current run of `runner`.
     pub(super) fn draw<S: System>(
         runner: &Runner<'_, '_, S>,
         skips_ticks: bool,
@@ -222,7 +222,7 @@ impl Strategy {
             || Rng::new(self.holding_seed ^ which).chance(self.holding)
     }
 
-    /// Chooses a message that is not held back. With priorities, an ask competes with them.
+    /// Chooses a message that is not held back. With priorities, a request competes with messages.
     fn prompt<S: System>(
         &mut self,
         runner: &Runner<'_, '_, S>,

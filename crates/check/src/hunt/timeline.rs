@@ -1,8 +1,9 @@
 //! Runs that last as long as the scenario, with time passing equally at all peers.
 //!
-//! The other runs have a few dozen events. They miss what takes long: a sequence number that wraps,
-//! a lease that expires, a sender that gives up during a long partition. Here asks come at their
-//! times, timers fire on time, messages arrive at once, and faults have a time and a length.
+//! The other runs have a few dozen events. They miss bugs that take long to appear: a sequence
+//! number that wraps, a lease that expires, a sender that gives up during a long partition. Here
+//! requests come at their scheduled times, timers fire on time, messages arrive immediately, and
+//! faults have a start time and a duration.
 
 use core::time::Duration;
 
@@ -15,10 +16,10 @@ use crate::partition::Partition;
 use crate::script::{Act, Cue};
 use crate::system::{Surprise, System};
 
-/// The short runs take this many times as many events as those of the whole duration.
+/// The ratio of events spent on short runs to events spent on full-length runs.
 const SHORT_PART: u64 = 8;
 
-/// Fits the runs of the whole duration in between the others. The first has no faults.
+/// Interleaves full-length runs with the short ones. The first full-length run has no faults.
 pub(super) struct Timelines {
     rng: Rng,
     steps: u64,
@@ -57,7 +58,7 @@ impl Timelines {
         if let Err(Stop::Cut(gap)) = ended {
             runs.cut = runs.cut.or(gap);
         }
-        // The short runs may all end before the storm begins.
+        // The short runs may all end before the message storm begins.
         if !has_faults && runner.at_rest.is_some() && ended.as_ref().is_err_and(Stop::is_storm) {
             runner.world.gaps.insert(Gap::Livelock);
         }
@@ -102,7 +103,7 @@ impl<S: System> Runner<'_, '_, S> {
     fn draw_faults(&self, rng: &mut Rng) -> Vec<(Duration, Planned)> {
         let (kinds, mut plan) = (draw_kinds(self, rng), Vec::new());
         for _ in 0..=rng.below(u64::from(self.options.max_faults)) {
-            // Much happens right after an ask, and little at most other times.
+            // Activity peaks right after a request, so half of the faults start at one.
             let ask = rng.pick(&self.options.asks).filter(|_| rng.chance(0.5));
             let at = match ask {
                 Some((at, _)) => at.saturating_sub(Duration::from_nanos(1)).min(self.until),
@@ -130,7 +131,7 @@ impl<S: System> Runner<'_, '_, S> {
         plan
     }
 
-    /// Lets all that is due by the time `at` happen. The next messages get the `pending` faults.
+    /// Performs all events that are due by `at`. The `pending` faults apply to the next messages.
     fn advance(
         &mut self,
         at: Duration,

@@ -34,7 +34,7 @@ struct Script<'t, S: System> {
     system: &'t S,
     cues: Vec<Cue>,
     flights: Vec<(Packet<'t, S>, Origin)>,
-    /// The receivers of what the last cue has sent.
+    /// The receivers of the messages that the last cue sent.
     sent_to: Vec<usize>,
     down: BTreeSet<usize>,
 }
@@ -67,7 +67,7 @@ impl<'t, S: System> Script<'t, S> {
                 self.arrive(packet, moment.surprise, detail)
             }
         };
-        // What a partition drops is a part of the cue before it.
+        // A message dropped by a partition belongs to the preceding cue.
         if !detail.is_partitioned {
             self.push(Cue::new(
                 peer as u32,

@@ -19,7 +19,7 @@ pub(super) struct Edge {
 #[derive(Default)]
 pub(super) struct Graph {
     edges: Vec<Edge>,
-    /// Where the edges of each state end.
+    /// For each state, the end of its range in `edges`.
     ends: Vec<usize>,
 }
 
@@ -150,7 +150,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether `to` is reached from `from` by at least one edge.
+    /// Returns whether a path of at least one edge leads from `from` to `to`.
     fn reaches(targets: &[Vec<u32>], from: u32, to: u32) -> bool {
         let mut reached = targets[from as usize].clone();
         for _ in targets {

@@ -1,11 +1,11 @@
-//! At-rest laws for runs that never come to rest.
+//! Livelock detection: at-rest invariants for runs that never become quiescent.
 //!
-//! A peer that retransmits for ever keeps the system in a cycle of states. Such a run violates an
-//! at-rest law if the law is broken in every state of the cycle, and the cycle is *fair*: it
-//! delivers every message, fires every timer, makes every ask and restarts every peer that can.
+//! A peer that retransmits forever keeps the system in a cycle of states. Such a run violates an
+//! at-rest invariant if every state of the cycle violates it, and the cycle is *fair*: it delivers
+//! every message, fires every timer, makes every request and restarts every peer that can restart.
 //!
-//! A cycle contains no surprise, because a run has only finitely many. Earlier rounds are closed
-//! under all other events, so a cycle lies within one round.
+//! A cycle contains no fault, because a run has only finitely many. Earlier rounds are closed under
+//! all other events, so a cycle lies within one round.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,7 @@ use crate::row::{Key, Row};
 use crate::system::System;
 
 impl<S: System> Search<'_, '_, S> {
-    /// Searches the states of a finished round for a livelock that violates an at-rest law.
+    /// Searches the states of a finished round for a livelock that violates an at-rest invariant.
     pub(super) fn livelock(&mut self, round: &[Looked]) -> Result<Option<Violation>, S::Error> {
         let graph = self.graph(round)?;
         for component in graph.end_components((0..round.len() as u32).collect()) {
@@ -44,7 +44,7 @@ impl<S: System> Search<'_, '_, S> {
                     return Ok(Some(Violation { says, state, cycle }));
                 }
             }
-            // The laws hold only intermittently, or messages circulate and starve a timer.
+            // The invariants hold only intermittently, or messages circulate and starve a timer.
             if is_ever_broken {
                 self.world.gaps.insert(Gap::Livelock);
             }
@@ -52,7 +52,7 @@ impl<S: System> Search<'_, '_, S> {
         Ok(None)
     }
 
-    /// Computes the edges of a round again: keeping them would cost memory in every search.
+    /// Recomputes the edges of a round. Storing them would cost memory in every search.
     fn graph(&mut self, round: &[Looked]) -> Result<Graph, S::Error> {
         let keys = round.iter().map(|looked| looked.row.key());
         let index: HashMap<Key, u32, Quick> = keys.zip(0..).collect();
@@ -75,8 +75,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok(graph)
     }
 
-    /// Returns a fair cycle through the first state of an end component, if there is one. Whatever
-    /// a cycle postpones for ever is pending in each of its states, so one state decides.
+    /// Returns a fair cycle through the first state of an end component, if there is one. An event
+    /// that a cycle postpones forever is pending in all its states, so checking one state suffices.
     fn fair_cycle(&self, round: &[Looked], graph: &Graph, states: &[u32]) -> Option<Vec<Edge>> {
         let first = states[0];
         let mut cycle: Vec<Edge> = Vec::new();

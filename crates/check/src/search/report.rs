@@ -16,7 +16,7 @@ pub struct Exploration<S: System> {
     /// The counterexample, if any, and the bounds that the search reached. Runs within these bounds
     /// were covered except as `gaps` says.
     pub report: Report<S>,
-    /// Why runs within the limits were skipped.
+    /// The reasons why runs within the limits were skipped.
     pub gaps: Gaps,
     /// The details of the counterexample, one for each of its events.
     pub details: Vec<Detail>,
@@ -25,7 +25,7 @@ pub struct Exploration<S: System> {
     /// For a run that makes no progress but repeats no state, the index in the counterexample from
     /// which its events go on in the same way.
     pub stall: Option<usize>,
-    /// Whether some run came to rest.
+    /// True if at least one run became quiescent.
     pub has_rested: bool,
     /// The faults that the search has injected, in all of its runs.
     pub injected: Injected,
@@ -49,21 +49,21 @@ pub struct Exploration<S: System> {
     pub skipped: Vec<usize>,
 }
 
-/// The runs that were meant to last for a whole duration.
+/// Statistics of the runs that were meant to last for the full duration.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct LongRuns {
-    /// Their number.
+    /// The number of such runs.
     pub all: u64,
-    /// The number of those that did.
+    /// The number of runs that reached the full duration.
     pub whole: u64,
-    /// The most time that one has covered.
+    /// The longest simulated time that a run covered.
     pub longest: Duration,
-    /// Why the first was cut that did not.
+    /// The reason why the first incomplete run was cut.
     pub cut: Option<Gap>,
 }
 
-/// A number of faults of each kind.
+/// Fault counts by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Injected {
@@ -77,7 +77,7 @@ pub struct Injected {
     pub early: u64,
     /// Partitions.
     pub partition: u64,
-    /// Those of the partitions that may last for ever.
+    /// The partitions that may be permanent. They are included in `partition`.
     pub lasting: u64,
 }
 
@@ -151,46 +151,46 @@ impl<S: System<Error: Debug> + Debug> Debug for Aborted<S> {
     }
 }
 
-/// What a search found.
+/// The result and coverage of a search.
 #[derive(Debug)]
 pub struct Report<S: System> {
-    /// A run that breaks a law, if one was found. It is the shortest unless the search stopped early
-    /// or was random.
+    /// A counterexample, if one was found. It is the shortest unless the search stopped early or
+    /// was random.
     pub broken: Option<Broken<S>>,
-    /// States that were looked at.
+    /// The number of states visited.
     pub states: usize,
-    /// Steps between them.
+    /// The number of transitions taken.
     pub steps: u64,
-    /// Handler calls that it took.
+    /// The number of handler calls.
     pub calls: usize,
-    /// All runs with at most so many surprises were covered, as far as they may be long; none if not
-    /// even those without.
+    /// All runs within the event limit that have at most this many faults were covered. `None` if
+    /// not even the fault-free runs were.
     pub covered: Option<u32>,
-    /// Where the search stopped for want of states: runs with one surprise more were covered if they
-    /// have at most so many events.
+    /// If the search stopped early: runs with one fault more than `covered` were covered up to this
+    /// many events.
     pub events: Option<u32>,
-    /// Whether there is no other state, with any number of surprises of the chosen kinds.
+    /// True if no other state is reachable with any number of faults of the chosen kinds.
     pub is_complete: bool,
-    /// Whether runs were cut because too many equal messages were in flight.
+    /// True if runs were cut because too many equal messages were in flight.
     pub is_capped: bool,
 }
 
-/// A run that breaks a law.
+/// A counterexample: a run that violates an invariant.
 #[derive(Debug)]
 pub struct Broken<S: System> {
-    /// What is broken, in the law's words.
+    /// The invariant's description of the violation.
     pub says: String,
-    /// How many surprises it takes.
+    /// The number of faults in the run.
     pub surprises: u32,
-    /// What happened, from the beginning.
+    /// The events of the run, from the start.
     pub path: Vec<Moment<S>>,
 }
 
-/// A handler or a law that failed: the search ends there.
+/// An error from a handler or an invariant, which ends the search.
 #[derive(Debug)]
 pub struct Failed<S: System> {
-    /// What it said.
+    /// The error.
     pub why: S::Error,
-    /// What had happened until then. As the search goes, this is the shortest way there.
+    /// The events that led to the error. The exhaustive search finds the shortest such run.
     pub path: Vec<Moment<S>>,
 }

@@ -1,5 +1,5 @@
-//! FIFO links: each packet knows how many are ahead of it on its link. Where links reorder
-//! messages, the same holds among those on a stream.
+//! FIFO links: each packet stores its *place*, the number of packets ahead of it on its link. On
+//! links that reorder messages, only streamed packets have a place.
 //!
 //! A [`Row`] is a set of packet numbers, so the same message at another place is another packet,
 //! and when the first packet of a link leaves, the others move up. Equal queues thus give equal

@@ -1,4 +1,4 @@
-//! A step of the system as a [`Moment`], which has values instead of numbers.
+//! Converts a step into a [`Moment`], which holds values instead of indices.
 
 use super::{Happening, Step, World};
 use crate::path::{Detail, Moment, Trace, What};
@@ -28,7 +28,7 @@ impl<S: System> World<'_, S> {
         }
     }
 
-    /// Returns `None` for a change of the partition, which happens to no peer.
+    /// Returns `None` for a partition change, which belongs to no peer.
     fn moment(
         &self,
         row: &Row,

@@ -1,4 +1,4 @@
-//! Partitions in the exhaustive search. A row names the present one by its number, from 1.
+//! Partitions in the exhaustive search. A row stores the number of the current one, from 1.
 //!
 //! A partition is one fault. As in a random run, it drops the messages that cross it before
 //! anything else happens, and it can heal after any other event.
