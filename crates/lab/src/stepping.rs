@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Runner ──controls──▶ step, end               the same events as `Runner::run`
-//!                        host, in_flight, timers the engine's current state
+//!                        host, in_flight, timers the simulator's state
 //!                        inject, ask             more `[[fault]]` and `[[workload]]` tables
 //!                        add_peer                one more peer
 //!                        request, reply          a call of file sharing at one peer, and its result
@@ -46,18 +46,19 @@ pub fn stepped(mut scenario: Scenario) -> Scenario {
 
 /// The controls of a run in progress.
 pub trait Controls {
-    /// Executes the next event. Returns false if an invariant is violated, or if there is no event
-    /// up to and including `limit`; in that case the time advances to `limit`.
+    /// Processes the next event. Returns `false` if an invariant is violated, or if there is no
+    /// event up to and including `limit`. In the latter case, the time advances to `limit`.
     fn step(&mut self, limit: Time) -> bool;
 
-    /// Runs up to and including `limit` without checking invariants. Stops if recording fails.
+    /// Runs up to and including `limit` without checking invariants. Stops early if recording
+    /// fails.
     fn advance(&mut self, limit: Time, threads: usize, progress: &mut dyn FnMut(Time));
 
-    /// Asks the recorder again for its level, and builds steps only for `detailed` peers. With a
+    /// Rereads the recorder's capture level, and builds steps only for `detailed` peers. With a
     /// `sieve`, only the records that pass it are needed, and several threads may be used.
     fn refocus(&mut self, detailed: Detailed, sieve: Option<Sieve>);
 
-    /// Records from now on only what one view needs.
+    /// Restricts further recording to the records that one view needs.
     fn focus(&mut self, focus: Focus);
 
     /// Removes and returns the times of the operations that have run under [`Focus::Topology`].
@@ -72,7 +73,7 @@ pub trait Controls {
     /// Returns whether a message is in flight whose `sent` record is among the first `records`.
     fn carries_any_of(&self, records: u64) -> bool;
 
-    /// Checks the invariants a last time, at the end of the run.
+    /// Checks the invariants for the last time, at the end of the run.
     fn end(&mut self);
 
     /// Returns the first invariant violation.
@@ -90,25 +91,29 @@ pub trait Controls {
     /// Returns whether links are cut at the moment.
     fn is_partitioned(&self) -> bool;
 
-    /// Changes a message, a timer or the partitions. Returns false if the target does not exist.
+    /// Changes a message, a timer or the partitions. Returns `false` if the target does not exist.
     fn intervene(&mut self, intervention: Intervention) -> bool;
 
-    /// Adds a `[[fault]]` table. Its effects at the current instant apply before this returns.
+    /// Adds a `[[fault]]` table. Its effects at the current instant are applied before this
+    /// returns.
     ///
     /// # Errors
-    /// Fails if the fault is invalid in the scenario, or would begin in the past.
+    ///
+    /// Fails if the fault is invalid for the scenario, or would begin in the past.
     fn inject(&mut self, fault: toml::Table) -> Result<(), InjectError>;
 
-    /// Adds a `[[workload]]` table. Its effects at the current instant apply before this returns.
+    /// Adds a `[[workload]]` table. Its effects at the current instant are applied before this
+    /// returns.
     ///
     /// # Errors
-    /// Fails if the workload is invalid in the scenario, or would begin in the past.
+    ///
+    /// Fails if the workload is invalid for the scenario, or would begin in the past.
     fn ask(&mut self, workload: toml::Table) -> Result<(), InjectError>;
 
     /// Starts one more peer, which joins through some of those that are up.
     ///
     /// # Errors
-    /// Fails if the scenario has attackers, because they are numbered right after its peers.
+    /// Fails if the scenario has attackers, whose numbers follow those of its peers.
     fn add_peer(&mut self) -> Result<(), InjectError>;
 
     /// Makes a request of `peer` now, and returns its tag. The run must be [`stepped`].
@@ -120,14 +125,14 @@ pub trait Controls {
     /// Returns the result of the request with `tag`, once it has ended.
     fn reply(&self, peer: Peer, tag: u64) -> Option<Reply>;
 
-    /// Passes every later message between two peers to `interceptor`.
+    /// Passes every later message from one peer to another through `interceptor`.
     fn intercept(&mut self, interceptor: Interceptor);
 
-    /// Returns the codec for rewriting messages, or `None` if they have no wire format.
+    /// Returns the codec for rewriting messages, or `None` if they have no wire encoding.
     fn codec(&self) -> Option<Arc<dyn AnyCodec>>;
 }
 
-/// The place of a message in the queue, and the number of its `sent` record.
+/// A message's position in the event queue, and the number of its `sent` record.
 pub type Arrival = (Stamp, Option<u64>);
 
 /// Decides what happens to a message that is sent at the given time.
@@ -140,7 +145,7 @@ pub struct Packet<'a> {
     pub from: Peer,
     /// The receiver.
     pub to: Peer,
-    /// The message's size on the wire, in bytes.
+    /// The size on the wire, in bytes.
     pub bytes: u64,
     /// The message's name and fields.
     pub described: &'a dyn Describe,
@@ -148,13 +153,13 @@ pub struct Packet<'a> {
     pub message: &'a dyn Any,
 }
 
-/// An [`Interceptor`]'s decision about a message.
+/// The action of an [`Interceptor`] on a message.
 pub enum Verdict {
     /// The message passes unchanged.
     Pass,
     /// The message is dropped, delayed or duplicated.
     Fault(LinkFault),
-    /// The message is dropped, and this one, of the protocol's message type, is sent instead.
+    /// The message is dropped, and this message of the protocol is sent instead.
     Replace(Box<dyn Any>),
 }
 
@@ -163,10 +168,11 @@ pub trait AnyCodec: Send + Sync {
     /// Returns the bytes of a packet's message, and their format if that is known.
     fn bytes(&self, packet: &Packet<'_>) -> (Vec<u8>, Option<&'static Format>);
 
-    /// Decodes `body` as `to` would, and returns the message and its re-encoded bytes.
+    /// Decodes `body` as `to` would. Returns the message and its re-encoded bytes.
     ///
     /// # Errors
-    /// Returns the error with which the receiver would reject the bytes.
+    ///
+    /// Fails if the receiver would reject the bytes.
     fn read(&self, body: &[u8], from: Peer, to: Peer)
     -> Result<(Box<dyn Any>, Vec<u8>), WireError>;
 }
@@ -194,20 +200,20 @@ impl<M: 'static> AnyCodec for Arc<dyn Codec<Message = M>> {
     }
 }
 
-/// Returns the format of `protocol`. A codec with only one format uses it for all messages.
+/// Returns the format for `protocol`. A codec with one format uses it for all messages.
 fn format_of(formats: &[(&str, &'static Format)], protocol: &str) -> Option<&'static Format> {
     let is_it = |(name, _): &&(&str, _)| formats.len() == 1 || *name == protocol;
     formats.iter().find(is_it).map(|(_, format)| *format)
 }
 
-/// An error in adding a fault or a workload to a run. The run is unchanged.
+/// The reason why a fault or a workload cannot be added to a run. The run is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum InjectError {
     /// The table would be invalid in a scenario file.
     #[error("{0}")]
     Invalid(String),
-    /// The fault or workload would begin in the past.
+    /// The fault or workload would begin before the run's current time.
     #[error("it would begin at {at} s, but the time is {now} s already: choose a later time")]
     Past {
         /// The requested start time.
@@ -215,7 +221,7 @@ pub enum InjectError {
         /// The run's current time.
         now: Time,
     },
-    /// Another fault of the same peer has already begun or ended at this instant.
+    /// The amended plan contradicts a fault that has already been applied.
     #[error(
         "another fault of {peer} began or ended at this instant: advance the simulation first, or \
          choose a later time"
@@ -230,13 +236,13 @@ pub enum InjectError {
         /// The peer that is down.
         peer: Peer,
     },
-    /// The addition would not change the plan.
+    /// The table does not change the plan.
     #[error("it would have no effect: choose other peers or another time")]
     NoEffect,
-    /// The addition cannot be planned.
+    /// The amended scenario cannot be planned.
     #[error(transparent)]
     Plan(#[from] PlanError),
-    /// The simulator rejected the addition.
+    /// The simulator rejects the change.
     #[error(transparent)]
     Control(#[from] ControlError),
 }

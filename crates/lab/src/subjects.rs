@@ -1,5 +1,5 @@
-//! Adapters for the built-in protocols other than file sharing. Each has its own module, and the
-//! discovery protocols share one.
+//! Scenario adapters for the built-in protocols other than file sharing. Each has its own file,
+//! except that the discovery protocols share one.
 
 pub(crate) mod discovery;
 pub(crate) mod kademlia;

@@ -1,10 +1,10 @@
-//! [`Comparison`]: what the runs of an experiment say, as a table and in words.
+//! [`Comparison`]: the statistical analysis of an experiment's runs.
 //!
-//! Runs of the same seed are pairs. Of each pair the ratio is taken, and its mean over all seeds
-//! gets an interval by Student's t (on logarithms, since ratios multiply) or by the bootstrap. Where
-//! a measure can be zero, it is the difference instead. With many comparisons at once some would be
-//! wrong by chance: each interval is widened so that all of them hold together with the stated
-//! confidence (Bonferroni).
+//! Runs with the same seed form pairs. The mean ratio of the pairs gets a confidence interval, by
+//! Student's t or by the bootstrap, on logarithms because ratios multiply. If a metric has values
+//! that are not positive, differences are used instead of ratios. Among many comparisons some would
+//! be significant by chance, so each interval is widened until all of them hold jointly at the
+//! stated confidence (Bonferroni correction).
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use super::power::runs_needed;
 use super::{Experiment, ExperimentError, Row};
 use crate::formula::{Formula, FormulaError, Numbers};
 
-/// A difference of so much is worth telling: runs that are missing for it are counted.
+/// The smallest relative difference of interest. Advice on the number of runs is based on it.
 pub(super) const WORTH: f64 = 0.05;
 
 /// The method for computing confidence intervals.
@@ -32,10 +32,10 @@ pub enum Intervals {
 }
 
 impl Intervals {
-    /// Where the mean lies. `None` if the values do not tell.
+    /// Returns the confidence interval of the mean, or `None` if the values cannot give one.
     fn of(self, values: &[f64], confidence: f64) -> Option<Interval> {
         match self {
-            // Of equal values there is nothing to draw.
+            // Resampling needs values that differ.
             Intervals::Bootstrap if deviation(values) > 0.0 => {
                 bootstrap_interval(values, confidence, RESAMPLING_SEED)
             }
@@ -44,7 +44,7 @@ impl Intervals {
     }
 }
 
-/// Fixed, so that the same runs give the same answer.
+/// A fixed seed, so that the same runs give the same intervals.
 const RESAMPLING_SEED: u64 = 1;
 
 /// The statistical comparison of an experiment's variants.
@@ -123,9 +123,10 @@ impl Mean {
 pub struct Place {
     /// The variant's index in [`Comparison::variants`].
     pub variant: usize,
-    /// Whether the variant is significantly higher than the previous one.
+    /// True if the variant is significantly higher than the previous one.
     pub is_more: bool,
-    /// Runs that detect a difference of 5 % from the one before with 80 % power; 0 if unknown.
+    /// The number of runs needed to detect a 5 % difference from the previous variant with 80 %
+    /// power; 0 if unknown.
     pub needed: u64,
 }
 
@@ -136,7 +137,7 @@ pub struct Against {
     pub low: f64,
     /// The upper bound of the confidence interval.
     pub high: f64,
-    /// Whether the bounds are ratios (1 means equal) rather than differences (0 means equal).
+    /// True if the bounds are ratios (1 means equal) rather than differences (0 means equal).
     pub is_ratio: bool,
     /// The effect size: the mean of the paired differences divided by their standard deviation
     /// (Cohen's d for pairs). A magnitude of 0.8 or more is large.
@@ -145,7 +146,7 @@ pub struct Against {
     pub runs: usize,
     /// The total number of pairs of runs.
     pub of: usize,
-    /// Runs that detect a difference of 5 % with 80 % power; 0 if unknown.
+    /// The number of runs needed to detect a 5 % difference with 80 % power; 0 if unknown.
     pub needed: u64,
 }
 
@@ -156,7 +157,8 @@ impl Against {
         self.direction().is_ne()
     }
 
-    /// Returns how this variant compares with the other one; `Equal` unless the interval is sure.
+    /// Returns how this variant compares with the other one, or `Equal` if the difference is not
+    /// significant.
     pub(super) fn direction(&self) -> Ordering {
         let none = if self.is_ratio { 1.0 } else { 0.0 };
         match (self.low > none, self.high < none) {
@@ -225,7 +227,7 @@ impl Experiment {
 }
 
 impl Experiment {
-    /// Measures made of times. What failed has none.
+    /// Returns the metrics that are based on durations, which failed operations do not have.
     fn of_successes(&self) -> impl Iterator<Item = &str> {
         let is_time = |name: &str| name.contains(".seconds.") || name.contains(".time.");
         let measures = self.measures.iter();
@@ -246,8 +248,8 @@ impl Experiment {
             .collect()
     }
 
-    /// A measure of each run; `None` for a run that has no value, such as the time of a search
-    /// that found nothing.
+    /// Returns one metric for each run, or `None` for a run without a value, such as the duration
+    /// of a search that found nothing.
     fn values(
         &self,
         rows: &[&Row],
@@ -271,7 +273,7 @@ impl Experiment {
     }
 }
 
-/// What runs say: a row a seed, a column a variant.
+/// Computes the statistics of one metric. `seeds` has a row per seed and a column per variant.
 fn cell(
     seeds: &[Vec<Option<f64>>],
     variants: usize,
@@ -287,7 +289,7 @@ fn cell(
         let (first, second): (Vec<f64>, Vec<f64>) = pairs.unzip();
         let found = against(&first, &second, confidence, intervals);
         let (of, runs) = (seeds.len(), found.runs.max(1));
-        // Of more runs too only some will have it.
+        // Scale up, since only a fraction of additional runs will have the metric.
         let needed = (found.needed * of as u64).div_ceil(runs as u64);
         Against {
             of,
@@ -295,7 +297,7 @@ fn cell(
             ..found
         }
     };
-    // Which ones stand beside each other is known only afterwards: any two may be compared.
+    // Adjacency in the ranking is known only afterwards, so correct for all pairs.
     let any_two = together((variants * (variants - 1) / 2).max(1));
     let against: Vec<Against> = (1..variants)
         .map(|at| pair(0, at, together((variants - 1).max(1))))
@@ -316,7 +318,7 @@ fn cell(
     }
 }
 
-/// The second against the first, seed by seed.
+/// Compares `second` with `first`, paired by seed.
 #[must_use]
 fn against(first: &[f64], second: &[f64], confidence: f64, intervals: Intervals) -> Against {
     let is_ratio = first.iter().chain(second).all(|value| *value > 0.0);

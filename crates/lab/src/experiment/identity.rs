@@ -1,4 +1,4 @@
-//! What tells the runs of a variant from all others: runs that were kept count as long as it is the same.
+//! The digest that identifies a variant. Stored runs remain valid while it is unchanged.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -10,7 +10,7 @@ use peerglass_store::{Dag, ImportOptions};
 use super::{Experiment, Variant};
 use crate::scenario::{DistributionSpec, LatencySpec, Scenario};
 
-/// Digests of files that were read before, as text or as bytes: variants share most of them.
+/// A cache of file digests, by path and text mode. Variants share most of their files.
 type Known = BTreeMap<(PathBuf, bool), String>;
 
 impl Variant {
@@ -23,7 +23,7 @@ impl Variant {
 }
 
 impl Experiment {
-    /// The identity of each variant.
+    /// Returns the identity of each variant.
     pub(super) fn identities(&self) -> Vec<String> {
         let mut known = Known::new();
         let variants = self.variants.iter();
@@ -51,18 +51,18 @@ fn identity(scenario: &Scenario, known: &mut Known) -> String {
     Key::of(text.as_bytes()).to_string()
 }
 
-/// Returns the digest of a file. That of a text is the same whichever system has saved it.
+/// Returns the digest of a file. For text, it does not depend on the platform that saved the file.
 fn digest(file: &Path, is_text: bool) -> String {
     let options = ImportOptions::default();
     let read = match is_text.then(|| File::open(file).and_then(text::read)) {
         Some(Ok(text)) => Dag::of_reader(&mut text.as_bytes(), &options),
         _ => Dag::of_path(file, &options),
     };
-    // Why it cannot be read is told by the run.
+    // The run itself reports an unreadable file.
     read.map_or_else(|why| why.to_string(), |dag| dag.root().to_string())
 }
 
-/// The CSV files that a scenario names.
+/// Returns the CSV files that a scenario refers to.
 fn tables(scenario: &Scenario) -> Vec<&PathBuf> {
     let latencies = match &scenario.network.latency {
         LatencySpec::Matrix { path } => Some(path),

@@ -1,4 +1,4 @@
-//! Which stored runs count.
+//! Rules for reusing stored runs.
 //!
 //! Two versions may simulate one scenario and seed differently, so a comparison takes all its runs
 //! from one version. A finished experiment of any version still reports. An unfinished one of

@@ -1,4 +1,4 @@
-//! Experiments: one scenario in several variants, each under the same seeds, compared.
+//! Experiments: statistical comparisons of several variants of a scenario, run with the same seeds.
 //!
 //! One run proves nothing, and two runs with different seeds are not comparable. An experiment runs
 //! every variant with the same seeds, and so with the same network, churn and workload (common
@@ -52,13 +52,13 @@ pub use report::Origin;
 pub use trials::{Options, Row, Shard};
 pub use variants::Variant;
 
-/// Tables of a scenario file that say how it is varied, and nothing about one run.
+/// The tables of a scenario file that describe the experiment rather than a single run.
 pub(crate) const TABLES: [&str; 3] = ["experiment", "compare", "sweep"];
 
-/// The fewest runs that can be drawn from: of fewer there are too few different draws.
+/// The minimum number of runs for the bootstrap. Fewer give too few distinct resamples.
 const FEWEST_DRAWN: u32 = 10;
 
-/// The most runs of an experiment: weeks of computing.
+/// The maximum number of runs in an experiment, which would take weeks to compute.
 const MOST: usize = 10_000_000;
 
 /// The reason why an experiment cannot be run.
@@ -88,14 +88,14 @@ pub enum ExperimentError {
     },
 }
 
-/// `[experiment]`.
+/// The `[experiment]` table.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct Spec {
     runs: u32,
     confidence: f64,
     intervals: Intervals,
-    /// The variant that the others are held against.
+    /// The name of the baseline variant.
     against: Option<String>,
     measures: BTreeMap<String, Formula>,
 }
@@ -181,7 +181,7 @@ impl Experiment {
         file: &Path,
         protocols: &[&'static dyn AnyProtocol],
     ) -> Result<Self, ExperimentError> {
-        // The scenario by itself first: its mistakes are told with their lines.
+        // Load the base scenario first, so that its errors are reported with line numbers.
         let base = Scenario::load_about(file, protocols)?;
         let text = base.origin.text.clone();
         let meaning = |why: String| ExperimentError::Meaning {
@@ -215,8 +215,8 @@ impl Experiment {
         })
     }
 
-    /// What is measured must be there in every variant: a strategy that has no such number cannot be
-    /// held against others by it.
+    /// Checks that every variant can produce every metric, since it could not be compared
+    /// otherwise.
     fn check_measures(&self) -> Result<(), String> {
         let to_come: Vec<ToCome<'_>> = self
             .variants

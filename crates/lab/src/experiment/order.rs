@@ -1,8 +1,8 @@
-//! The order of variants in one measure.
+//! Ranks variants by one metric.
 //!
 //! The tests are paired, and mostly on logarithms, so they can disagree with the arithmetic means:
-//! a variant that is usually faster and now and then much slower has the greater mean. The order
-//! follows the tests. The means only arrange what no test separates.
+//! a variant that is usually faster but occasionally much slower has the greater mean. The ranking
+//! follows the tests. The means order only the variants that no test separates.
 
 use std::cmp::Ordering;
 
@@ -10,8 +10,8 @@ use peerglass_sim::statistics::mean;
 
 use super::comparison::{Against, Place};
 
-/// Returns the variants that have values, from the least to the most, and the pairs that surely
-/// differ although no two neighbours between them do.
+/// Returns the variants that have values in ascending order, and the pairs that differ
+/// significantly although no two adjacent variants between them do.
 ///
 /// `columns` holds each variant's values, `with_first` the published test of each other variant
 /// against the first, and `test(a, b)` tests `b` against `a` at the confidence for all pairs.
@@ -28,7 +28,7 @@ pub(super) fn order(
         Ordering::Greater => directions[one][other].is_lt(),
         Ordering::Equal => false,
     };
-    // Tests against the first are corrected for fewer comparisons, so they are sure of more.
+    // Tests against the baseline are corrected for fewer comparisons, so they have more power.
     let precedes = |one: usize, other: usize| match (one, other) {
         (0, 1..) => with_first[other - 1].direction().is_gt(),
         (1.., 0) => with_first[one - 1].direction().is_lt(),
@@ -61,7 +61,7 @@ fn sort_topologically(mut left: Vec<usize>, precedes: impl Fn(usize, usize) -> b
     sorted
 }
 
-/// Returns the sure pairs that neither `order` nor a nearer pair implies.
+/// Returns the significantly different pairs that neither `order` nor a closer pair implies.
 fn apart(order: &[Place], is_less: impl Fn(usize, usize) -> bool) -> Vec<(usize, usize)> {
     let variant = |place: usize| order[place].variant;
     let mut apart: Vec<(usize, usize)> = Vec::new();

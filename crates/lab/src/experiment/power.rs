@@ -1,4 +1,4 @@
-//! How many runs it takes to detect a difference.
+//! Power analysis: the number of runs needed to detect a difference.
 
 use peerglass_sim::statistics::student_quantile;
 

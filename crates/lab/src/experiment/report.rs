@@ -1,9 +1,9 @@
-//! A [`Comparison`] as a page: Markdown with a chart for each measure, and the command behind each
-//! number.
+//! Renders a [`Comparison`] as a Markdown page, with a chart for each metric and the commands that
+//! reproduce the results.
 //!
-//! Charts are Vega-Lite in blocks of code, which Obsidian, HedgeDoc, the editors of JupyterLab and
-//! VS Code draw, by themselves or with an extension, and <https://vega.github.io/editor> everywhere.
-//! Their numbers stand in them, and in the table above, so a page can be read where nothing is drawn.
+//! Charts are Vega-Lite code blocks. Obsidian, HedgeDoc, JupyterLab and VS Code render them,
+//! natively or with an extension, and so does <https://vega.github.io/editor>. Each chart embeds
+//! its data, and a table precedes it, so the page is readable without a renderer.
 //!
 //! | variants | the chart |
 //! |---|---|
@@ -66,7 +66,7 @@ impl Experiment {
         page
     }
 
-    /// A measure: where it comes from, its table, its chart.
+    /// Appends a metric's formula, table and chart.
     fn put_measure(&self, page: &mut String, found: &Comparison, measure: &str) {
         let cells: Vec<&Cell> = found
             .cells
@@ -92,7 +92,7 @@ impl Experiment {
         page.push_str(&format!("\n```vega-lite\n{chart}\n```\n\n"));
     }
 
-    /// How each run can be made again by itself.
+    /// Appends the commands that reproduce individual runs.
     fn put_runs(&self, page: &mut String, origin: &Origin) {
         if origin.scenarios.is_empty() {
             return;
@@ -113,14 +113,14 @@ impl Experiment {
     }
 }
 
-/// What a variant is called, with what is swept over.
+/// Returns a variant's name with its sweep setting.
 pub(super) fn label(variant: &Variant) -> String {
     let setting = variant.setting.iter();
     let setting = setting.map(|(key, value)| format!(", {key} = {value}"));
     variant.name.clone() + &setting.collect::<String>()
 }
 
-/// What can be told, as the terminal has it.
+/// Returns the conclusions as a Markdown list, worded as in the terminal output.
 fn answers(found: &Comparison) -> String {
     let mut answers = String::new();
     for cell in &found.cells {
@@ -149,7 +149,7 @@ fn answers(found: &Comparison) -> String {
     answers
 }
 
-/// How large a difference is beside its own spread, where there is one.
+/// Formats the effect size of a significant difference, or returns an empty string.
 fn effect(against: &Against) -> String {
     let size = against.effect.abs();
     if against.differs() && (0.0..100.0).contains(&size) && size > 0.0 {
@@ -159,10 +159,10 @@ fn effect(against: &Against) -> String {
     }
 }
 
-/// The chart of a measure: means with their intervals.
+/// Returns a metric's chart: the means with their confidence intervals.
 fn chart(measure: &str, found: &Comparison, cells: &[&Cell]) -> Value {
     let swept = cells.iter().any(|cell| !cell.setting.is_empty());
-    // Along one key whose values are numbers there are distances.
+    // A sweep over a single numeric key gets a quantitative axis.
     let number = |cell: &Cell| -> Option<f64> {
         let mut values = cell.setting.values();
         let only = values.next().filter(|_| cell.setting.len() == 1);
@@ -218,12 +218,12 @@ fn row(cells: impl Iterator<Item = String>) -> String {
     format!("| {} |\n", cells.collect::<Vec<_>>().join(" | "))
 }
 
-/// A command as a block of its own.
+/// Formats a command as a code block.
 fn shell(command: &str) -> String {
     format!("```sh\n{}\n```\n", command.replace(['\n', '`'], " "))
 }
 
-/// A text that stands in a line of Markdown as it is.
+/// Escapes text for use within a line of Markdown.
 fn plain(text: &str) -> String {
     let mut plain = String::new();
     for c in text.chars() {
@@ -265,7 +265,7 @@ count = 1
 at = "10 s"
 "#;
 
-    /// Numbers that nobody ran: the second costs twice as much, and loss a half more.
+    /// Returns synthetic results: the second variant costs twice as much, and loss adds 50 %.
     fn found() -> (Experiment, Comparison) {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("x.toml");

@@ -1,21 +1,22 @@
-//! How a [`Comparison`] is told: a table, and what is sure in words.
+//! Formats a [`Comparison`] for the terminal: a table, followed by the conclusions.
 //!
-//! Two or three variants stand side by side, and each is held against the first. More would not fit
-//! beside each other, and each pair would take a line of words; so they stand below each other, and
-//! the words say their order:
+//! Two or three variants are shown side by side, and each is compared with the baseline. More would
+//! not fit, and each pair would need a line of text. They are therefore listed in rows, followed by
+//! a ranking:
 //!
 //! ```text
 //!   messages:  tracker < kademlia ~ ring ~ flood, and kademlia < flood
 //! ```
 //!
-//! `<` is sure of the two beside it, and of `~` it cannot be told. Neither says anything of those further on.
+//! `<` marks a significant difference between adjacent variants, and `~` the lack of one. Neither
+//! says anything about variants further apart.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::comparison::{Against, Cell, Comparison, Mean, WORTH};
 
-/// So many variants are shown side by side.
+/// The maximum number of variants that are shown side by side.
 const FEW: usize = 3;
 
 impl fmt::Display for Comparison {
@@ -31,12 +32,12 @@ impl fmt::Display for Comparison {
 }
 
 impl Comparison {
-    /// Whether there are so many variants that their order is told, and not each against the first.
+    /// Returns whether there are enough variants to show a ranking instead of baseline comparisons.
     pub(super) fn has_order(&self) -> bool {
         self.variants.len() > FEW
     }
 
-    /// All variants, from the least to the most.
+    /// Formats the ranking of all variants in ascending order.
     pub(super) fn order_of(&self, cell: &Cell) -> String {
         let mut order = String::new();
         for (i, place) in cell.order.iter().enumerate() {
@@ -57,8 +58,8 @@ impl Comparison {
         order
     }
 
-    /// How many runs it would take to tell the neighbours apart that cannot be told, for measures
-    /// of which there are not enough.
+    /// Returns a note on the number of runs needed to separate adjacent variants, for metrics that
+    /// have too few runs.
     fn runs_to_tell(&self) -> Option<String> {
         let mut needed: BTreeMap<&str, u64> = BTreeMap::new();
         for cell in self.cells.iter().filter(|_| self.has_order()) {
@@ -79,7 +80,7 @@ impl Comparison {
         })
     }
 
-    /// A column for each variant, and each against the first.
+    /// Writes a column for each variant, and then the comparisons with the baseline.
     fn write_few(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let width = widest(self.cells.iter().map(|cell| &cell.measure)).max(8);
         let means = self.cells.iter();
@@ -110,7 +111,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// A line for each variant, and their order.
+    /// Writes a row for each variant, and then the ranking.
     fn write_many(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let width = widest(&self.variants);
         for cells in self.settings() {
@@ -148,7 +149,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// The cells of each setting: they stand together.
+    /// Groups the cells by sweep setting. Cells of one setting are adjacent.
     fn settings(&self) -> impl Iterator<Item = &[Cell]> {
         self.cells
             .chunk_by(|one, other| one.setting == other.setting)
@@ -167,7 +168,7 @@ impl Comparison {
         self.notes().try_for_each(|note| write!(f, "\n  {note}"))
     }
 
-    /// What follows the table.
+    /// Returns the notes that follow the table.
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
         let reversed = self.cells.iter().flat_map(|cell| self.reversed(cell));
         let general = self.runs_to_tell().into_iter().chain(self.caveat());
@@ -205,7 +206,7 @@ impl Comparison {
         stated.into_iter().filter_map(note).collect()
     }
 
-    /// What a reader of the table could take for more than it is.
+    /// Returns a warning about survivorship bias, if any metric covers only successful operations.
     fn caveat(&self) -> Option<String> {
         let times = self.of_successes.join(", ");
         let is_unfair = self.variants.len() > 1 && !times.is_empty();
@@ -222,7 +223,7 @@ fn widest<'a>(names: impl IntoIterator<Item = &'a String>) -> usize {
     widths.max().unwrap_or(0)
 }
 
-/// The measure, and what was swept over if anything was.
+/// Returns the metric's name with the sweep setting, if any.
 fn label(cell: &Cell) -> String {
     match &setting(cell)[..] {
         "" => cell.measure.clone(),
@@ -230,19 +231,19 @@ fn label(cell: &Cell) -> String {
     }
 }
 
-/// What was swept over: `network.loss = 0.1`.
+/// Formats the sweep setting, such as `network.loss = 0.1`.
 pub(super) fn setting(cell: &Cell) -> String {
     let parts = cell.setting.iter();
     let parts = parts.map(|(key, value)| format!("{key} = {value}"));
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// A mean with its interval, and how many runs have it if not all do.
+/// Formats a mean with its interval, and the number of runs that have the metric if some lack it.
 pub(super) fn interval(mean: &Mean, cell: &Cell) -> String {
     if mean.runs == 0 {
         return "never".to_owned();
     }
-    // Those of the bootstrap reach further to one side.
+    // Bootstrap intervals are asymmetric.
     let is_skewed = (mean.high - mean.mean - mean.half()).abs() > 1e-9 * mean.high.abs();
     let interval = match is_skewed {
         _ if mean.low.is_nan() => format!("{} (no interval)", short(mean.mean)),
@@ -284,7 +285,7 @@ impl fmt::Display for Against {
             return if self.is_ratio {
                 write!(f, "{low} to {high} times as much")
             } else if self.high < 0.0 {
-                // Nearer to zero comes first, as in every other line.
+                // Write the smaller magnitude first, as in every other line.
                 write!(f, "{} to {} less", short(-self.high), short(-self.low))
             } else {
                 write!(f, "{low} to {high} more")
@@ -294,7 +295,7 @@ impl fmt::Display for Against {
             return write!(f, "the same, to 5 % ({low} to {high}{times})");
         }
         f.write_str("no difference can be told")?;
-        // Beyond that the runs say nothing yet, in many digits.
+        // A wider interval is uninformative and takes many digits.
         if !self.is_ratio || self.high < VAGUE * self.low {
             write!(f, " ({low} to {high}{times})")?;
         }
@@ -306,10 +307,10 @@ impl fmt::Display for Against {
     }
 }
 
-/// Ends of an interval further apart than so many times tell nothing.
+/// The ratio of its bounds from which an interval is too wide to show.
 const VAGUE: f64 = 1000.0;
 
-/// Three digits, which is more than runs ever tell.
+/// Formats a value with about three digits, which exceeds the precision of any experiment.
 fn short(value: f64) -> String {
     let size = value.abs();
     if !value.is_finite() {

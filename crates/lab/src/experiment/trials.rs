@@ -1,8 +1,8 @@
-//! Running an experiment: every variant under every seed, on all cores, in any order.
+//! Runs an experiment: every variant with every seed, in parallel and in any order.
 //!
-//! A trial is a run, and its row holds every number that came of it, so that other measures can be
-//! taken later without running anything again. Rows are told as they come; who keeps them can go on
-//! where an interrupted experiment stopped, or put together what several computers did.
+//! A trial is one run. Its row holds all numbers of the summary, so other metrics can be computed
+//! later without running it again. Rows are reported as they finish. A caller that stores them can
+//! resume an interrupted experiment, or merge the results of several machines.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -115,7 +115,7 @@ impl Experiment {
         for (variant, seed) in self.trials(options.shard) {
             match known.get(&(version, hashes[variant].as_str(), seed)) {
                 Some(row) => {
-                    // The same scenario may have had another name or setting then.
+                    // The stored row may have another name or setting for the same scenario.
                     let row = Row {
                         variant: self.variants[variant].name.clone(),
                         setting: self.variants[variant].setting.iter().cloned().collect(),
@@ -153,7 +153,7 @@ impl Experiment {
         Ok(rows.into_values().collect())
     }
 
-    /// One run. `None` if it was stopped.
+    /// Executes one run. Returns `None` if it was stopped.
     fn trial(
         &self,
         variant: usize,

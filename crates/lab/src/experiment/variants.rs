@@ -1,4 +1,5 @@
-//! The variants of a scenario: what stands side by side, for every combination that is swept over.
+//! Expands a scenario into variants: each `[compare]` entry for each combination of `[sweep]`
+//! values.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,7 +21,7 @@ pub struct Variant {
     pub scenario: Scenario,
 }
 
-/// All variants of the scenario that `keys` are.
+/// Returns all variants of the scenario in `keys`.
 pub(super) fn all(
     mut keys: Table,
     file: &Path,
@@ -107,7 +108,7 @@ pub(super) fn all(
     Ok(variants)
 }
 
-/// Every combination of the values that are swept over.
+/// Returns the Cartesian product of the swept values.
 fn combinations(swept: Table) -> Result<Vec<Vec<(String, Value)>>, String> {
     let mut settings = vec![Vec::new()];
     for (key, values) in swept {
@@ -141,7 +142,7 @@ fn combinations(swept: Table) -> Result<Vec<Vec<(String, Value)>>, String> {
     Ok(settings)
 }
 
-/// The protocol that a scenario is about, unless that is sharing files.
+/// Returns the scenario's protocol, unless it is a file-sharing one.
 fn protocol_of(keys: &Table, protocols: &[&dyn AnyProtocol]) -> Option<&'static str> {
     let name = keys.get("protocol")?.as_str()?;
     let mut others = protocols.iter();
@@ -149,7 +150,7 @@ fn protocol_of(keys: &Table, protocols: &[&dyn AnyProtocol]) -> Option<&'static 
     other.map(|other| other.name())
 }
 
-/// What a variant changes that changes nothing, and what to do, if there is any.
+/// Returns an error message with a remedy if one of a variant's changes would have no effect.
 fn without_effect(
     changes: &Table,
     about: Option<&str>,
@@ -171,14 +172,14 @@ fn without_effect(
 
 const ONE_FOR_ALL: &str = "which is the same for all variants: say it once, in its own table";
 
-/// Whether a key describes the experiment, and not a run of it.
+/// Returns whether a key describes the experiment rather than a run.
 fn is_of_experiment(key: &str) -> bool {
     key.split('.')
         .next()
         .is_some_and(|table| TABLES.contains(&table))
 }
 
-/// The other protocol whose parameter a key is, for a scenario that is `about` one.
+/// Returns the protocol that `key` configures, if it differs from the scenario's protocol `about`.
 fn of_another(
     key: &str,
     about: Option<&str>,
@@ -190,7 +191,7 @@ fn of_another(
     names.find(|name| *name == table && table != about)
 }
 
-/// What stands where a path leads.
+/// Returns the value at a dotted path.
 fn at<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
     let (first, rest) = path.split_once('.').unwrap_or((path, ""));
     let inner = |value: &'a Value, part: &str| match value {
@@ -202,7 +203,7 @@ fn at<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
     parts.fold(table.get(first), |value, part| inner(value?, part))
 }
 
-/// Puts a value where a path leads: `network.loss`, `churn.0.session.mean`.
+/// Sets the value at a dotted path, such as `network.loss` or `churn.0.session.mean`.
 fn put(table: &mut Table, path: &str, value: Value) -> Result<(), String> {
     let Some((first, rest)) = path.split_once('.') else {
         table.insert(path.to_owned(), value);
@@ -240,8 +241,7 @@ fn put_into(place: &mut Value, path: &str, value: Value) -> Result<(), ()> {
     }
 }
 
-/// Changes what `changes` names and leaves the rest. A key with points in it is the path of a place,
-/// as in a sweep.
+/// Merges `changes` into `table` recursively. A key with dots is a path, as in a sweep.
 fn merge(table: &mut Table, changes: &Table) -> Result<(), String> {
     for (key, change) in changes {
         match (table.get_mut(key), change) {
@@ -252,8 +252,8 @@ fn merge(table: &mut Table, changes: &Table) -> Result<(), String> {
     Ok(())
 }
 
-/// Variants may be about different protocols. Each keeps the table of its own, and leaves aside what
-/// the file and the sweep say of the others.
+/// Removes the tables of protocols other than the variant's own. Variants may use different
+/// protocols, so the file and the sweep can configure several.
 fn leave_other_protocols(table: &mut Table, protocols: &[&dyn AnyProtocol]) {
     let about = table.get("protocol").and_then(Value::as_str);
     let Some(about) = about.map(str::to_owned) else {

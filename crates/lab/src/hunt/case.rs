@@ -1,5 +1,5 @@
-//! [`Case`]: a finding as a scenario file, which says at its head what it shows and how to see it
-//! again.
+//! [`Case`]: a counterexample as a scenario file, with a header that describes the violation and
+//! the replay command.
 
 use std::fmt;
 use std::path::Path;
@@ -40,7 +40,7 @@ impl Case<'_> {
 }
 
 impl fmt::Display for Case<'_> {
-    /// The head of the file: comments, each line ended.
+    /// Writes the file's header as TOML comments, each ending in a newline.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |path: &Path| {
             path.file_name().map_or_else(

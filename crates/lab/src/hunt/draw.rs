@@ -1,13 +1,13 @@
-//! Random troubles: the plan of faults that a seed draws for a scenario.
+//! Random faults: generates a fault schedule for a scenario from a seed.
 //!
-//! A drawn fault is one that a person could have written: exact peers, round times, magnitudes of
-//! the sort that happen. Every fault names its peers, by number or as a range, and leaves nothing
-//! to the dice of the run, so that taking one out leaves all others as they are. Peers have random
-//! keys, so neighbours by number are no neighbours otherwise.
+//! A generated fault looks hand-written: exact peers, round times and realistic magnitudes. Every
+//! fault names its peers by number or as a range, and does not use the run's RNG, so removing one
+//! leaves the others unchanged. Peers have random keys, so peers with adjacent numbers are not
+//! otherwise related.
 //!
-//! Attackers that join are the exception: the fault says around which key and how many, and the
-//! dice of the run say the rest of their ids and through whom they come in. They go where it hurts:
-//! to the key of something that is stored, if the scenario tells one.
+//! Attackers that join are the exception. The fault gives their number and target key, and the
+//! run's RNG chooses the rest of their IDs and their bootstrap peers. The targets include the keys
+//! of stored items, if the scenario has any.
 
 use std::time::Duration;
 
@@ -21,9 +21,9 @@ use crate::scenario::{
 };
 use crate::units::{Rate, Share, Skew, Span};
 
-/// Sets the dice of drawn faults apart from all others.
+/// Separates the RNG stream for generated faults from all other streams.
 const DICE: u64 = 0x6875_6e74_6564_2121;
-/// How often a fault that makes no sense, because it contradicts those before it, is drawn anew.
+/// The maximum number of attempts to draw a fault that is consistent with the earlier ones.
 const TRIES: usize = 10;
 
 /// The limits on the random faults that a hunt injects.
@@ -31,7 +31,7 @@ const TRIES: usize = 10;
 pub struct Drawing {
     /// The maximum number of faults to add. With 0, only the scenario's own faults occur.
     pub most: usize,
-    /// Whether peers may turn Byzantine, and attackers join.
+    /// If set, peers may turn Byzantine, and attackers may join.
     pub byzantine: bool,
 }
 
@@ -42,7 +42,7 @@ impl Drawing {
         self.draw_among(None, scenario, seed)
     }
 
-    /// Does the same with only some `kinds` of faults.
+    /// Like `draw`, but restricted to `kinds` if given.
     pub(super) fn draw_among(
         self,
         kinds: Option<&[FaultKind]>,
@@ -85,7 +85,7 @@ impl Drawing {
     }
 }
 
-/// The kinds of faults, as often as they are to be drawn.
+/// The faults that can be drawn. Listing one several times raises its probability.
 #[derive(Clone, Copy)]
 enum Draw {
     Crash,
@@ -141,17 +141,17 @@ const HONEST: [Draw; 12] = [
 
 struct Dice<'a> {
     scenario: &'a Scenario,
-    /// Faults from here on were drawn.
+    /// The number of the scenario's own faults. Those from this index on were drawn.
     own: usize,
-    /// Whether every crash leaves the saved state, as in the model checker.
+    /// If set, saved state survives every crash, as in the model checker.
     keeps_disks: bool,
     rng: &'a mut Rng,
 }
 
 impl Dice<'_> {
     fn fault(&mut self, honest: &[Draw], byzantine: bool) -> FaultSpec {
-        // With Byzantine peers every third fault is malice, and every fourth of those is an
-        // attacker that joins.
+        // With Byzantine peers, a third of the faults are malicious, and a quarter of those are
+        // attackers that join.
         let malice = [
             Draw::Byzantine,
             Draw::Byzantine,
@@ -198,7 +198,7 @@ impl Dice<'_> {
             Draw::Partition => return self.partition(),
             Draw::HealingPartition => {
                 let mut fault = self.partition();
-                // It begins within the first nine tenths.
+                // The partition begins within the first 90 % of the run, so this ends in time.
                 fault.lasting = fault.lasting.or_else(|| Some(self.part(1, 9)));
                 return fault;
             }
@@ -218,7 +218,8 @@ impl Dice<'_> {
         self.sometime(within, Fault::Peers { who, what })
     }
 
-    /// Those whom a drawn crash took down for good come up again; without one, somebody crashes.
+    /// Restarts the peers of a permanent crash drawn earlier. If there is none, draws a crash
+    /// instead.
     fn restart(&mut self) -> FaultSpec {
         let gone = |fault: &&FaultSpec| {
             matches!(
@@ -287,7 +288,7 @@ impl Dice<'_> {
         )
     }
 
-    /// Sybils, or an eclipse: from half as many as a lookup finds to twice as many.
+    /// Draws a Sybil or eclipse attack with k/2, k or 2k attackers, where a lookup returns k peers.
     fn sybils(&mut self) -> FaultSpec {
         let k = self.scenario.kademlia.k.unwrap_or(20) as u32;
         let count = self.pick(&[k.div_ceil(2), k, 2 * k]);
@@ -303,7 +304,7 @@ impl Dice<'_> {
         } else {
             Span::default()
         };
-        // They come once.
+        // Attackers join only once.
         FaultSpec {
             every: None,
             times: None,
@@ -311,7 +312,7 @@ impl Dice<'_> {
         }
     }
 
-    /// The key of a content or a value, or any.
+    /// Picks a target: the key of some content or value, or a random key.
     fn target(&mut self) -> Near {
         let content = |content: &ContentSpec| Near::Content(content.name.clone());
         let value = |workload: &WorkloadSpec| match &workload.what {
@@ -359,7 +360,7 @@ impl Dice<'_> {
         ])
     }
 
-    /// At some time, for some time: mostly with an end, sometimes again and again.
+    /// Schedules a fault at a random time. It usually has an end, and sometimes repeats.
     fn sometime(&mut self, within: Span, what: Fault) -> FaultSpec {
         let at = self.part(0, 90);
         let left = self.scenario.duration.0.saturating_sub(at.0 + within.0);
@@ -387,7 +388,7 @@ impl Dice<'_> {
         fault
     }
 
-    /// One peer, or some that follow one another.
+    /// Picks one peer or a range of consecutive peers.
     fn who(&mut self) -> Scope {
         let peers = self.scenario.peers;
         if peers < 3 || self.rng.below(3) == 0 {
@@ -398,7 +399,7 @@ impl Dice<'_> {
         range(from, (from + count).min(peers))
     }
 
-    /// A part of the scenario's duration, from and to so many hundredths of it, in round numbers.
+    /// Returns a round duration between `from` and `to` percent of the scenario's duration.
     fn part(&mut self, from: u64, to: u64) -> Span {
         let whole = self.scenario.duration.nanos();
         let unit = [1_000_000_000, 100_000_000, 1_000_000, 1_000]

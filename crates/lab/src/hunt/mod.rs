@@ -1,8 +1,8 @@
 //! Randomized fault injection with shrinking (a *hunt*): runs a scenario with many seeds and random
-//! faults until a law (invariant) is violated, then minimizes the failing case.
+//! faults until an invariant (a *law*) is violated, then minimizes the failing case.
 //!
 //! ```text
-//!   seeds ──▶ draw: a plan of faults for each ──▶ run, under laws ──▶ all hold
+//!   seeds ──▶ draw: a plan of faults for each ──▶ run and check ──▶ all invariants hold
 //!             (a function of the seed)                │ one is violated
 //!                                                     ▼
 //!                                              shrink: fewer faults, peers, operations; shorter, simpler ──▶ a scenario file
@@ -78,7 +78,7 @@ pub struct Hunt {
     scenario: Scenario,
     laws: Laws,
     drawing: Drawing,
-    /// `None` stands for all but the Byzantine ones.
+    /// The fault kinds to inject. `None` means all except the Byzantine ones.
     kinds: Option<Vec<FaultKind>>,
     prepared: Arc<dyn Prepared>,
 }
@@ -104,7 +104,7 @@ pub trait Watcher: Sync {
     }
 }
 
-/// Watches nothing.
+/// A watcher that ignores progress and never stops the hunt.
 impl Watcher for () {}
 
 /// Totals over the runs of a hunt.
@@ -136,15 +136,15 @@ pub struct Outcome {
     pub tally: Tally,
     /// The failing runs, ordered by seed: at most one, unless the hunt kept going.
     pub found: Vec<Found>,
-    /// Whether the hunt was stopped early.
+    /// True if the hunt was stopped early.
     pub interrupted: bool,
 }
 
-/// One run.
+/// The result of one run.
 pub(crate) struct Trial {
     pub(crate) violation: Option<Violation>,
     pub(crate) tally: Tally,
-    /// Whether it was stopped before its end: then nothing is known of its laws.
+    /// Set if the run was stopped early, which leaves its invariants undecided.
     pub(crate) stopped: bool,
 }
 
@@ -209,7 +209,8 @@ impl Hunt {
             interrupted: watcher.is_over(),
             ..Outcome::default()
         };
-        // Seeds beyond the first that ended the hunt were run by luck: they do not count.
+        // Seeds after the one that ended the hunt ran only because of thread timing, so ignore
+        // them.
         for (seed, trial) in ended
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner)
@@ -240,7 +241,8 @@ impl Hunt {
     }
 }
 
-/// Returns the names of those of `laws` that a hunt of `scenario` evaluates, or else a model check.
+/// Returns the names of the invariants in `laws` that apply to `scenario`: in a hunt if `is_hunt`,
+/// and otherwise in a model check.
 #[doc(hidden)]
 #[must_use]
 pub fn invariant_names(scenario: &Scenario, laws: &Laws, is_hunt: bool) -> Vec<&'static str> {
@@ -249,15 +251,15 @@ pub fn invariant_names(scenario: &Scenario, laws: &Laws, is_hunt: bool) -> Vec<&
     all.filter(|name| laws.wants(name)).collect()
 }
 
-/// What the threads of a hunt share.
+/// The state shared by the threads of a hunt.
 struct Chase<'a> {
     hunt: &'a Hunt,
     seeds: Range<u64>,
     keep_going: bool,
     watcher: &'a dyn Watcher,
-    /// How many seeds have been begun.
+    /// The number of seeds that have been started.
     next: AtomicU64,
-    /// Seeds beyond this one are of no interest.
+    /// Seeds above this one are skipped.
     limit: AtomicU64,
 }
 
@@ -304,7 +306,7 @@ impl Tally {
     }
 }
 
-/// Runs `scenario` with its seed under `laws`, as long as `go_on` says so.
+/// Runs `scenario` with its own seed and checks `laws`, until it ends or `go_on` returns `false`.
 pub(crate) fn trial(
     scenario: &Scenario,
     laws: &Laws,
@@ -335,7 +337,7 @@ pub(crate) fn trial(
     })
 }
 
-/// Whether a scenario that was made up can be run, and written as a file that is read again.
+/// Returns whether a generated scenario is valid, by writing it as TOML and parsing it again.
 fn makes_sense(scenario: &Scenario) -> bool {
     let (file, protocol) = (&scenario.origin.file, scenario.about());
     scenario
@@ -343,10 +345,10 @@ fn makes_sense(scenario: &Scenario) -> bool {
         .is_ok_and(|text| Scenario::parse_about(&text, file, &[protocol]).is_ok())
 }
 
-/// A run whose panics are told apart from what it finds. A handler's panic never gets here: it is
-/// its peer's crash. What does is ours.
+/// Executes `run`, and turns a panic into `HuntError::Engine`. A handler's panic never gets here,
+/// because it crashes only its peer. Any other panic is a bug in Peerglass.
 fn guarded(seed: u64, run: impl FnOnce() -> Result<Trial, RunError>) -> Result<Trial, HuntError> {
-    // Nothing that the run has touched outlives it.
+    // Unwind safety: nothing that the run has touched outlives it.
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(ended) => ended.map_err(|source| HuntError::Run { seed, source }),
         Err(panic) => Err(HuntError::Engine {

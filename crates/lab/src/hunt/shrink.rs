@@ -1,12 +1,11 @@
-//! Shrinking: from a run in which much went wrong to the little that it takes.
+//! Shrinking: reduces a failing scenario to a minimal one.
 //!
-//! A case is tried smaller, and where the same law is still broken the smaller one takes its place.
-//! First come the parts that can be left out, faults before all others, by *delta debugging*:
-//! halves are tried, then quarters, and so on, each alone and each left out, down to single parts,
-//! so that in the end none can be spared (`ddmin`; Zeller and Hildebrandt, *Simplifying and
-//! Isolating Failure-Inducing Input*, IEEE TSE 28(2), 2002). Then everything that can be smaller is
-//! made so ([`super::simpler`]): peers, operations, the duration, the network, the faults
-//! themselves. And again from the beginning, until nothing helps or the budget of runs is spent.
+//! A smaller candidate replaces the current case if it violates the same invariant. First, parts
+//! are removed by *delta debugging*, starting with faults. It tries halves, then quarters and so
+//! on, each alone and each left out, until no single part can be removed (`ddmin`; Zeller and
+//! Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, IEEE TSE 28(2), 2002). Then
+//! quantities are reduced ([`super::simpler`]): peers, operations, the duration, the network and
+//! the faults themselves. Both steps repeat until nothing changes or the budget of runs is spent.
 //!
 //! ```text
 //!   faults   ● ● ● ● ● ● ● ●        does it break with half of them? with the other half? without a quarter? …
@@ -15,8 +14,8 @@
 //!                  ●                                            yes: this one alone
 //! ```
 //!
-//! Everything is tried in a fixed order with the seed of the finding, one run after the other: the
-//! same finding shrinks to the same case.
+//! Candidates run one at a time, in a fixed order and with the seed of the failing run, so
+//! shrinking is deterministic.
 
 use std::sync::Arc;
 
@@ -37,12 +36,12 @@ pub struct Shrunk {
     pub violation: Violation,
     /// The number of runs spent on shrinking.
     pub runs: usize,
-    /// Whether no simplification was left to try. Otherwise the budget ran out, or shrinking was
+    /// True if no simplification was left to try. Otherwise the budget ran out, or shrinking was
     /// stopped.
     pub done: bool,
 }
 
-/// Shrinks a finding.
+/// Shrinks a failing scenario within `budget` runs.
 pub(super) fn shrink(
     found: &Found,
     budget: usize,
@@ -82,11 +81,11 @@ pub(super) fn shrink(
 }
 
 struct Shrinker<'a> {
-    /// The law that must remain broken.
+    /// The invariant that a candidate must still violate.
     laws: Laws,
     best: Scenario,
     violation: Violation,
-    /// For the best.
+    /// The prepared inputs of `best`.
     prepared: Arc<dyn Prepared>,
     budget: usize,
     runs: usize,
@@ -98,7 +97,7 @@ impl Shrinker<'_> {
         self.runs >= self.budget || self.watcher.is_over()
     }
 
-    /// Whether `candidate` breaks the law too; then it is the best from now on.
+    /// Runs `candidate`. If it still violates the invariant, makes it the best and returns `true`.
     fn accept(&mut self, candidate: Scenario) -> Result<bool, HuntError> {
         if self.is_spent() || candidate == self.best || !makes_sense(&candidate) {
             return Ok(false);
@@ -118,8 +117,7 @@ impl Shrinker<'_> {
             !self.watcher.is_over()
         }) {
             Ok(trial) => trial,
-            // It was made by taking something away; that it cannot be planned only says that this
-            // was too much.
+            // A candidate that cannot be set up has merely lost too much.
             Err(HuntError::Run { .. }) => return Ok(false),
             Err(error) => return Err(error),
         };
@@ -130,7 +128,7 @@ impl Shrinker<'_> {
         Ok(true)
     }
 
-    /// Leaves out as many of these parts as can be spared: ddmin.
+    /// Removes as many of `parts` as possible, using ddmin.
     fn leave_out(&mut self, parts: &[Part]) -> Result<(), HuntError> {
         let whole = self.best.clone();
         let mut needed = parts.to_vec();
@@ -183,7 +181,7 @@ impl Shrinker<'_> {
         Ok(None)
     }
 
-    /// Takes simpler ones as long as there are any.
+    /// Accepts simpler candidates until none of them fails any more.
     fn simplify(&mut self, candidates: fn(&Scenario) -> Vec<Scenario>) -> Result<(), HuntError> {
         let mut again = true;
         while again && !self.is_spent() {
@@ -199,7 +197,7 @@ impl Shrinker<'_> {
     }
 }
 
-/// `parts` in so many pieces of nearly the same length.
+/// Splits `parts` into at most `count` chunks of nearly equal length.
 fn chunks(parts: &[Part], count: usize) -> Vec<Vec<Part>> {
     let count = count.min(parts.len());
     (0..count)

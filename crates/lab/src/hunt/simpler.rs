@@ -1,8 +1,8 @@
-//! What may be simpler about a scenario: its parts, which can be left out, and everything that can
-//! be less.
+//! Candidates for shrinking: the parts of a scenario that can be removed, and the quantities that
+//! can be reduced.
 //!
-//! Nothing here knows whether a candidate still breaks the law, or even whether it makes sense:
-//! that is checked and tried by [`super::shrink`]. The boldest candidates come first.
+//! A candidate may be invalid, or may no longer violate the invariant. [`super::shrink`] checks
+//! both. The most aggressive candidates come first.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::scenario::{
 };
 use crate::units::{Share, Size, Skew, Span};
 
-/// Something that can be left out: which list, and where in it.
+/// A removable part of a scenario: its list and its index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     Fault(usize),
@@ -25,7 +25,7 @@ pub(super) enum Part {
     Group(usize),
 }
 
-/// What goes wrong.
+/// Returns the parts that inject faults.
 pub(super) fn faults(scenario: &Scenario) -> Vec<Part> {
     let faults = (0..scenario.fault.len())
         .map(Part::Fault)
@@ -35,7 +35,7 @@ pub(super) fn faults(scenario: &Scenario) -> Vec<Part> {
         .collect()
 }
 
-/// What is done, and by whom.
+/// Returns the remaining parts: operations, content, NATs and groups.
 pub(super) fn others(scenario: &Scenario) -> Vec<Part> {
     let asked = (0..scenario.lookup.len())
         .map(Part::Lookup)
@@ -47,7 +47,7 @@ pub(super) fn others(scenario: &Scenario) -> Vec<Part> {
         .collect()
 }
 
-/// The scenario without these parts.
+/// Returns a copy of `scenario` without `parts`.
 pub(super) fn without(scenario: &Scenario, parts: &[Part]) -> Scenario {
     let mut less = scenario.clone();
     keep(&mut less.fault, |i| !parts.contains(&Part::Fault(i)));
@@ -70,7 +70,7 @@ fn keep<T>(list: &mut Vec<T>, keeps: impl Fn(usize) -> bool) {
     });
 }
 
-/// Everything that can be less, in the order in which it is tried.
+/// The simplification passes, in the order in which they are tried.
 pub(super) const PASSES: [fn(&Scenario) -> Vec<Scenario>; 5] = [
     fewer_peers,
     fewer_operations,
@@ -79,7 +79,7 @@ pub(super) const PASSES: [fn(&Scenario) -> Vec<Scenario>; 5] = [
     smaller_faults,
 ];
 
-/// `scenario` changed by each of these.
+/// Returns one copy of `scenario` for each change, with that change applied.
 fn each(
     scenario: &Scenario,
     changes: impl IntoIterator<Item = Box<dyn Fn(&mut Scenario)>>,
@@ -96,7 +96,7 @@ fn change(change: impl Fn(&mut Scenario) + 'static) -> Box<dyn Fn(&mut Scenario)
     Box::new(change)
 }
 
-/// Eighths of a number, then one less: the smallest first.
+/// Returns smaller values to try: fractions of `number` in eighths, and then `number - 1`.
 fn less(number: u64) -> impl Iterator<Item = u64> {
     let parts = [1, 2, 4, 6, 7].map(|eighths| (u128::from(number) * eighths / 8) as u64);
     parts
@@ -132,7 +132,7 @@ fn fewer_peers(scenario: &Scenario) -> Vec<Scenario> {
     each(scenario, smaller)
 }
 
-/// The same scope among fewer peers: nobody leaves it, but several may become one.
+/// Scales a scope from `before` to `peers` peers. It drops no peer, but several may map to one.
 fn squeeze(scope: &mut Scope, before: u32, peers: u32) {
     let scaled = |peer: u32| (u64::from(peer) * u64::from(peers) / u64::from(before.max(1))) as u32;
     match scope {
@@ -212,7 +212,7 @@ fn fewer_operations(scenario: &Scenario) -> Vec<Scenario> {
     each(scenario, changes)
 }
 
-/// All workloads of a library speak of fewer items, and those are tiny.
+/// Reduces all workloads that use `library` to `items` items of at most 1 KiB.
 fn shrink_library(scenario: &mut Scenario, library: (u32, Size), items: u32) {
     for workload in &mut scenario.workload {
         let (Operation::Publish(Item::Popular(of))
@@ -228,7 +228,7 @@ fn shrink_library(scenario: &mut Scenario, library: (u32, Size), items: u32) {
     }
 }
 
-/// In whole seconds, or tenths of one: nobody reads a duration to the millisecond.
+/// Returns shorter scenarios. Durations are whole seconds or tenths, to keep them readable.
 fn shorter(scenario: &Scenario) -> Vec<Scenario> {
     let whole = scenario.duration;
     let unit = Duration::from_millis(if whole.0 > Duration::from_secs(16) {
@@ -245,14 +245,15 @@ fn shorter(scenario: &Scenario) -> Vec<Scenario> {
     )
 }
 
-/// The scenario until `end`: what would begin later is left out, what would end later does not end.
+/// Truncates the scenario at `end`. Events that would begin later are removed, and those that would
+/// end later become open-ended.
 fn cut(scenario: &mut Scenario, end: Span) {
     scenario.duration = end;
     scenario.fault.retain(|fault| fault.at <= end);
     for fault in &mut scenario.fault {
         let left = end.0.saturating_sub(fault.at.0);
         fault.within = Span(fault.within.0.min(left));
-        // No file can say a freeze without an end.
+        // A scenario file cannot express a freeze without an end.
         let is_freeze = matches!(
             fault.what,
             Fault::Peers {
@@ -330,7 +331,7 @@ fn smaller_faults(scenario: &Scenario) -> Vec<Scenario> {
     candidates
 }
 
-/// The fault once instead of again and again, for all at once, of fewer peers, shorter, weaker.
+/// Returns simpler forms of a fault: not repeated, simultaneous, on fewer peers, weaker or shorter.
 fn smaller(fault: &FaultSpec) -> Vec<FaultSpec> {
     let mut smaller = vec![
         FaultSpec {
@@ -373,7 +374,7 @@ fn smaller(fault: &FaultSpec) -> Vec<FaultSpec> {
     smaller
 }
 
-/// Half of the peers that are named one by one: the first, and the second.
+/// Returns the two halves of a list or range of peers, or half of a count.
 fn halves(scope: &Scope) -> Vec<Scope> {
     match scope {
         Scope::Peers(peers) if peers.len() > 1 => {
@@ -486,7 +487,7 @@ fn half(share: Share) -> Share {
     Share((share.0 * 50.0).round() / 100.0)
 }
 
-/// To whole milliseconds, and not to nothing.
+/// Rounds down to whole milliseconds, but to at least one.
 fn round(span: Duration) -> Duration {
     Duration::from_millis((span.as_millis() as u64).max(1))
 }

@@ -179,7 +179,7 @@ fn a_swarm_shrinks_to_fewer_and_to_honest_attackers() {
             .all(|swarm| tried.contains(swarm)),
         "{tried:?}"
     );
-    // What is smallest is not made smaller for ever.
+    // Shrinking terminates at the smallest swarm.
     scenario.fault[0].what = Fault::Swarm {
         count: 1,
         near: Near::Random,

@@ -1,6 +1,6 @@
 //! Invariants (*laws*) by name. They must hold in every run of every scenario, under any faults.
 //!
-//! | law | statement | checked at |
+//! | invariant | statement | checked at |
 //! |---|---|---|
 //! | `conservation` | every sent message is delivered, dropped or in flight | every record, and state checks |
 //! | `silence` | nothing comes from a peer that is down, or from an earlier incarnation | every record |
@@ -26,7 +26,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Add a custom law ([`peerglass_sim::Law`]) with [`Run::under`].
+//! Add a custom invariant ([`peerglass_sim::Law`]) with [`Run::under`].
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -53,17 +53,18 @@ use crate::study::Study;
 
 pub use crate::released::laws::*;
 
-/// The names of the laws that hold for every protocol.
+/// The names of the invariants that hold for every protocol.
 pub(crate) const GENERAL: [&str; 3] = ["conservation", "silence", "panic"];
 
-/// How many looks there are in a run, besides the one at its end.
+/// The number of periodic state checks in a run, besides the one at its end.
 const LOOKS: u32 = 20;
-/// The duration of a sandbox of the course, which would never reach a look at a twentieth of it.
+/// The duration that marks a course sandbox. Such a run never reaches a twentieth of it, so it
+/// needs its own check interval.
 const ENDLESS: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
-/// The interval between the looks of a sandbox.
+/// The interval between the state checks of a sandbox.
 const ENDLESS_LOOKS: Duration = Duration::from_millis(250);
 
-/// The laws, by name.
+/// The name of a general or file-sharing invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LawName {
     /// [`Conservation`].
@@ -81,7 +82,7 @@ pub enum LawName {
 }
 
 impl LawName {
-    /// All there are.
+    /// All variants.
     pub const ALL: [LawName; 6] = [
         LawName::Conservation,
         LawName::Silence,
@@ -91,7 +92,7 @@ impl LawName {
         LawName::Values,
     ];
 
-    /// The word for it.
+    /// Returns the name as written on the command line, such as `conservation`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -105,7 +106,7 @@ impl LawName {
     }
 }
 
-/// Those of the wanted laws that hold for every protocol.
+/// Returns the selected invariants that hold for every protocol.
 fn general<P: Protocol, H>(wanted: &Laws, scenario: &Scenario) -> Vec<Box<dyn Law<P, H>>> {
     let conservation = if damages(scenario) {
         Conservation::tolerant()
@@ -124,7 +125,7 @@ fn general<P: Protocol, H>(wanted: &Laws, scenario: &Scenario) -> Vec<Box<dyn La
         .collect()
 }
 
-/// Whether messages are damaged on their way: then one may be taken for another.
+/// Returns whether links corrupt messages, in which case one message may be mistaken for another.
 fn damages(scenario: &Scenario) -> bool {
     let by_fault = |fault: &Fault| {
         matches!(
@@ -142,22 +143,22 @@ fn damages(scenario: &Scenario) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "invariants")]
 pub struct Laws {
-    /// Every law that the protocol of a run knows.
+    /// Selects every invariant of the run's protocol.
     all: bool,
     named: Vec<LawName>,
-    /// Laws of other protocols than file sharing.
+    /// The selected invariants of protocols other than file sharing.
     others: Vec<&'static str>,
 }
 
-/// A law that nobody knows.
+/// The error for an unknown invariant name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}", unknown(name, &known(registry::PROTOCOLS)))]
 pub struct UnknownLaw {
-    /// What was asked for.
+    /// The name that was given.
     pub name: String,
 }
 
-/// The error of [`Laws::parse_about`]: none of the protocols has a law of that name.
+/// The error of [`Laws::parse_about`]: none of the protocols has an invariant of that name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}", unknown(name, known))]
 pub struct ParseLawsError {
@@ -172,7 +173,7 @@ fn unknown(name: &str, known: &[&str]) -> String {
     )
 }
 
-/// Returns the names of the general laws and of those of `protocols`.
+/// Returns the names of the built-in invariants and of those of `protocols`.
 fn known(protocols: &[&dyn AnyProtocol]) -> Vec<&'static str> {
     let mut known: Vec<&str> = LawName::ALL.iter().map(|law| law.name()).collect();
     for protocol in protocols {
@@ -210,7 +211,7 @@ impl Laws {
         }
     }
 
-    /// The law with this name alone, of whatever protocol.
+    /// Selects only the invariant called `name`, which may belong to any protocol.
     pub(crate) fn called(name: &'static str) -> Self {
         match LawName::ALL.into_iter().find(|law| law.name() == name) {
             Some(law) => Self::only(law),
@@ -222,7 +223,7 @@ impl Laws {
         }
     }
 
-    /// Parses comma-separated names, or `all`, and accepts the laws of any of `protocols`.
+    /// Parses comma-separated names, or `all`. Accepts the invariants of any of `protocols`.
     ///
     /// # Errors
     /// Fails at the first unknown name.
@@ -261,7 +262,7 @@ impl Laws {
         self.all || self.named().any(|named| named == name)
     }
 
-    /// Those that were named one by one.
+    /// Returns the invariants that were selected by name. There are none for `all`.
     pub(crate) fn named(&self) -> impl Iterator<Item = &'static str> {
         let named = self.named.iter().map(|law| law.name());
         named
@@ -296,7 +297,7 @@ pub struct Replay {
     pub seed: u64,
     /// The number of peers, if it overrides the file's.
     pub peers: Option<u32>,
-    /// Whether contents and steps were recorded too, which affects record numbers.
+    /// True if contents and steps were recorded too, which affects record numbers.
     pub full: bool,
     /// The comma-separated names of the invariants to check.
     pub laws: String,
@@ -335,8 +336,8 @@ impl fmt::Display for Replay {
 }
 
 impl<R: Recorder> WatchedRun<R> {
-    /// A run under these laws, about to begin. It is recorded into `recorder`; the last record is
-    /// the one that breaks a law.
+    /// Creates a file-sharing run that checks `laws` and records into `recorder`. If an invariant
+    /// is violated, the violating record is the last one.
     pub fn watched(
         scenario: Scenario,
         seed: u64,
@@ -349,7 +350,7 @@ impl<R: Recorder> WatchedRun<R> {
 }
 
 impl<R: Recorder, S: Study> Run<Watch<S::Protocol, S::Host, R>, S> {
-    /// The same for a protocol that is ready for this scenario.
+    /// Creates a run that checks `laws`, for a protocol that `study` has prepared for `scenario`.
     pub fn under_laws(
         study: Arc<S>,
         scenario: Scenario,
@@ -370,14 +371,14 @@ impl<R: Recorder, S: Study> Run<Watch<S::Protocol, S::Host, R>, S> {
         Ok(run)
     }
 
-    /// Puts the run under one more law, before it begins.
+    /// Adds an invariant to check. Call this before the run begins.
     pub fn under(&mut self, law: Box<dyn Law<S::Protocol, S::Host>>) {
         self.simulation_mut().recorder_mut().add(law);
     }
 
-    /// Runs to the scenario's end, or until a law is broken or nothing more can be recorded, or
-    /// until `progress`, which is told the virtual time now and then, says that it is enough. Gives
-    /// the violation, if there is one.
+    /// Runs to the end of the scenario, and returns the violation, if any. Stops early if an
+    /// invariant is violated, recording fails, or `progress` returns `false`. `progress` is called
+    /// periodically with the virtual time.
     pub fn run_watched(&mut self, mut progress: impl FnMut(Time) -> bool) -> Option<Violation> {
         while let Some(until) = self.next_pause() {
             let simulation = self.simulation_mut();

@@ -14,7 +14,8 @@ use crate::files::host::{Catalogue, LabHost};
 use crate::hunt::Drawing;
 use crate::scenario::Operation;
 
-/// Thirty peers that publish and fetch small things, with these keys on top.
+/// Returns a scenario of 30 peers that publish and fetch small items, with the TOML `more`
+/// appended.
 pub(crate) fn scenario(more: &str) -> Scenario {
     let text = format!(
         "title = \"t\"\npeers = 30\nduration = \"60 s\"\n[network]\nloss = 0.01\n[join]\nwithin \
@@ -27,12 +28,12 @@ pub(crate) fn scenario(more: &str) -> Scenario {
     Scenario::parse(&text, "small.toml".as_ref()).unwrap()
 }
 
-/// Lookups led astray: most peers name half of whom they should, others to each who asks, and
-/// records are kept by two.
+/// Misdirects lookups: most peers equivocate, returning a different half of their contacts to each
+/// requester, and each record has only two replicas.
 pub(crate) const LIARS: &str = "[kademlia]\nk = 2\n[[fault]]\nkind = \"byzantine\"\nbehaviour \
                                 = \"equivocate\"\nwho = { range = \"0..20\" }\nat = \"5 s\"\n";
 
-/// Values that are put, replaced and got.
+/// Workloads that put, replace and get values.
 const VALUES: &str = "[[workload]]\nkind = \"put\"\ncount = 30\nfrom = \"6 s\"\npopularity = { \
                       exponent = 1.0, items = 10, size = \"64 B\" }\n\
                       [[workload]]\nkind = \"get\"\ncount = 30\nfrom = \"20 s\"\npopularity = { \
@@ -96,7 +97,7 @@ fn values_are_unreadable_where_liars_lead_lookups_astray_and_the_same_ones_again
         Some(violation.clone()),
         "other laws make no difference"
     );
-    // Nor does recording it.
+    // Recording makes no difference either.
     let recorder = Counting::new(Capture::Summary);
     let mut recorded = Run::watched(scenario, seed, recorder, &Laws::all()).unwrap();
     assert_eq!(recorded.run_watched(|_| true).as_ref(), Some(&violation));
@@ -119,7 +120,7 @@ fn values_that_were_put_are_under_the_law_too() {
         violation.expected.contains(" put under /lab/10/64/"),
         "{violation}"
     );
-    // Without the liars, whatever was replaced is found in its newest version.
+    // Without Byzantine peers, every replaced value is found in its newest version.
     scenario.fault.clear();
     assert_eq!(
         (0..8).find_map(|seed| broken(&scenario, seed, "values")),
@@ -129,7 +130,7 @@ fn values_that_were_put_are_under_the_law_too() {
 
 #[test]
 fn a_network_that_was_split_while_its_peers_joined_keeps_its_values() {
-    // What the law once found: each half had full tables, and nothing led from one to the other.
+    // Regression: each half had full routing tables, with no contact in the other half.
     let split = "title = \"t\"\npeers = 7\nduration = \"16 s\"\n[[workload]]\nkind \
                  = \"publish\"\ncount = 1\nfrom = \"15 s\"\n\
                  popularity = { exponent = 0.0, items = 1, size = \"1 KiB\" }\n[[fault]]\nkind \
@@ -157,8 +158,8 @@ fn half_malicious(seconds: u32, workload: &str, fault: &str) -> Scenario {
 
 #[test]
 fn who_comes_in_through_late_peers_only_finds_values_all_the_same() {
-    // What the law once found: a lookup that had lost patience with its three contacts was over
-    // before they answered, and so was every later one.
+    // Regression: a lookup whose three contacts had timed out ended before they answered, and so
+    // did every later lookup.
     let workload =
         "kind = \"publish\"\npopularity = { exponent = 0.0, items = 1, size = \"1 KiB\" }";
     let late =
@@ -171,8 +172,8 @@ fn who_comes_in_through_late_peers_only_finds_values_all_the_same() {
 
 #[test]
 fn contacts_that_turn_into_liars_do_not_hide_half_of_the_network_for_ever() {
-    // What the law once found: a bucket full of contacts that answered, named nobody, and kept
-    // their places.
+    // Regression: a bucket was full of contacts that answered with no peers, and were never
+    // evicted.
     let workload = "kind = \"put\"\npopularity = { exponent = 1.0, items = 10, size = \"64 B\" }";
     let liars =
         "behaviour = \"lie\"\nlie = \"contacts\"\nat = \"20.3 s\"\nwho = { range = \"15..32\" }";
@@ -184,8 +185,8 @@ fn contacts_that_turn_into_liars_do_not_hide_half_of_the_network_for_ever() {
 
 #[test]
 fn nothing_is_promised_to_whom_liars_alone_have_let_in() {
-    // Each newcomer knows three peers, and 13 of 32 name only each other from the beginning: p30,
-    // of seed 3449, knows p15, p16 and p20.
+    // Each new peer knows three others, and 13 of 32 return only each other from the start. With
+    // seed 3449, p30 knows p15, p16 and p20.
     let text = "title = \"t\"\npeers = 32\nduration = \"12 s\"\n[network]\nloss = \
                 0.01\n[kademlia]\nk = 8\n[join]\nwithin = \"4 s\"\n\
                 [[workload]]\nkind = \"put\"\ncount = 14\nfrom = \"6 s\"\npopularity = { exponent \
@@ -201,8 +202,8 @@ fn nothing_is_promised_to_whom_liars_alone_have_let_in() {
 
 #[test]
 fn nothing_is_promised_where_all_who_knew_both_parts_are_dead() {
-    // Half of the network dies while the other half joins through it: those whose acquaintances
-    // were all among the dead make a network of their own.
+    // Half of the network crashes while the other half joins through it. Peers whose contacts have
+    // all crashed form a separate network.
     let dead = "title = \"t\"\npeers = 18\nduration = \"17 s\"\n[network]\nlatency = { kind \
                 = \"log-normal\", median = \"40 ms\", sigma = 0.5, min = \"2 ms\" \
                 }\n[kademlia]\nk = 8\n[[workload]]\nkind = \"publish\"\ncount = 5\nfrom = \"15 \
@@ -224,7 +225,7 @@ fn a_run_can_be_stopped_from_outside() {
     );
 }
 
-/// A rule for values that cannot bear what it is shown.
+/// A validator that panics on the value `poison`.
 struct Fragile;
 
 impl Validator for Fragile {

@@ -1,4 +1,4 @@
-//! A counterexample of the checker as an `[[order]]` that the simulator replays.
+//! Converts a counterexample of the model checker to an `[[order]]` that the simulator replays.
 
 use std::sync::Arc;
 
@@ -17,13 +17,14 @@ use crate::plan::PlanError;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 
-/// Ends the description of a loss that is part of a crash, and no fault of its own.
+/// The suffix that describes a loss which is part of a crash, and not a separate fault.
 pub(super) const CUT_OFF: &str = "is lost with its sender";
 
-/// Precedes the links of the partition that has dropped a message, which is no fault of its own.
+/// The text before the links of a partition that dropped a message. Such a loss is not a separate
+/// fault.
 pub(super) const PARTITIONED: &str = "is lost in a partition";
 
-/// The run as an order that can be carried out, with words for readers.
+/// Converts a run to a replayable order of events, each with a description.
 pub(super) fn written_down<S>(
     study: &Arc<Plain<S>>,
     scenario: &Scenario,
@@ -95,7 +96,7 @@ where
     Ok(order)
 }
 
-/// An event in words: what happened, and what the peer did.
+/// Describes an event and the peer's reaction.
 fn told<S: Subject>(
     moment: &Moment<Small<S>>,
     detail: &Detail,
@@ -156,7 +157,7 @@ where
     }
 }
 
-/// A thing in a line: its name, and what it holds.
+/// Formats a value on one line: its name and its fields.
 pub(super) fn in_words(thing: &impl Describe) -> String {
     let mut fields = Fields::default();
     thing.fields(&mut fields);

@@ -6,7 +6,7 @@
 //! ([`peerglass_check`]), under the assumptions of [`Scenario::model`].
 //!
 //! ```text
-//!   Scenario ──▶ peers, asks ──▶ every order ──▶ a law is broken ──▶ the shortest run there
+//!   Scenario ──▶ peers, requests ──▶ every order ──▶ a violation ──▶ the shortest run to it
 //!                                                                     └─▶ [[order]]: a scenario that
 //!                                                                         `peerglass sim` runs
 //! ```
@@ -98,7 +98,7 @@ pub struct Searched {
     pub calls: usize,
     /// A description of the coverage: [`Searched::bounds`], followed by [`Searched::gaps`].
     pub covered: String,
-    /// Whether every reachable state was explored.
+    /// True if every reachable state was explored.
     pub is_complete: bool,
 }
 
@@ -113,7 +113,7 @@ impl Searched {
     }
 
     /// Returns why runs within the limits were skipped. Only a search without gaps shows that the
-    /// laws hold within its limits.
+    /// invariants hold within its limits.
     pub fn gaps(&self) -> impl Iterator<Item = &str> {
         self.covered.split(GAP).skip(1)
     }
@@ -158,7 +158,7 @@ impl Scenario {
             protocol.order.clone_from(&found.order);
         }
         self.title = format!("{}: {}", self.title, found.says);
-        // Everything that happens stands in the order.
+        // The order replaces all scheduled faults.
         self.fault.clear();
         self.crash.clear();
         self.churn.clear();
@@ -197,7 +197,7 @@ where
         + Hash
         + Debug,
 {
-    // One thing is looked for at a time.
+    // A search either checks invariants or looks for an event, never both.
     let wants = |name: &str| options.reach.is_none() && options.laws.wants(name);
     let laws: Vec<&'static str> = S::LAWS.iter().copied().filter(|name| wants(name)).collect();
     let wants_panics = wants("panic");
@@ -247,7 +247,7 @@ where
             Ok(explored) if system.reads_clock || !explored.gaps.contains(&Gap::Clock) => {
                 break explored;
             }
-            // The replay's clock advances, so that of the search must too.
+            // The replay's clock advances, so the search's clock must too.
             Ok(_) | Err(ReadsClock) => system.reads_clock = true,
         }
     };
@@ -277,7 +277,8 @@ where
     })
 }
 
-/// What is wrong with a state, or what was looked for and is there.
+/// Checks a state. Returns the violated invariant's name with a description, or no name and a
+/// description if the state has reached the requested event.
 fn judge<S: Subject>(
     study: &Plain<S>,
     laws: &[&'static str],
@@ -368,19 +369,20 @@ fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits
     match (whole, part) {
         (Some(whole), Some(part)) => format!("{whole}; {part}"),
         (Some(one), None) | (None, Some(one)) => one,
-        // The first round neither ended nor stopped: it found something.
+        // The first round found a counterexample before it ended or stopped.
         (None, None) => format!("{all} shorter runs without a fault"),
     }
 }
 
 impl fmt::Display for Found {
-    /// The run, an event a line, without a line feed at the end.
+    /// Writes the run with one event per line, and no trailing newline.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.says)?;
         for (turn, number) in self.order.iter().zip(1..) {
             write!(f, "\n{number:4}  {}", turn.says)?;
             let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
-            // `Turn` is released and has no field for a cut-off, so its sentence has to tell.
+            // `Turn` is a released type without a field for a cut-off, so this reads its
+            // description.
             if is_fault && !turn.says.ends_with(CUT_OFF) && !turn.says.contains(PARTITIONED) {
                 f.write_str("   (a fault)")?;
             }

@@ -1,7 +1,7 @@
-//! `[[order]]`: a run in which everything is said, event by event.
+//! `[[order]]`: a run that is specified event by event.
 //!
-//! The network and the clock decide nothing here. What a search has found is written down like this,
-//! and `peerglass sim` runs it as any other scenario:
+//! The network and the clock decide nothing. The model checker writes its counterexamples in this
+//! form, and `peerglass sim` runs them like any other scenario:
 //!
 //! ```toml
 //! [[order]]
@@ -11,8 +11,7 @@
 //! says = "p1 gets REQUEST_VOTE from p0"
 //! ```
 //!
-//! Whatever does not happen is merely late: a message may take as long as it likes, and so may a
-//! timer.
+//! An event that is not listed is merely late: messages and timers may be delayed indefinitely.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +43,7 @@ pub struct Turn {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Happens {
-    /// The peer comes up.
+    /// The peer starts or restarts.
     Up,
     /// The peer crashes.
     Crash,

@@ -1,4 +1,4 @@
-//! A scenario with `[[order]]` as a run like any other.
+//! Runs a scenario with `[[order]]` through the ordinary `Runner` interface.
 
 use std::io;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::study::Study;
 use crate::subject::{Heard, Subject};
 use crate::summary::Findings;
 
-/// A run whose order is given.
+/// A run with a fixed order of events.
 pub(crate) struct Replay<S: Subject> {
     stage: Stage<S>,
     turns: std::vec::IntoIter<Turn>,
@@ -33,8 +33,8 @@ pub(crate) struct Replay<S: Subject> {
 }
 
 impl<S: Subject> Replay<S> {
-    /// Tries the whole order first, without a record: one that cannot be is told before anything is
-    /// written.
+    /// Creates the replay. A dry run without recording comes first, so that an impossible order is
+    /// reported before anything is written.
     pub(crate) fn new(
         study: &Arc<Plain<S>>,
         scenario: Scenario,
@@ -60,7 +60,7 @@ impl<S: Subject> Replay<S> {
         })
     }
 
-    /// The law that is broken now.
+    /// Checks the invariants in the current state, and returns the first violation.
     fn judge(&mut self) -> Option<Violation> {
         let violation = |law, says, peer, expected, found| Violation {
             law,
@@ -102,7 +102,7 @@ impl<S: Subject> Replay<S> {
 impl<S: Subject> Runner for Replay<S> {
     fn run(&mut self, _: usize, progress: &mut dyn FnMut(Time) -> bool) -> Option<Violation> {
         while let Some(turn) = self.turns.next() {
-            // It went well in the trial, which recorded nothing and so never called `show`.
+            // The turn succeeded in the dry run, which recorded nothing and so never called `show`.
             let taken = self.stage.take(&turn);
             debug_assert!(taken.is_ok() || self.stage.panicked().is_some());
             let broken = self.judge();

@@ -1,5 +1,5 @@
-//! [`Stage`]: peers to whom things happen one by one, in whatever order somebody says, recorded like
-//! any run.
+//! [`Stage`]: applies events to peers one at a time, in an order that the caller chooses, and
+//! records them like any other run.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::study::{Study, course};
 use crate::subject::{Asked, Command, Config, Heard, Message, SeenPeer, Subject};
 use crate::summary::Report;
 
-/// Between two events: nothing happens at the same time as anything else.
+/// The time between two events, so that no two are simultaneous.
 const STEP: Duration = Duration::from_millis(1);
 
-/// The peers of a scenario, and all that may happen to them next.
+/// The peers of a scenario, with their pending messages, timers and requests.
 pub(crate) struct Stage<S: Subject> {
     study: Arc<Plain<S>>,
     scenario: Scenario,
@@ -33,7 +33,8 @@ pub(crate) struct Stage<S: Subject> {
     asked: Vec<Asked>,
     actors: Vec<Actor<S>>,
     under_way: Vec<Packet<Message<S>>>,
-    /// For each message that found its receiver down: its sender, its receiver, and the record.
+    /// The pending unreachable notices, for messages whose receiver was down: sender, receiver and
+    /// causing record.
     notices: Vec<(u32, u32, Cause)>,
     now: Time,
     journal: Journal<Box<dyn Recorder>>,
@@ -42,20 +43,20 @@ pub(crate) struct Stage<S: Subject> {
     crashes: u64,
 }
 
-/// A peer, and what waits for it.
+/// A peer with its pending timers and requests.
 struct Actor<S: Subject> {
     life: Life<S::Protocol>,
     is_up: bool,
     was_up: bool,
-    /// In the order in which they were set, each with what is left of its delay when the peer's
-    /// clock stands where the last one fired; and when it is due, and why.
+    /// The pending timers in the order in which they were set: the remaining delay on the peer's
+    /// clock (which stands at the last firing), the timer, its deadline and its cause.
     timers: Vec<(Duration, Timer<S>, Time, Cause)>,
     clock: Duration,
-    /// Each with its number among all.
+    /// The remaining requests, each with its index among all operations. A join has no index.
     asks: VecDeque<(Option<usize>, Command<S>)>,
     host: Heard<S::Protocol>,
     received: u32,
-    /// The fields that it showed last.
+    /// The state fields that were last recorded.
     fields: peerglass_core::Shown,
 }
 
@@ -70,7 +71,7 @@ struct Packet<M> {
     cause: Cause,
 }
 
-/// What applications ask for, peer by peer and in the order of time: first to come in.
+/// Returns each peer's requests in time order, beginning with its join command.
 #[allow(
     clippy::type_complexity,
     reason = "a name would only hide the one signature there is"
@@ -135,7 +136,8 @@ impl<S: Subject> Stage<S> {
         })
     }
 
-    /// Which of the messages from `from` to `to` is the first that `is_it`, or the `last`.
+    /// Returns the index, among the messages from `from` to `to`, of the first that matches
+    /// `is_it`, or of the last if `last` is set.
     pub(crate) fn message(
         &self,
         from: u32,
@@ -165,10 +167,11 @@ impl<S: Subject> Stage<S> {
             .map(|(at, _)| at)
     }
 
-    /// Lets an event happen.
+    /// Applies one event.
     ///
     /// # Errors
-    /// Why it cannot: nothing has happened then.
+    ///
+    /// Returns the reason if the event is impossible. No peer has changed then.
     pub(crate) fn take(&mut self, turn: &Turn) -> Result<(), String> {
         let me = turn.peer;
         let Some(actor) = self.actors.get(me as usize) else {
@@ -265,7 +268,7 @@ impl<S: Subject> Stage<S> {
             *other = other.saturating_sub(left);
         }
         actor.clock += left;
-        // It may be late, but not early.
+        // A timer may fire late, but never early.
         self.now = self.now.max(due);
         let cause = self
             .journal
@@ -361,7 +364,7 @@ impl<S: Subject> Stage<S> {
         self.call(me, dice, cause, |life, place| life.befall(input, place));
     }
 
-    /// Calls a handler, and lets its effects take hold.
+    /// Calls a handler and applies its effects.
     fn call(
         &mut self,
         me: u32,
@@ -442,7 +445,7 @@ impl<S: Subject> Stage<S> {
                 let message = words.describe(&message);
                 What::Sent { to, message, bytes }
             });
-        // Nobody is there to get a message to a stranger.
+        // A message to a peer that does not exist is dropped.
         if to.index() < self.actors.len() {
             self.under_way.push(Packet {
                 from,
@@ -454,7 +457,7 @@ impl<S: Subject> Stage<S> {
         }
     }
 
-    /// All peers, for laws.
+    /// Returns the views of all peers that invariants read.
     pub(crate) fn shown(&self) -> Vec<Shown<'_, S::Protocol, Heard<S::Protocol>>> {
         let actors = self.actors.iter().zip(0..);
         actors
@@ -467,7 +470,7 @@ impl<S: Subject> Stage<S> {
             .collect()
     }
 
-    /// The first peer whose handler panicked, and what it said.
+    /// Returns the first peer whose handler panicked, with the panic message.
     pub(crate) fn panicked(&self) -> Option<(Peer, &str)> {
         let mut actors = self.actors.iter().zip(0..);
         actors.find_map(|(actor, peer)| Some((Peer(peer), actor.life.panic.as_deref()?)))
@@ -493,7 +496,7 @@ impl<S: Subject> Stage<S> {
         self.journal.finish()
     }
 
-    /// What came of it.
+    /// Returns the summary of the run.
     pub(crate) fn report(&self) -> Report {
         let peers = self.actors.iter().zip(0..).map(|(actor, peer)| SeenPeer {
             peer: Peer(peer),

@@ -1,4 +1,4 @@
-//! Tables that are added to the scenario of a run in progress, and how they change its plan.
+//! Adds tables to the scenario of a run in progress, and computes the changes to its plan.
 //!
 //! Faults depend on each other: a peer that two of them hold down restarts when the later one ends.
 //! So the scenario is planned with and without the new fault, and the engine gets the difference.
@@ -50,7 +50,7 @@ pub(super) fn with_workload(
     checked(amended, at, now)
 }
 
-/// Returns `scenario` with a newcomer, which joins `now` through some of the peers that are `up`.
+/// Returns `scenario` with a new peer, which joins `now` through some of the peers that are `up`.
 pub(super) fn with_newcomer(
     scenario: &Scenario,
     up: Vec<Peer>,
@@ -87,11 +87,11 @@ fn invalid(why: toml::de::Error) -> InjectError {
     InjectError::Invalid(why.message().trim().to_owned())
 }
 
-/// What an engine that follows one plan must do to follow another from now on.
+/// The changes that move a running simulation from one plan to another.
 pub(super) struct Difference {
     /// The times and peers whose scheduled faults are cancelled. Sorted.
     pub(super) cancelled: Vec<(Time, Peer)>,
-    /// The strikes to schedule after that, in the order of the plan.
+    /// The fault events (strikes) to schedule after that, in the order of the plan.
     pub(super) added: Vec<(Time, Strike)>,
 }
 
@@ -118,7 +118,7 @@ impl Difference {
         if let Some((_, peer)) = cancelled.first().filter(|(at, _)| *at <= now) {
             return Err(InjectError::Simultaneous { peer: *peer });
         }
-        // Cancelling takes all of a peer's faults at an instant, also those that are kept.
+        // Cancelling removes all of a peer's faults at an instant, including those that are kept.
         let is_cancelled = |(at, peer, _): Key| {
             peer.is_some_and(|peer| cancelled.binary_search(&(at, peer)).is_ok())
         };

@@ -1,9 +1,9 @@
-//! All ways to find things in scenario files: `protocol = "tracker"`, `"flood"` and so on.
+//! The scenario adapter for all discovery protocols: `protocol = "tracker"`, `"flood"` and so on.
 //!
-//! One subject serves them all ([`Way`]), so that they are asked the same and measured alike, and
-//! an experiment can hold one against another ([`peerglass_overlay::discovery`] says how a new one
-//! comes in). A `find` looks for something that another peer was asked to announce; a `copy` has one
-//! more peer announce such a thing, so that it is easier to find:
+//! One adapter ([`Way`]) serves them all, so that they get the same workloads and metrics, and an
+//! experiment can compare them. [`peerglass_overlay::discovery`] explains how to add one. A `find`
+//! searches for an item that another peer has announced. A `copy` makes one more peer announce such
+//! an item, so that it is easier to find:
 //!
 //! ```toml
 //! protocol = "tracker"
@@ -19,15 +19,15 @@
 //! from = "30 s"
 //! ```
 //!
-//! Who is asked, when, and for what is drawn by the plan's dice, which do not know the protocol:
-//! under one seed all ways look for the same.
+//! The plan's RNG chooses the peer, time and item of each operation independently of the protocol,
+//! so with the same seed all protocols get the same searches.
 //!
-//! # What is measured
+//! # Metrics
 //!
-//! A find counts if the peer that is asked for it is there, and somebody who has the thing too:
-//! what nobody can give, nobody can find. It was successful if it named a peer that has the thing
-//! and was there at that moment. Its cost is that of all finds that were made, the hopeless ones
-//! too: a peer cannot know that nobody will answer. Nothing of the initialisation counts.
+//! A find counts only if the searching peer and at least one holder of the item are online. It
+//! succeeds if it returns a holder that is online at that moment. The cost covers all finds,
+//! including those without an online holder, because the searching peer cannot know that. The
+//! initialisation phase is excluded.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -48,10 +48,11 @@ use crate::subject::{
 use crate::summary::{Amount, Measure, MessageSummary, Quantiles, mean};
 use crate::units::Span;
 
-/// A way to find things, with its parameters.
+/// A discovery protocol with its parameters.
 pub(crate) struct Way<D: Discovery, C = Cloned>(D::Config, PhantomData<fn() -> C>);
 
-/// Whether a [`Way`] has checkpoints. [`Discovery`] does not require `Clone`, so a type says it.
+/// Declares whether a [`Way`] supports checkpoints. This takes a marker type, because [`Discovery`]
+/// does not require `Clone`.
 pub(crate) trait Copying<D: Discovery>: 'static {
     fn checkpoints() -> Option<Checkpoints<D>> {
         None
@@ -72,19 +73,19 @@ impl<D: Discovery + Clone> Copying<D> for Cloned {
 
 /// The workload in which a peer announces a new item.
 pub const ANNOUNCE: &str = "announce";
-/// The workload in which a peer announces an item of another.
+/// The workload in which a peer announces another peer's item.
 pub const COPY: &str = "copy";
-/// The workload in which a peer searches for an item of another.
+/// The workload in which a peer searches for another peer's item.
 pub const FIND: &str = "find";
 
-/// A search that named holders.
+/// The result of a search that returned holders.
 #[derive(Debug)]
 pub struct Located {
-    /// The number of its operation.
+    /// The number of the search's operation.
     pub number: u64,
-    /// The peers that it named.
+    /// The peers that the search returned.
     pub holders: Vec<Peer>,
-    /// How many peers the query passed.
+    /// The number of hops that the query took.
     pub hops: u32,
 }
 
@@ -256,7 +257,7 @@ pub fn measures<S: Subject>(
     measures
 }
 
-/// Whether things are found, how far away, and how soon.
+/// Returns the success rate of finds, and their duration, hops and stretch.
 fn success<S: Subject>(seen: &Seen<'_, S>, ends: &HashMap<u64, (Time, Located)>) -> Vec<Measure> {
     let heard = |asked: &&Asked| seen.is_there(asked.peer, asked.at);
     let all = holders(seen.asked.iter().filter(heard));
@@ -325,7 +326,7 @@ fn success<S: Subject>(seen: &Seen<'_, S>, ends: &HashMap<u64, (Time, Located)>)
     measures
 }
 
-/// Who announced what, by the number of the first announcement.
+/// Groups announcements by item. The key is the number of the item's first announcement.
 fn holders<'a>(asked: impl Iterator<Item = &'a Asked>) -> HashMap<u64, Vec<Asked>> {
     let mut holders: HashMap<u64, Vec<Asked>> = HashMap::new();
     for asked in asked {
@@ -341,7 +342,8 @@ fn holders<'a>(asked: impl Iterator<Item = &'a Asked>) -> HashMap<u64, Vec<Asked
     holders
 }
 
-/// What it takes: of the network for each find, of each peer for being there, and of the busiest.
+/// Returns the cost metrics: traffic per find, maintenance traffic per peer, peak load and state
+/// size.
 fn cost<S: Subject>(seen: &Seen<'_, S>, searching: &[&str]) -> Vec<Measure> {
     let (mut finding, mut others) = (MessageSummary::default(), 0);
     for (name, messages) in seen.messages {
@@ -402,7 +404,7 @@ fn cost<S: Subject>(seen: &Seen<'_, S>, searching: &[&str]) -> Vec<Measure> {
     ]
 }
 
-/// `amount` for each of `each`. Of nothing there is no number.
+/// Returns the metric `amount / each`, which has no value if `each` is zero.
 fn ratio(name: &'static str, amount: f64, each: f64, says: &'static str) -> Measure {
     let amount = Amount::Mean((each > 0.0).then(|| amount / each));
     Measure { name, amount, says }
@@ -413,14 +415,15 @@ fn number(name: &'static str, amount: f64, says: &'static str) -> Measure {
     Measure { name, amount, says }
 }
 
-/// How many peers a state holds: nearly all that a way remembers is about one.
+/// Counts the peer references in a state, which make up nearly all of a discovery protocol's
+/// memory.
 fn held(state: &impl Protocol) -> u32 {
     let mut held = 0;
     state.peers(&mut |_| held += 1);
     held
 }
 
-/// Reads the way's own table, by the names that it gives its parameters.
+/// Reads the protocol's table, using the parameter names that the protocol declares.
 impl<'de, D: Discovery, C> Deserialize<'de> for Way<D, C> {
     fn deserialize<T: Deserializer<'de>>(table: T) -> Result<Self, T::Error> {
         let config = table.deserialize_map(Keys::<D>(PhantomData))?;

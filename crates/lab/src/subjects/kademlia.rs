@@ -1,8 +1,8 @@
-//! Kademlia as a way to find things: `protocol = "kademlia"`.
+//! Kademlia as a discovery protocol: `protocol = "kademlia"`.
 //!
-//! It is the Kademlia that shares files ([`peerglass_kad`], which tells its story), with nothing
-//! around it but the commands and events that all ways have. The peer that looks asks each of the
-//! others itself, and each names some that are nearer: the search is *iterative*.
+//! This wraps the DHT that file sharing uses (described in [`peerglass_kad`]) in the commands and
+//! events that all discovery protocols have. Lookups are *iterative*: the searching peer queries
+//! each peer itself, and each answers with closer ones.
 //!
 //! ```text
 //!   A ──GET_PROVIDERS──▶ B     "C is nearer"
@@ -25,9 +25,9 @@ use peerglass_stack::{self as stack, Message, Timer};
 /// Parameters of all peers.
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
-    /// At most so many searches of a peer are under way at once.
+    /// The maximum number of concurrent searches at one peer.
     finds: u32,
-    /// A search is over when it has found so many who have the thing.
+    /// A search ends once it has found this many providers.
     wanted: usize,
     kad: kad::Config,
 }
@@ -46,10 +46,10 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Kademlia {
     kad: Kad,
-    /// Each with the number of the operation that searches, and whom it has found.
+    /// The pending searches, each with its Kademlia operation number and the providers found so
+    /// far.
     finds: Finds<(u32, Vec<Peer>)>,
-    /// Announcements under way: the numbers of their operations, and what the application calls
-    /// them.
+    /// The pending announcements: the application's number for each Kademlia operation number.
     announced: BTreeMap<u32, u64>,
 }
 
@@ -66,7 +66,7 @@ impl Discovery for Kademlia {
         ]
     }
 
-    /// As many must have answered before a search is over as are looked for.
+    /// Makes a lookup end only when all `k` closest peers have answered.
     fn fit(config: &mut Config, _: u32) {
         config.kad.beta = config.kad.k;
     }
@@ -123,7 +123,7 @@ impl Protocol for Kademlia {
                 cx.child(&mut events, |cx| self.kad.join(&contacts, cx));
             }
             Command::Announce { number, thing } => {
-                // Things are called by hashes, and those are names like any other.
+                // An item's hash serves as its Kademlia name.
                 if let Some(name) = Name::new(&thing.to_bytes()) {
                     let operation = cx.child(&mut events, |cx| self.kad.provide(name, cx));
                     self.announced.insert(operation.number, number);
@@ -135,7 +135,8 @@ impl Protocol for Kademlia {
                     && let Some(name) = Name::new(&thing.to_bytes())
                     && let Some(find) = self.finds.get_mut(id)
                 {
-                    // As in all other ways, who has the thing asks nobody.
+                    // As in the other discovery protocols, a peer that holds the item sends no
+                    // query.
                     if self.kad.is_providing(&name) {
                         return self.finds.found(id, vec![cx.me()], 0, cx);
                     }
@@ -161,7 +162,7 @@ impl Protocol for Kademlia {
 }
 
 impl Kademlia {
-    /// Has Kademlia do something, and acts on what it tells.
+    /// Calls a Kademlia handler, and handles the events that it emits.
     fn run(&mut self, cx: &mut Cx<'_, Self>, run: impl FnOnce(&mut Kad, &mut Cx<'_, Kad>)) {
         let mut events = Vec::new();
         cx.child(&mut events, |cx| run(&mut self.kad, cx));
@@ -197,7 +198,7 @@ impl Kademlia {
         }
     }
 
-    /// The search that an operation of Kademlia's is for.
+    /// Returns the search that a Kademlia operation belongs to.
     fn search(&self, operation: Operation) -> Option<u32> {
         let mut searches = self.finds.iter();
         let found = searches.find(|(_, find)| find.way.0 == operation.number);
@@ -222,8 +223,8 @@ impl Kademlia {
     }
 }
 
-/// The codec: Kademlia's messages, which say themselves what they answer. What real peers of this
-/// way send has one stream for each direction.
+/// The codec for Kademlia's messages. Each reply identifies its request, because real peers of this
+/// protocol use one stream for each direction.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Wire;
 
@@ -255,7 +256,8 @@ impl Codec for Wire {
         }
     }
 
-    /// As it befalls peers that share files: what is hit says the same to both.
+    /// Corrupts a message as the file-sharing codec does, so that corruption has the same effect in
+    /// both.
     fn damage(
         &self,
         packet: &PacketView<'_, Message>,

@@ -1,7 +1,7 @@
-//! Messages in scenario files: `protocol = "mail"`, with what they promise as laws.
+//! The scenario adapter for messaging (`protocol = "mail"`), with its guarantees as invariants.
 //!
-//! All peers are on one LAN and welcome everybody. A message is sent to somebody whom the dice
-//! choose, and its operation ends when it is on their disk.
+//! All peers are on one LAN and accept unknown peers. Each message goes to a random peer, and its
+//! operation ends when it is on that peer's disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +21,8 @@ use crate::subject::{Ask, Checkpoints, Ended, Heard, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
 
-/// How long a calm network has to deliver what waits: longer than a silent peer is left alone.
+/// The time that a fault-free network gets to deliver pending messages. It exceeds the backoff for
+/// an unresponsive peer.
 const CALM: Duration = Duration::from_secs(900);
 
 /// `[mail]`: see [`Config`].
@@ -48,12 +49,12 @@ fn seed(peer: Peer) -> [u8; 32] {
     Key::of(&peer.0.to_be_bytes()).to_bytes()
 }
 
-/// The id of a message that an operation sends.
+/// Returns the ID of the message that operation `number` sends.
 fn id(number: u64) -> Id {
     Id((u128::from(number) << 64 | u128::from(number)).to_be_bytes())
 }
 
-/// The operation that sent a message.
+/// Returns the number of the operation that sent a message.
 fn number(id: Id) -> u64 {
     u128::from_be_bytes(id.0) as u64
 }
@@ -174,13 +175,13 @@ const ONCE: &str = "once";
 const TRUTH: &str = "truth";
 const ARRIVAL: &str = "arrival";
 
-/// One of the three promises of messages. Peers that have lost their disk are held to none: what was
-/// on it is gone.
+/// One of the three delivery guarantees. Peers that have lost their disk are exempt, because their
+/// stored messages are gone.
 struct Promise {
     name: &'static str,
-    /// How many events of each peer were looked at.
+    /// The number of each peer's events that have been checked.
     looked: BTreeMap<Peer, usize>,
-    /// Messages that were handed over, by whom to whom.
+    /// The messages delivered to applications: receiver, sender and ID.
     handed: BTreeSet<(Peer, Public, Id)>,
     wiped: BTreeSet<Peer>,
 }
@@ -254,7 +255,8 @@ impl Law<Mail, Heard<Mail>> for Promise {
 }
 
 impl Promise {
-    /// Lets a calm day pass in a fork, and looks what still waits for somebody who is there.
+    /// Runs a fork of the simulation without faults, and fails if a message for a healthy peer is
+    /// still pending afterwards.
     fn all_arrives(&self, view: &View<'_, Mail, Heard<Mail>>) -> Verdict {
         let mut calm = view.calm();
         calm.run_until(calm.now() + CALM);

@@ -1,4 +1,5 @@
-//! Raft in scenario files: `protocol = "raft"`, with its five safety properties as laws.
+//! The scenario adapter for Raft (`protocol = "raft"`), with its five safety properties as
+//! invariants.
 
 mod lies;
 mod server;
@@ -26,7 +27,7 @@ use server::Server;
 pub(crate) struct Servers {
     election: Span,
     heartbeat: Span,
-    /// Number of committed entries between snapshots. Zero: none is taken.
+    /// The number of committed entries between snapshots. Zero disables snapshots.
     snapshot: u64,
     pre_vote: bool,
     check_quorum: bool,
@@ -51,7 +52,7 @@ impl Subject for Servers {
     const NAME: &'static str = "raft";
     const SEARCH: Option<Searcher> = Some(search::of::<Self>);
 
-    /// The command is the operation's number, so every server that applies it tells its end.
+    /// The command is the operation's number, so any server that applies it can report its end.
     const OPERATIONS: &'static [Operation<Command>] = &[Operation {
         kind: "propose",
         ask: |ask: Ask<'_>| Command::Propose {
@@ -133,8 +134,8 @@ impl Subject for Servers {
                 elected.insert(*term, at);
             }
         }
-        // Who led when it went down, and how long it took to have another.
-        // One gap an election: a leader that is back, and crashes again, did not lead meanwhile.
+        // Measure the time from a leader's crash to the next election. Count one gap per election:
+        // a former leader that restarts and crashes again has not led in between.
         let mut without: BTreeMap<Time, f64> = BTreeMap::new();
         for absence in seen.absences() {
             let led = leader_at(seen, absence.from);
@@ -199,7 +200,7 @@ fn conflicts(seen: &Seen<'_, Servers>) -> u64 {
     conflicts.len() as u64
 }
 
-/// Who was the last to be elected before `at`.
+/// Returns the leader of the highest term elected by the time `at`.
 fn leader_at(seen: &Seen<'_, Servers>, at: Time) -> Option<Peer> {
     let all = seen.peers.iter().flat_map(|peer| {
         let own = peer.events.iter().filter(move |(time, _)| *time <= at);
@@ -211,12 +212,12 @@ fn leader_at(seen: &Seen<'_, Servers>, at: Time) -> Option<Peer> {
     all.max().map(|(_, leader)| leader)
 }
 
-/// One of the five properties. What servers told their applications is seen whole, however seldom
-/// the law looks.
+/// One of the five safety properties. It sees every event that servers emit, however rarely the
+/// state is checked.
 struct Holds {
     property: Property,
     safety: Safety,
-    /// How many events of each server were held against it, by the server's number.
+    /// The number of events already checked, by server index.
     heard: Vec<usize>,
     /// The application's state at each commit index at which one was seen.
     digests: BTreeMap<u64, [u8; 32]>,

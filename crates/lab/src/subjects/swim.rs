@@ -1,4 +1,4 @@
-//! SWIM in scenario files: `protocol = "swim"`.
+//! The scenario adapter for SWIM: `protocol = "swim"`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -160,7 +160,7 @@ impl Subject for Group {
     }
 }
 
-/// Adds the false news that a random third member has failed, in the incarnation in which it
+/// Adds a false update saying that a random third member has failed, in the incarnation in which it
 /// joined.
 fn declare_dead(
     message: &mut Message,

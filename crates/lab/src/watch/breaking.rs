@@ -1,29 +1,28 @@
-//! How many peers may go before the others fall apart.
+//! Resilience: the fraction of peers that can fail before the overlay fragments.
 //!
-//! A graph in which all know about as many others loses peers one by one and holds together to the
-//! last. One with a few hubs does so too as long as the dice choose who goes, and falls apart at once
-//! when the hubs do (Albert, Jeong, Barabási: *Error and attack tolerance of complex networks*,
-//! Nature 2000). So it is asked twice: for peers that go by chance, and for those with most
-//! neighbours first.
+//! A graph with similar degrees everywhere stays connected until nearly all peers have failed. A
+//! graph with a few hubs does so under random failures, but fragments quickly when the hubs fail
+//! (Albert, Jeong, Barabási: *Error and attack tolerance of complex networks*, Nature 2000). So
+//! there are two measurements: with peers removed at random, and in order of decreasing degree.
 //!
-//! To take peers away one after the other and to look for the parts each time would be slow. So they
-//! are put back instead, the last first, and parts only grow together (union-find).
+//! Recomputing the components after each removal would be slow. The peers are instead added back in
+//! reverse order, so that components only merge (union-find).
 
 use peerglass_core::{KeySeed, Peer};
 use serde::Serialize;
 
-/// The share of peers that has to go until fewer than half of the others are in one part; 1 if that
-/// never comes.
+/// The fraction of peers that must fail until the largest component has fewer than half of the
+/// remaining peers; 1 if that never happens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Breaking {
-    /// By chance.
+    /// The fraction if peers fail at random.
     pub chance: f64,
-    /// Those with most neighbours first.
+    /// The fraction if the peers with the most neighbours fail first.
     pub hubs: f64,
 }
 
 impl Breaking {
-    /// Of a graph: the neighbours of each node, in both directions.
+    /// Measures an undirected graph, given as adjacency lists.
     pub(super) fn of(neighbours: &[Vec<usize>]) -> Self {
         let mut nodes: Vec<usize> = (0..neighbours.len()).collect();
         nodes.sort_unstable_by_key(|node| KeySeed::new(0).high(Peer(*node as u32)));
@@ -36,7 +35,7 @@ impl Breaking {
     }
 }
 
-/// The same for nodes that go in this order.
+/// Returns the fraction at which the graph fragments if nodes fail in this `order`.
 fn share(neighbours: &[Vec<usize>], order: &[usize]) -> f64 {
     let (mut parts, mut largest) = (Parts::new(neighbours.len()), 0);
     let mut gone = order.len();
@@ -49,9 +48,9 @@ fn share(neighbours: &[Vec<usize>], order: &[usize]) -> f64 {
     gone as f64 / order.len().max(1) as f64
 }
 
-/// Nodes that are there, and with whom they hang together.
+/// The connected components of the nodes added so far, as a union-find forest.
 struct Parts {
-    /// A node of the same part, until it is the node itself; nobody while the node is away.
+    /// Each node's parent. A root is its own parent, and a node that has not been added has none.
     above: Vec<Option<usize>>,
     sizes: Vec<usize>,
 }
@@ -64,7 +63,7 @@ impl Parts {
         }
     }
 
-    /// A node comes. How large is its part now?
+    /// Adds a node, and returns the size of its component.
     fn add(&mut self, node: usize, neighbours: &[usize]) -> usize {
         self.above[node] = Some(node);
         let mut root = node;
@@ -120,7 +119,7 @@ mod tests {
         assert_eq!((found.chance, found.hubs), (1.0, 1.0));
     }
 
-    /// The largest part, by walking through all of them.
+    /// Returns the size of the largest component, by brute force.
     fn largest(neighbours: &[Vec<usize>], there: &[usize]) -> usize {
         let part = |first: usize| {
             let (mut seen, mut open) = (vec![first], vec![first]);

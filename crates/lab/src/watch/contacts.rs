@@ -1,21 +1,21 @@
-//! Who knows whom: how soon newcomers find others, what sort of graph comes of it, and how long the
-//! dead are remembered.
+//! Metrics of the contact graph: how fast new peers find contacts, the graph's structure, and how
+//! long crashed peers stay in other peers' tables.
 //!
 //! # Small worlds
 //!
-//! In a village all neighbours of a peer know each other, and it is far to the next town. In a crowd
-//! drawn by lot nobody's neighbours know each other, and everybody is a few steps away. A few links
-//! to far places are enough to have both (Watts and Strogatz: *Collective dynamics of 'small-world'
-//! networks*, Nature 1998). How much of a small world a graph is says the coefficient of Humphries
-//! and Gurney (PLoS ONE 2008): both, held against a random graph with as many peers and links.
+//! A lattice has high clustering and long paths. A random graph has low clustering and short paths.
+//! A few long-range links give a lattice both high clustering and short paths (Watts and Strogatz:
+//! *Collective dynamics of 'small-world' networks*, Nature 1998). The small-world coefficient of
+//! Humphries and Gurney (PLoS ONE 2008) compares both quantities with those of a random graph that
+//! has as many peers and links.
 //!
 //! ```text
 //!   σ = (C / C_random) / (L / L_random)     C: clustering, L: mean path
 //!   C_random = d / (n − 1)                  n peers with d neighbours each
-//!   L_random = (ln n − 0.5772) / ln k + ½   who know k others each
+//!   L_random                                estimated by `random_path`
 //! ```
 //!
-//! 1 is a random graph; the larger, the more of a village in which nothing is far.
+//! A random graph has σ = 1. Larger values mean more clustering for the same path length.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -31,52 +31,52 @@ use super::healing::{Healing, Wound};
 use super::load::Spread;
 use crate::summary::{MORE, Quantiles, mean, seconds};
 
-/// Paths are measured from so many peers at most.
+/// The maximum number of source peers from which path lengths are measured.
 const SOURCES: usize = 500;
 
-/// Who knew whom.
+/// Metrics of the peers' contacts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct ContactReport {
-    /// Seconds from when a peer first came in until it knew another.
+    /// The seconds from a peer's first start until it had a contact.
     pub first_contact: Option<Quantiles>,
-    /// Seconds until it knew enough others.
+    /// The seconds from a peer's first start until it had `watch.enough` contacts.
     pub enough_contacts: Option<Quantiles>,
-    /// How many never knew enough.
+    /// The number of peers that never had that many contacts.
     pub lonely: usize,
-    /// At the end: how many others a peer knows.
+    /// The number of contacts per live peer at the end.
     pub contacts: Spread,
-    /// At the end: the share of contacts that are down.
+    /// The fraction of contacts that are down at the end.
     pub stale: f64,
-    /// Seconds from when a peer went down until nobody who is up knew it any more.
+    /// The seconds from a peer going down until no live peer had it as a contact.
     pub forgotten: Option<Quantiles>,
-    /// How many are down at the end, and still known.
+    /// The number of peers that are down at the end, but still a contact of a live peer.
     pub remembered: usize,
-    /// What became of the contacts across the last partition.
+    /// The recovery of the contacts across the last partition.
     pub partition: Option<Healing>,
     /// The graph at the end.
     pub graph: Option<GraphReport>,
 }
 
-/// The graph of those who are up and know each other, at the end.
+/// The contact graph of the live peers at the end of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct GraphReport {
-    /// Into how many parts it falls.
+    /// The number of connected components.
     pub parts: usize,
-    /// The share of peers in the largest.
+    /// The fraction of peers in the largest component.
     pub largest: f64,
-    /// Steps from one peer to another, on average.
+    /// The mean length of a shortest path, in hops.
     pub path: f64,
-    /// The share of a peer's neighbours that know each other, on average.
+    /// The clustering coefficient: the mean fraction of a peer's neighbours that know each other.
     pub clustering: f64,
-    /// How much of a small world it is: 1 for a random graph, more for a village in which nothing is
-    /// far.
+    /// The small-world coefficient: 1 for a random graph, and more for one with high clustering and
+    /// short paths.
     pub small_world: Option<f64>,
-    /// The share of peers that has to go until the others fall apart.
+    /// The fraction of peers that must fail for the graph to fragment.
     pub breaks: Breaking,
 }
 
 impl ContactReport {
-    /// One that has every number.
+    /// Returns a placeholder report in which every metric is present.
     pub(super) fn to_come() -> Self {
         let times = Some(Quantiles::default());
         Self {
@@ -96,32 +96,32 @@ impl ContactReport {
     }
 }
 
-/// What is remembered of a peer.
+/// The tracked state of one peer.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
-    /// When it first came in.
+    /// The time of the peer's first start.
     came: Option<Time>,
-    /// It has known another, and enough.
+    /// Set once the peer has had a contact. `has_enough` is set once it has had enough.
     has_one: bool,
     has_enough: bool,
-    /// How many of those who are up know it.
+    /// The number of live peers that have this one as a contact.
     known_by: u32,
-    /// Since when it is down.
+    /// The time at which the peer went down, if it is down.
     gone: Option<Time>,
-    /// When somebody last ceased to know it.
+    /// The last time that another peer dropped this one as a contact.
     dropped: Time,
 }
 
 impl Seen {
-    /// Seconds from when it went down until nobody knew it, if both are so. That may still change:
-    /// whoever comes back may remember it.
+    /// Returns the seconds from the peer going down until no live peer knew it, if both have
+    /// happened. The result can still change, because a peer that restarts may remember this one.
     fn forgotten(&self) -> Option<f64> {
         let gone = self.gone.filter(|_| self.known_by == 0)?;
         Some(self.dropped.since(gone).as_secs_f64())
     }
 }
 
-/// Who knows whom, as records tell it.
+/// The contact graph, reconstructed from records.
 #[derive(Clone, Debug)]
 pub(super) struct Contacts {
     enough: usize,
@@ -149,7 +149,7 @@ impl Contacts {
     pub(super) fn see(&mut self, record: &Record) {
         let (now, peer) = (record.time, record.peer);
         match &record.what {
-            // Who goes down takes its contacts along.
+            // A peer that goes down loses its links to its contacts.
             What::Down { .. } => self.each_contact(peer, |contacts, other| {
                 contacts.unlinked(peer, other, now);
             }),
@@ -260,7 +260,7 @@ impl Contacts {
         })
     }
 
-    /// The neighbours of each peer that is up, whoever of the two knows the other.
+    /// Returns the adjacency lists of the live peers, ignoring the direction of links.
     fn neighbours(&self) -> Vec<Vec<usize>> {
         let peers = self.topology.peers();
         let up = (0..peers.len()).filter(|peer| peers[*peer].up);
@@ -284,7 +284,7 @@ impl Contacts {
     }
 }
 
-/// How much of a small world it is, held against a random graph with as many peers and links.
+/// Returns the small-world coefficient, relative to a random graph with as many peers and links.
 fn small_world(measures: &Measures, neighbours: &[Vec<usize>]) -> Option<f64> {
     let peers = measures.nodes as f64;
     let degree = neighbours.iter().map(Vec::len).sum::<usize>() as f64 / peers;
@@ -294,8 +294,9 @@ fn small_world(measures: &Measures, neighbours: &[Vec<usize>]) -> Option<f64> {
     (measures.out_degree.1 > 1.0 && sigma.is_finite()).then_some(sigma)
 }
 
-/// The mean steps from one peer to another in a random graph, where each knows each other by `chance`.
-/// Whoever is not reached yet is reached by the next step if one of those reached last knows them.
+/// Estimates the mean path length of a random graph in which each link exists with probability
+/// `chance`. It follows a breadth-first search: each step reaches the remaining peers that have a
+/// link from the previous frontier.
 fn random_path(peers: f64, chance: f64) -> f64 {
     let (mut last, mut left, mut steps, mut sum) = (1.0, peers - 1.0, 0.0, 0.0);
     while last > 1e-6 && left > 1e-6 {

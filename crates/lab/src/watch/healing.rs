@@ -1,24 +1,25 @@
-//! How a partition is got over.
+//! Recovery from a partition.
 //!
-//! While it lasts, peers forget those whom they cannot reach. When it ends, what is left of the links
-//! across is all by which the two sides can find each other again; if nothing is left, they stay
-//! apart for good, although every packet would arrive.
+//! During a partition, peers drop the contacts that they cannot reach. When it ends, the two sides
+//! can find each other only through the remaining links across it. If there are none, the sides
+//! stay separate forever, although every packet would arrive.
 
 use peerglass_core::{Peer, Time};
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::partition::Partitions;
 use serde::Serialize;
 
-/// What became of the contacts across the last partition.
+/// The recovery of the contacts across the last partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Healing {
-    /// How many there were when it began.
+    /// The number of such contacts when the partition began.
     pub before: usize,
-    /// How many were left when it ended, or are when the run does.
+    /// The number when the partition ended, or at the end of the run if it never did.
     pub left: usize,
-    /// How many there are when the run ends.
+    /// The number at the end of the run.
     pub after: usize,
-    /// Seconds from its end until there were half as many as before. `None`: it never came so far.
+    /// The seconds from the end of the partition until the number was at least half of `before`, or
+    /// `None` if it never was.
     pub seconds: Option<f64>,
 }
 
@@ -29,13 +30,13 @@ pub(super) struct Wound {
     in_force: usize,
     before: usize,
     across: usize,
-    /// When it ended, and how many were left.
+    /// The time at which the partition ended, and the number of contacts left across it.
     ended: Option<(Time, usize)>,
     healed: Option<Time>,
 }
 
 impl Wound {
-    /// A partition began or ended.
+    /// Handles the start or end of a partition.
     pub(super) fn see(&mut self, topology: &Topology, now: Time) {
         let (before, partitions) = (self.in_force, topology.partitions());
         self.in_force = partitions.count();
@@ -49,7 +50,7 @@ impl Wound {
         }
     }
 
-    /// A peer has come to know another, or knows it no more.
+    /// Handles a contact that `from` has added or removed.
     pub(super) fn change(&mut self, from: Peer, to: Peer, is_new: bool, now: Time) {
         if self.sides.count() > 0 && self.sides.part(from, to) {
             self.across = if is_new {

@@ -1,8 +1,8 @@
-//! What each peer has to carry: messages and bytes, sent and received.
+//! The load on each peer: messages and bytes, sent and received.
 //!
-//! A mean hides who does the work. The Gini coefficient tells it in one number: 0 if all peers carry
-//! the same, near 1 if one carries everything (Corrado Gini, *Variabilità e mutabilità*, 1912). It
-//! is half the mean difference between two peers, as a share of the mean:
+//! A mean hides imbalance, so the Gini coefficient is reported too: 0 if all peers have the same
+//! load, and near 1 if one has all of it (Corrado Gini, *Variabilità e mutabilità*, 1912). It is
+//! half the mean absolute difference between two peers, divided by the mean:
 //!
 //! ```text
 //!   G = Σᵢ Σⱼ |xᵢ − xⱼ| / (2 n² x̄)  =  2 Σ i·x₍ᵢ₎ / (n Σ x) − (n + 1) / n      with x₍ᵢ₎ in order
@@ -18,10 +18,10 @@ use serde::Serialize;
 use crate::summary::MORE;
 use crate::units::Size;
 
-/// What one peer sent and received.
+/// The traffic counters of one peer.
 #[derive(Clone, Copy, Debug, Default)]
 struct Carried {
-    /// Whether it has ever come in: others are only numbers.
+    /// Set once the peer has started. Other entries only fill gaps in the numbering.
     is_peer: bool,
     sent: u64,
     received: u64,
@@ -29,36 +29,36 @@ struct Carried {
     bytes_received: u64,
 }
 
-/// What all peers carry.
+/// The traffic counters of all peers, by index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Load(Vec<Carried>);
 
-/// How the work was spread over the peers, in the whole run.
+/// The distribution of load over the peers, for the whole run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct LoadReport {
-    /// Messages that a peer sent.
+    /// The messages sent per peer.
     pub sent: Spread,
-    /// Messages that reached it.
+    /// The messages received per peer.
     pub received: Spread,
-    /// Bytes that it sent.
+    /// The bytes sent per peer.
     pub bytes_sent: Spread,
-    /// Bytes that reached it.
+    /// The bytes received per peer.
     pub bytes_received: Spread,
 }
 
-/// How something is spread over peers.
+/// The distribution of a quantity over peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Spread {
-    /// What a peer has on average.
+    /// The mean per peer.
     pub mean: f64,
-    /// What the one has that has most.
+    /// The maximum at any peer.
     pub max: f64,
     /// The Gini coefficient: 0 if all have the same, near 1 if one has everything.
     pub gini: f64,
 }
 
 impl Spread {
-    /// How these are spread, one for each peer.
+    /// Summarizes `values`, which has one entry for each peer.
     #[must_use]
     pub fn of(mut values: Vec<f64>) -> Self {
         values.sort_by(f64::total_cmp);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     proptest! {
-        /// The definition: the mean difference of all pairs.
+        /// Compares with the definition: the mean difference of all pairs.
         #[test]
         fn the_short_way_gives_what_the_definition_says(values in prop::collection::vec(0u32..100, 1..30)) {
             let values: Vec<f64> = values.into_iter().map(f64::from).collect();

@@ -37,15 +37,15 @@ pub use load::{LoadReport, Spread};
 use contacts::Contacts;
 use load::Load;
 
-/// `[watch]`: what is measured besides.
+/// The `[watch]` table, which selects additional metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WatchSpec {
-    /// Messages and bytes of each peer.
+    /// Measures the messages and bytes of each peer.
     pub load: bool,
-    /// Who knows whom.
+    /// Measures the contact graph.
     pub contacts: bool,
-    /// A newcomer knows enough others when it knows so many.
+    /// The number of contacts that counts as enough for a new peer.
     pub enough: u32,
 }
 
@@ -60,13 +60,13 @@ impl Default for WatchSpec {
 }
 
 impl WatchSpec {
-    /// `watch = true` is all of it, as `watch = {}` is.
+    /// Deserializes a table or a boolean. `watch = true` enables everything, like `watch = {}`.
     pub(crate) fn read<'de, D: Deserializer<'de>>(given: D) -> Result<Option<Self>, D::Error> {
         given.deserialize_any(Given)
     }
 }
 
-/// Reads [`WatchSpec`] where a yes or no may stand too.
+/// A visitor for a [`WatchSpec`] or a boolean.
 struct Given;
 
 impl<'de> Visitor<'de> for Given {
@@ -85,19 +85,19 @@ impl<'de> Visitor<'de> for Given {
     }
 }
 
-/// What was measured.
+/// The metrics that `[watch]` collected.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Watched {
-    /// How the work was spread.
+    /// The distribution of load over the peers.
     #[serde(flatten)]
     pub load: Option<LoadReport>,
-    /// Who knew whom.
+    /// The metrics of the contact graph.
     #[serde(flatten)]
     pub contacts: Option<ContactReport>,
 }
 
 impl Watched {
-    /// One that has every number which such a `[watch]` can give.
+    /// Returns a placeholder with every metric that `spec` can produce.
     pub(crate) fn to_come(spec: WatchSpec) -> Self {
         Self {
             load: spec.load.then(LoadReport::default),
@@ -115,7 +115,7 @@ impl fmt::Display for Watched {
     }
 }
 
-/// What is counted as records come.
+/// The accumulators that are updated with each record.
 pub(crate) struct Counts {
     load: Option<Load>,
     contacts: Option<Contacts>,

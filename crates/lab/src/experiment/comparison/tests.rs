@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn pairs_tell_what_two_samples_hide() {
-    // Networks differ by a factor of ten, the variant by a tenth.
+    // Networks differ by a factor of ten, the variants by 10 %.
     let mut rng = Rng::new(1);
     let first: Vec<f64> = (0..10).map(|_| 1.0 + 9.0 * rng.unit()).collect();
     let noisy = first.iter().map(|value| value * (1.1 + 0.01 * rng.unit()));
@@ -40,7 +40,7 @@ fn intervals_hold_the_truth_as_often_as_they_say() {
 
 #[test]
 fn what_is_sure_of_variants_apart_is_told_though_neighbours_are_alike() {
-    // Each is 3 more than the one before, and they spread by about 4.
+    // Adjacent means differ by 3, and the standard deviation is 4.
     let mut rng = Rng::new(5);
     let seeds: Vec<Vec<Option<f64>>> = (0..12)
         .map(|_| {

@@ -1,6 +1,6 @@
 //! Byzantine Raft servers.
 //!
-//! Raft tolerates crashes only: every server believes every well-formed message. One server that
+//! Raft tolerates only crashes: every server trusts every well-formed message. One server that
 //! sends the messages below can therefore violate the safety properties, however many are honest.
 //!
 //! | message | `equivocate` | `lie` about `values` |
@@ -30,7 +30,8 @@ pub(super) fn equivocate(
         Body::Vote { granted } if !*granted => {
             *granted = true;
             if is_pre_vote {
-                // A refusal does not tell the requested term. One without a term fits any request.
+                // A refusal does not carry the requested term. A grant without a term fits any
+                // request.
                 message.term = 0;
             }
             Some("grants a vote that it had to refuse")

@@ -15,7 +15,7 @@ const COMMAND_CELLS: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(super) raft: raft::Config,
-    /// Number of committed entries between snapshots. Zero: none is taken.
+    /// The number of committed entries between snapshots. Zero disables snapshots.
     pub(super) snapshot: u64,
 }
 
