@@ -1,8 +1,8 @@
 //! The fetching side: [`Client`]. This module has the life cycle of a fetch. `asking` and `moving`
 //! apply the [scheduler](crate::schedule), and `answers` handles responses and timeouts.
 //!
-//! All fetches share one table of wants and one link per source, so a block that two of them want
-//! is asked for once, and a source's window is one, however many fetches it serves.
+//! All fetches share one want table and one link per source. A block that two fetches want is
+//! therefore requested once, and a source has one window however many fetches it serves.
 
 mod answers;
 mod asking;
@@ -28,9 +28,9 @@ use crate::source::{Blocks, Gone, Source};
 use crate::want::{Phase, Want, Wants};
 use crate::{Config, Event, FetchError, Local, RAW, Timer, Transfer};
 
-/// How often the driver is asked for the links of a block that arrived before it counts as lost.
+/// The number of lookups for a received block's links before the block counts as lost.
 const LEARN: u8 = 3;
-/// The least that a fetch looks ahead.
+/// The minimum look-ahead of a fetch, in blocks.
 const AHEAD: usize = 16;
 
 #[derive(Clone, Debug, Default)]
@@ -41,11 +41,11 @@ pub(crate) struct Client {
     pub(crate) history: History,
     banned: VecDeque<Peer>,
     last: u32,
-    /// When it last did what had become possible.
+    /// The time of the last call to `settle` with a running fetch.
     pub(crate) settled: Time,
 }
 
-/// What the rest of the peer lends to the client for one call.
+/// The rest of the peer's state, borrowed by the client for one call.
 pub(crate) struct Env<'e, 'c> {
     pub(crate) cx: &'e mut Cx<'c, Transfer>,
     pub(crate) out: &'e mut Outbox,
@@ -97,18 +97,18 @@ impl Client {
         self.sessions.entry(number).and_modify(change);
     }
 
-    /// Lets one fetch ask `peer`, as a neighbour.
+    /// Adds `peer` to one fetch, as a neighbour.
     pub(crate) fn admit(&mut self, number: u32, peer: Peer, env: &mut Env<'_, '_>) {
         self.add(&[peer], Blocks::Unknown, |it, _| it.number == number, env);
     }
 
-    /// Lets fetches ask these connected peers too. A confined fetch only retries those it knows.
+    /// Adds connected peers to all fetches. A confined fetch only retries those it already knows.
     pub(crate) fn neighbours(&mut self, peers: &[Peer], env: &mut Env<'_, '_>) {
         let may_ask = |session: &Session, peer| !session.confined || session.knows(peer);
         self.add(peers, Blocks::Unknown, may_ask, env);
     }
 
-    /// Adds `peers`, which should have these `blocks`, to the fetches that may ask them.
+    /// Adds `peers`, assumed to have `blocks`, to the fetches for which `may_ask` holds.
     fn add(
         &mut self,
         peers: &[Peer],
@@ -135,7 +135,7 @@ impl Client {
         added.into_iter().for_each(|number| self.unstick(number));
     }
 
-    /// Fetches without a source search again, because there may be more to find now.
+    /// Repeats the provider search of every fetch that has no source.
     pub(crate) fn search_again(&mut self, env: &mut Env<'_, '_>) {
         for session in self.sessions.values() {
             if session.active_sources().next().is_none() {
@@ -161,12 +161,12 @@ impl Client {
         }
     }
 
-    /// Whether it matters to a fetch that a block `is_here` or not. Clients cause lookups too.
+    /// Returns whether a fetch needs this lookup result. The server causes lookups too.
     pub(crate) fn needs(&self, cid: &Cid, is_here: bool) -> bool {
         (self.wants.get(cid)).is_some_and(|want| is_here || want.phase != Phase::Wanted)
     }
 
-    /// The driver says whether a block is here.
+    /// Handles the result of a store lookup.
     pub(crate) fn local(&mut self, cid: Cid, found: Option<Local>, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get_mut(&cid) else {
             return;
@@ -198,8 +198,8 @@ impl Client {
         }
     }
 
-    /// The block is here and its links are known: it is wanted no more, and the walks go on.
-    /// `found` is its size if it was here before.
+    /// Retires the want for a stored block and passes its links to the walks. `found` is the
+    /// block's size if it was already in the store.
     fn resolve(&mut self, cid: Cid, links: Vec<Cid>, found: Option<u32>, env: &mut Env<'_, '_>) {
         let Some(want) = self.retire(&cid, env) else {
             return;
@@ -247,8 +247,8 @@ impl Client {
         }
     }
 
-    /// Does what became possible: walks on, asks, and arms the timers. Called at the end of every
-    /// handler.
+    /// Advances the walks, sends wants and arms the timers. Runs at the end of every handler that
+    /// involves the client.
     pub(crate) fn settle(&mut self, env: &mut Env<'_, '_>) {
         if self.sessions.is_empty() {
             return;
@@ -267,8 +267,8 @@ impl Client {
         self.arm(&usual, env);
     }
 
-    /// Lets a fetch look ahead as far as its sources' windows and its bounds allow. It is done when
-    /// nothing is left.
+    /// Advances a fetch's walk as far as its sources' windows and its limits allow. Completes the
+    /// fetch when no block is left.
     fn walk(&mut self, number: u32, env: &mut Env<'_, '_>) {
         let config = env.config();
         let swarms = self.sessions.values().filter(|it| it.is_swarming()).count();
@@ -280,8 +280,8 @@ impl Client {
             .filter_map(|source| self.links.get(&source.peer))
             .map(|link| link.window() as usize)
             .sum();
-        // What is rare is only known of blocks that are looked at. All fetches together leave half
-        // of an uploader's wantlist free.
+        // Rarity is only known for blocks within the look-ahead. All fetches together leave half of
+        // an uploader's wantlist free.
         let ahead = if session.is_swarming() {
             config.wants.div_ceil(2 * swarms)
         } else {
@@ -351,7 +351,7 @@ impl Client {
         }
     }
 
-    /// Takes a fetch out: its wants that no other fetch shares are taken back everywhere.
+    /// Removes a fetch, and cancels the wants that no other fetch shares.
     fn remove(&mut self, number: u32, env: &mut Env<'_, '_>) -> Option<Session> {
         let session = self.sessions.remove(&number)?;
         if session.open > 0 {
@@ -365,7 +365,7 @@ impl Client {
         Some(session)
     }
 
-    /// Takes a fetch off a want, and withdraws the want if no other fetch has it.
+    /// Detaches a fetch from a want, and retires the want if no other fetch has it.
     fn release(&mut self, number: u32, cid: &Cid, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get_mut(cid) else {
             return;
@@ -386,7 +386,7 @@ impl Client {
         Some(want)
     }
 
-    /// Cancels a want at `peers`. Its block may still come.
+    /// Cancels a want at `peers`. The block may still arrive.
     fn withdraw(&mut self, cid: &Cid, peers: &[Peer], env: &mut Env<'_, '_>) {
         for peer in peers {
             env.out.cancel(*peer, *cid);
@@ -396,7 +396,7 @@ impl Client {
         }
     }
 
-    /// A fetch is looked at now and then: does it get on?
+    /// Handles a fetch's periodic progress check: continues, retries or fails the fetch.
     pub(crate) fn check(&mut self, number: u32, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         let Some(session) = self.sessions.get_mut(&number) else {
@@ -425,8 +425,8 @@ impl Client {
         }
     }
 
-    /// Starts a new round for the wants that nobody could be asked for: those who failed are asked
-    /// again. Members that have our wants need no reminder.
+    /// Requeues the stuck wants of a fetch, so that the sources that failed are asked again.
+    /// Members that still hold our wantlist are not sent it again.
     fn unstick(&mut self, number: u32) {
         let session = self.sessions.get(&number).into_iter();
         let members: Vec<&Source> = session.flat_map(Session::members).collect();
@@ -443,8 +443,8 @@ impl Client {
         }
     }
 
-    /// One timer for each link that owes an answer, and one for each fetch, for the first of its
-    /// deadlines.
+    /// Arms one timer per link with outstanding wants and one per fetch, each for its earliest
+    /// deadline.
     fn arm(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         for session in self.sessions.values() {
@@ -455,7 +455,7 @@ impl Client {
                 }
             }
         }
-        // At the end, what is overdue is looked at before it is late.
+        // In the endgame, also wake when a want becomes overdue, which precedes its timeout.
         let is_end = self.wants.ready() == 0;
         for (peer, link) in &mut self.links {
             let deadline = link.deadline(config);
@@ -478,7 +478,7 @@ impl Client {
         }
     }
 
-    /// A source is dropped from a fetch.
+    /// Drops a source from a fetch.
     fn lose(&mut self, number: u32, peer: Peer, why: Gone, env: &mut Env<'_, '_>) {
         let now = env.cx.now();
         let Some(session) = self.sessions.get_mut(&number) else {
@@ -493,7 +493,7 @@ impl Client {
         }
     }
 
-    /// Whether a block is outstanding at `peer`, as a fellow member of a swarm.
+    /// Returns whether `peer` is a swarm member that is also fetching and owes us a block.
     pub(crate) fn awaits_member(&self, peer: Peer) -> bool {
         let mut members = self.sessions.values().flat_map(Session::members);
         self.awaits(peer) && members.any(|it| it.peer == peer && it.is_fetching())

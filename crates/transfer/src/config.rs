@@ -9,110 +9,113 @@ use core::time::Duration;
 /// Parameters of block exchange, shared by many peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// How many fetches run at once; more are refused.
+    /// The maximum number of concurrent fetches. Further fetches are refused.
     pub fetches: usize,
-    /// How many blocks one fetch has in flight at most: looked up, wanted, or waiting for their
-    /// links.
+    /// The maximum number of blocks in flight per fetch: being looked up, wanted, or waiting for
+    /// their links.
     pub wants: usize,
-    /// How many lookups one fetch has pending at most.
+    /// The maximum number of pending store lookups per fetch.
     pub lookups: usize,
-    /// How many sources one fetch keeps; the first come stay.
+    /// The maximum number of sources per fetch. A new source can only replace a lost source or a
+    /// neighbour.
     pub sources: usize,
-    /// How many links, known and not yet followed, one fetch holds before it stops looking ahead at
-    /// blocks that link to more.
+    /// The number of known but unvisited links at which a fetch stops looking ahead to further
+    /// inner blocks.
     pub links_ahead: usize,
-    /// How many links one block may have.
+    /// The maximum number of links in one block.
     pub links: usize,
-    /// How deep a DAG may be. Who shares is held to the same limit.
+    /// The maximum depth of a DAG. By default, importing a share has the same limit.
     pub depth: u32,
-    /// How many blocks a DAG may have, counting each time one is met.
+    /// The maximum number of blocks in a DAG. A repeated block counts each time it is visited.
     pub blocks: u64,
 
-    /// How many want-blocks a source gets before it has answered any.
+    /// The initial window: the number of want-blocks that a source gets before its first response.
     pub window_start: u32,
-    /// How many want-blocks a source has outstanding at most, when blocks are large.
+    /// The maximum number of outstanding want-blocks per source, for large blocks.
     pub window: u32,
-    /// How many want-blocks a source has outstanding at most, when blocks are so small that
-    /// `window_bytes` allow it.
+    /// The maximum number of outstanding want-blocks per source, for blocks small enough that
+    /// `window_bytes` allows it.
     pub window_small: u32,
-    /// How many bytes of blocks a source may have outstanding for the window to grow past `window`.
+    /// The limit on outstanding bytes per source up to which the window may grow past `window`.
     pub window_bytes: u64,
-    /// How long a want should wait in a source's queue: below, its window grows, above, it shrinks.
-    /// Long enough to keep a pipe full through the pauses of both sides, short enough that a slow
-    /// source does not hoard wants.
+    /// The target queueing delay of a want at a source. The window grows below it and shrinks above
+    /// it. It should be long enough to keep the pipe full when either side pauses, and short enough
+    /// that a slow source does not hoard wants.
     pub queue_time: Duration,
-    /// How many want-haves a source has outstanding at most.
+    /// The maximum number of outstanding want-haves per source.
     pub probes: usize,
-    /// How many sources are asked want-have for the root of a fetch, besides the one that is asked
-    /// for the block. A small root comes from all of them.
+    /// The number of sources that get a want-have for the root of a fetch, besides the one that
+    /// gets the want-block. All of them respond to it with the block if the root is small.
     pub root_probes: usize,
 
-    /// How long an answer may take when nothing is known of the source yet.
+    /// The response timeout for a source whose latency is unknown.
     pub answer_default: Duration,
-    /// Added to twice the usual latency of a source: what its disk and its other clients may take.
+    /// The allowance for a source's disk and its other clients. The response timeout is twice the
+    /// smoothed latency plus this.
     pub answer_slack: Duration,
-    /// An answer may always take this long.
+    /// The minimum response timeout.
     pub answer_min: Duration,
-    /// An answer never may take longer, apart from the time that the bytes before it take.
+    /// The maximum response timeout, before backoff and excluding the transfer time of blocks.
     pub answer_max: Duration,
-    /// Bytes a second assumed of a source whose rate is not measured yet, when deciding whether it
-    /// is late.
+    /// The rate assumed for an unmeasured source, in bytes per second.
     pub rate_assumed: u64,
-    /// The size assumed of a block when none was seen yet.
+    /// The block size assumed until a source's blocks are measured, in bytes.
     pub size_assumed: u32,
 
-    /// After this many DONT_HAVEs in a row a source is dropped from the fetch.
+    /// The number of consecutive DONT_HAVEs after which a source is dropped from a fetch.
     pub misses: u32,
-    /// After this many times of complete silence in a row a source counts as gone, unless it is the
-    /// only one with all blocks.
+    /// The number of consecutive timeouts without any response after which a source is dropped,
+    /// unless it is the only one with all blocks.
     pub silences: u32,
-    /// After this many blocks that were never wanted, which is how corrupt ones arrive, a source is
-    /// dropped and reported.
+    /// The number of unsolicited blocks after which a source is banned and reported. A corrupt
+    /// block arrives as an unsolicited one, because its hash differs.
     pub strikes: u32,
-    /// After this many such blocks, a peer that is no source of any fetch is reported. It is higher,
-    /// because they may answer the wants of an earlier run.
+    /// The number of unsolicited blocks after which a peer that is not a source is reported. It is
+    /// higher than `strikes`, because the blocks may answer the wants of an earlier run.
     pub unasked: u32,
-    /// How often one want is taken from a slow source and given to a faster one.
+    /// The maximum number of times that one want moves to a faster source.
     pub moves: u8,
-    /// A want is only moved to a faster source when this much time is gained, and never counts as
-    /// overdue before it is late by as much.
+    /// The minimum time that moving a want to a faster source must save. It is also the minimum
+    /// delay after which a want counts as overdue.
     pub move_gain: Duration,
 
-    /// How long a fetch goes without progress before it searches for sources and asks those it has
-    /// again; doubled each time.
+    /// The time without progress after which a fetch searches for sources and retries the known
+    /// ones. It doubles with each retry.
     pub retry: Duration,
-    /// The longest time between two such tries.
+    /// The maximum interval between retries.
     pub retry_max: Duration,
-    /// How long a fetch goes on without progress.
+    /// The idle timeout: a fetch fails after this long without progress.
     pub patience: Duration,
-    /// How long a fetch goes on without any source left.
+    /// The idle timeout of a fetch that has no source left.
     pub patience_alone: Duration,
 
-    /// How many wants of one client are kept.
+    /// The maximum number of wants stored per client.
     pub wantlist: usize,
-    /// How many wants of all clients together are kept.
+    /// The maximum number of wants stored for all clients together.
     pub wantlists: usize,
-    /// How many clients' wantlists are kept.
+    /// The maximum number of clients with a stored wantlist.
     pub clients: usize,
-    /// How many lookups for clients are pending at most; the rest wait.
+    /// The number of pending store lookups at which further lookups for clients are queued.
     pub serve_lookups: usize,
-    /// A want-have of a block no larger than this is answered with the block.
+    /// The maximum size in bytes of a block that is sent in response to a want-have.
     pub small_block: u32,
-    /// Small blocks and presences are put together into messages of about this size.
+    /// The target size in bytes of a message that batches small blocks and presences.
     pub message_target: usize,
-    /// How long a message that has room is held back at most while lookups are under way that may
-    /// add to it.
+    /// The maximum time that a partly filled message waits for pending lookups that may add to it.
     pub coalesce: Duration,
-    /// How many bytes of blocks are under way to one client before more wait here, where cancels
-    /// and priorities still reach them. `None` when the driver does not tell what it has written
-    /// ([`Command::Written`](crate::Command::Written)); the windows of clients are the limit then.
-    /// If the driver reports through [`Protocol::on_written`](peerglass_core::Protocol::on_written),
-    /// a fast stream gets more: what it took in the last tenth of a second, up to 4 MiB.
+    /// The limit on unwritten bytes of blocks per client. Further blocks stay queued here, where
+    /// cancels and priorities still apply to them.
+    ///
+    /// Use `None` if the driver does not report its writes
+    /// ([`Command::Written`](crate::Command::Written)); only the clients' windows limit sending
+    /// then. If the driver reports through
+    /// [`Protocol::on_written`](peerglass_core::Protocol::on_written), the limit of a fast stream
+    /// rises to the bytes that it accepted in the last 100 ms, up to 4 MiB.
     pub outstanding_bytes: Option<u64>,
 
-    /// How many peers the ledger remembers.
+    /// The maximum number of peers in the ledger.
     pub ledger: usize,
-    /// How many peers that misbehaved are remembered.
+    /// The maximum number of banned peers that are remembered.
     pub banned: usize,
 }
 
@@ -122,8 +125,8 @@ impl Config {
     #[must_use]
     pub fn for_streams() -> Self {
         Self {
-            // A transport's slow start or loss recovery delays blocks by a second on a long link.
-            // The window must not shrink for that, or the link runs dry afterwards.
+            // A transport's slow start or loss recovery delays blocks by a second on a high-latency
+            // link. The window must not shrink for that, or the link goes idle afterwards.
             queue_time: Duration::from_secs(2),
             // One large block, or enough small ones to read them from disk together.
             outstanding_bytes: Some(256 << 10),

@@ -8,188 +8,189 @@ use peerglass_store::Cid;
 pub use peerglass_store::Local;
 use thiserror::Error;
 
-/// What the local application asks. Each has a method of the same name on
+/// A command from the local application. Each has a method of the same name on
 /// [`Transfer`](crate::Transfer).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
-    /// Get the DAG below `root`.
+    /// Fetches the DAG below `root`.
     Fetch {
-        /// Its root.
+        /// The root of the DAG.
         root: Cid,
-        /// Peers said to have it; may be empty.
+        /// Peers expected to have the DAG. May be empty.
         sources: Vec<Peer>,
     },
-    /// Give a fetch up.
+    /// Cancels a fetch.
     Cancel {
-        /// Which.
+        /// The fetch to cancel.
         operation: Operation,
     },
-    /// Answer to [`Event::WantSources`]; may come several times, and unasked.
+    /// Responds to [`Event::WantSources`]. It may be sent repeatedly, and unsolicited.
     Sources {
-        /// For which fetch.
+        /// The fetch that gets the sources.
         operation: Operation,
-        /// Peers said to have its root.
+        /// Peers expected to have the fetch's root.
         peers: Vec<Peer>,
         /// Whether the search has ended.
         done: bool,
     },
-    /// Answer to [`Event::Lookup`]. It may also come unasked, when a block came here by other ways:
-    /// peers that wait for it are then served.
+    /// Responds to [`Event::Lookup`]. It may also be sent unsolicited when a block was stored by
+    /// other means, so that peers waiting for the block are served.
     Local {
-        /// Which block.
+        /// The block that was looked up.
         cid: Cid,
-        /// What is known of it, if it is here.
+        /// The block's size and links, or `None` if it is not stored.
         found: Option<Local>,
     },
-    /// The driver has written, or given up, this many bytes of blocks of the messages that it was
-    /// to send. Only needed with [`Config::outstanding_bytes`](crate::Config::outstanding_bytes),
-    /// and then for every block, until the peer is told to be unreachable: what is never reported
-    /// counts as under way for good.
+    /// Reports block bytes that the driver has written or discarded. Only needed with
+    /// [`Config::outstanding_bytes`](crate::Config::outstanding_bytes). Every block must then be
+    /// reported until the peer is declared unreachable, because unreported bytes stay outstanding
+    /// forever.
     Written {
-        /// To whom.
+        /// The recipient.
         peer: Peer,
-        /// How many bytes of blocks.
+        /// The number of bytes of block data.
         bytes: u64,
     },
 }
 
-/// What the local application is told.
+/// An event for the local application.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// "Is this block here?" The driver answers with [`Command::Local`], at once or later, always.
+    /// Asks whether a block is in the local store. The driver must respond with [`Command::Local`],
+    /// immediately or later.
     Lookup {
-        /// The block asked about.
+        /// The block to look up.
         cid: Cid,
     },
-    /// A fetch needs (more) sources. Answered with [`Command::Sources`].
+    /// A fetch needs more sources. The application responds with [`Command::Sources`].
     WantSources {
-        /// Which fetch.
+        /// The fetch that needs sources.
         operation: Operation,
-        /// The root of what it fetches.
+        /// The root of the fetch's DAG.
         root: Cid,
     },
-    /// A wanted block arrived. The real driver has stored it already; the simulator's host stores
-    /// it now, before any Lookup that follows.
+    /// A wanted block arrived. The real driver has already stored it. The simulator's host stores
+    /// it on this event, before any later `Lookup`.
     Arrived {
-        /// For which fetch; a block that several fetches want is told once for each.
+        /// The fetch that wanted the block. If several did, each gets its own event.
         operation: Operation,
-        /// Which block.
+        /// The block's CID.
         cid: Cid,
-        /// How many bytes.
+        /// The block's size in bytes.
         size: u32,
-        /// Who sent it.
+        /// The sender.
         from: Peer,
     },
-    /// The whole DAG is here.
+    /// The whole DAG is in the local store.
     Done {
-        /// Of which fetch.
+        /// The completed fetch.
         operation: Operation,
-        /// What it took.
+        /// The fetch's statistics.
         summary: FetchSummary,
     },
-    /// A fetch could not be completed. What arrived stays: a later fetch resumes.
+    /// A fetch failed. The received blocks are kept, so a later fetch resumes.
     Failed {
-        /// Which fetch.
+        /// The failed fetch.
         operation: Operation,
-        /// Why.
+        /// The cause of the failure.
         reason: FetchError,
     },
-    /// A peer broke the rules so often that it is not listened to any more.
+    /// A peer keeps sending unsolicited or corrupt blocks. If it is a source, it is now banned.
     Misbehaved {
-        /// Who.
+        /// The offending peer.
         peer: Peer,
-        /// How.
+        /// A description of the violation.
         why: &'static str,
     },
 }
 
-/// What a fetch took.
+/// Statistics of a completed fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchSummary {
-    /// Blocks that arrived from others.
+    /// The number of blocks received.
     pub blocks: u64,
-    /// Bytes of blocks that arrived from others.
+    /// The total size of the received blocks.
     pub bytes: u64,
-    /// Blocks that arrived from its sources when they were no longer wanted.
+    /// The number of blocks that sources sent when they were no longer wanted.
     pub duplicates: u64,
-    /// Blocks that were here before: what resuming saved.
+    /// The number of blocks that were already in the local store.
     pub found_blocks: u64,
-    /// Bytes of blocks that were here before.
+    /// The total size of the blocks that were already in the local store.
     pub found_bytes: u64,
-    /// Peers that gave at least one block.
+    /// The number of peers that delivered at least one block.
     pub sources: u32,
-    /// From the command to the last block.
+    /// The time from the command to the last block.
     pub took: Duration,
 }
 
-/// Why a fetch could not be completed. What arrived is kept in every case, and a later fetch of the
+/// The reason that a fetch failed. The received blocks are always kept, and a later fetch of the
 /// same root resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum FetchError {
-    /// Nobody is known to have it.
+    /// No source was found.
     #[error(
         "nobody was found who has it: check the CID, and that somebody who shares it is online"
     )]
     NoSources,
-    /// Sources were known, and none could give what is missing.
+    /// Sources were known, but none delivered the missing blocks.
     #[error("{}", nobody_gave(*sources, [*without, *unreachable, *silent, *misbehaved]))]
     AllSourcesFailed {
-        /// How many peers were asked.
+        /// The number of peers that were asked.
         sources: u32,
-        /// How many said that they do not have the blocks.
+        /// The number of peers that reported not having the blocks.
         without: u32,
-        /// How many could not be reached.
+        /// The number of unreachable peers.
         unreachable: u32,
-        /// How many did not answer.
+        /// The number of peers that did not respond.
         silent: u32,
-        /// How many sent blocks that were not asked for, or corrupt.
+        /// The number of peers that sent unsolicited or corrupt blocks.
         misbehaved: u32,
     },
-    /// Sources are there but nothing comes.
+    /// The fetch has sources, but made no progress within the idle timeout.
     #[error("nothing arrived for {} s: check the connection and try again, it resumes", idle.as_secs())]
     TimedOut {
-        /// How long nothing came.
+        /// The time since the last progress.
         idle: Duration,
     },
-    /// The DAG goes deeper than files do.
+    /// The DAG exceeds the depth limit.
     #[error("the DAG is deeper than {limit} levels, which no file is: do not trust this CID")]
     TooDeep {
-        /// The deepest level that is followed.
+        /// The maximum depth.
         limit: u32,
     },
-    /// A block links to more others than fit in a block.
+    /// A block exceeds the limit on links.
     #[error("block {cid} has more than {limit} links, which no file has: do not trust this CID")]
     TooManyLinks {
-        /// The block.
+        /// The offending block.
         cid: Cid,
-        /// How many links are followed.
+        /// The maximum number of links per block.
         limit: usize,
     },
     /// The DAG has more blocks than allowed.
     #[error("the DAG has more than {limit} blocks: raise the limit if this is meant")]
     TooManyBlocks {
-        /// The limit.
+        /// The maximum number of blocks.
         limit: u64,
     },
-    /// A block arrived, was verified, and is not in the store.
+    /// A block was received and verified, but is missing from the store.
     #[error(
         "block {cid} arrived but is not in the store: check the disk's space and health, then try \
          again"
     )]
     NotKept {
-        /// The block.
+        /// The missing block.
         cid: Cid,
     },
     /// Too many fetches are running.
     #[error("{limit} fetches are running already: wait for one to end")]
     Busy {
-        /// The limit.
+        /// The maximum number of concurrent fetches.
         limit: usize,
     },
 }
 
-/// What came of asking all who were said to have it, and what to do: `came` counts those who did not
-/// have the blocks, were not reached, did not answer, and sent wrong ones.
+/// Formats `AllSourcesFailed` with its remedies. `came` counts the sources that lacked the blocks,
+/// were unreachable, did not respond, and sent wrong blocks.
 fn nobody_gave(sources: u32, came: [u32; 4]) -> String {
     const OUTCOMES: [(&str, &str); 4] = [
         (
@@ -226,14 +227,14 @@ fn nobody_gave(sources: u32, came: [u32; 4]) -> String {
     )
 }
 
-/// When a peer wants to be woken.
+/// The timers of block exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// The oldest answer that this peer owes us is late.
+    /// Fires when a want at this peer may have timed out, or when the next offer to a swarm is due.
     Answer(Peer),
-    /// This fetch should see whether it gets on: search for sources, ask again, give up.
+    /// Fires when this fetch checks its progress, and may search for sources, retry or fail.
     Fetch(u32),
-    /// Messages were held back for more to be put in, and now is the time to send them.
+    /// Fires when messages that were held for batching must be sent.
     Flush,
 }
 

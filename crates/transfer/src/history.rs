@@ -10,19 +10,20 @@ use std::collections::BTreeSet;
 use peerglass_core::Time;
 use peerglass_store::Cid;
 
-/// A block is remembered for at least this long, and for at least [`WANTS`] later ones. The largest
-/// window of a stream drains in a quarter of this time on the slowest link.
+/// A block is remembered for at least this long, and for at least [`WANTS`] later wants. The
+/// largest stream window drains in a quarter of this time on the slowest link.
 const TIME: Duration = Duration::from_secs(3600);
 const WANTS: usize = 1 << 16;
-/// Beyond this many later wants, the time does not count. That bounds the memory.
+/// The size at which a generation ends regardless of its age. This bounds the memory.
 const MOST: usize = 1 << 21;
 
-/// Two generations of fingerprints. A collision excuses a corrupt block, and never accuses a peer.
+/// Two generations of fingerprints. A collision can hide a corrupt block, but never blames an
+/// honest peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     newer: BTreeSet<u32>,
     older: BTreeSet<u32>,
-    /// When `newer` began.
+    /// The start of the `newer` generation.
     since: Time,
 }
 

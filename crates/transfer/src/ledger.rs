@@ -9,23 +9,23 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Peer, Time};
 
-/// What passed between us and one peer.
+/// The totals of the block traffic with one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Account {
-    /// Bytes of blocks given to it.
+    /// The bytes of block data sent to the peer.
     pub bytes_sent: u64,
-    /// Bytes of blocks taken from it.
+    /// The bytes of block data received from the peer.
     pub bytes_received: u64,
-    /// Blocks given to it.
+    /// The number of blocks sent to the peer.
     pub blocks_sent: u64,
-    /// Blocks taken from it.
+    /// The number of blocks received from the peer.
     pub blocks_received: u64,
-    /// Blocks it sent that were never wanted, corrupt ones included.
+    /// The number of unsolicited blocks from the peer, including corrupt ones.
     pub unasked: u32,
     last: Time,
 }
 
-/// The accounts of the peers heard of last.
+/// The accounts of the most recently active peers.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     accounts: BTreeMap<Peer, Account>,
@@ -33,18 +33,18 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// What passed between us and `peer`, if it is remembered.
+    /// Returns the account of `peer`, if the ledger has one.
     #[must_use]
     pub fn account(&self, peer: Peer) -> Option<&Account> {
         self.accounts.get(&peer)
     }
 
-    /// All accounts, by peer.
+    /// Returns all accounts, ordered by peer.
     pub fn accounts(&self) -> impl Iterator<Item = (Peer, &Account)> {
         self.accounts.iter().map(|(peer, account)| (*peer, account))
     }
 
-    /// What passed between us and everybody, forgotten peers included.
+    /// Returns the totals over all peers, including evicted ones.
     #[must_use]
     pub fn total(&self) -> &Account {
         &self.total
@@ -57,7 +57,7 @@ impl Ledger {
         });
     }
 
-    /// Takes back a block that was booked as sent.
+    /// Reverts the entry for a block that was counted as sent.
     pub(crate) fn unsent(&mut self, peer: Peer, size: u32) {
         let accounts = [self.accounts.get_mut(&peer), Some(&mut self.total)];
         for account in accounts.into_iter().flatten() {
@@ -73,7 +73,7 @@ impl Ledger {
         });
     }
 
-    /// Counts a block that was never wanted, and says how many that makes.
+    /// Counts an unsolicited block, and returns the peer's total.
     pub(crate) fn unasked(&mut self, peer: Peer, now: Time, limit: usize) -> u32 {
         self.book(peer, now, limit, |account| {
             account.unasked = account.unasked.saturating_add(1)

@@ -8,7 +8,7 @@
 //!        fetching side                                         serving side
 //!   fetch(root)                                           wantlist of each client
 //!      │                                                          ▲
-//!   ┌──▼───┐ next name  ┌───────┐  whom to ask   ┌───────┐        │          ┌────────┐
+//!   ┌──▼───┐ next CID   ┌───────┐  pick source   ┌───────┐        │          ┌────────┐
 //!   │ walk │───────────▶│ wants │───────────────▶│ links │──WANT──┴─────────▶│ server │── Lookup ─▶ store
 //!   └──▲───┘            └───────┘   (schedule)   └───────┘◀──BLOCK, HAVE,────└────────┘◀─ Local ───
 //!      │ links of what arrived                              DONT_HAVE
@@ -34,10 +34,10 @@
 //!
 //! # Swarms
 //!
-//! Fetches that take the [rarest blocks first](Transfer::rarest_first) tell their sources all that
-//! they lack. An uploader with several such clients *offers* each in turn the block that it has
-//! uploaded least often and that the most of them lack, and paces its offers so that they just
-//! fill its uplink. A client asks for a block when it is offered.
+//! Fetches that take the [rarest blocks first](Transfer::rarest_first) announce all missing blocks
+//! to their sources. An uploader with several such clients *offers* each in turn the block that it
+//! has uploaded least often and that most of them lack. It paces the offers so that they just fill
+//! its uplink. A client requests a block when it is offered.
 //!
 //! # Bans
 //!
@@ -81,7 +81,7 @@ pub mod wire;
 #[cfg(test)]
 mod tests;
 
-/// What the protocol is called in records.
+/// The protocol's name in records.
 pub const PROTOCOL: &str = "transfer";
 
 pub use config::Config;
@@ -91,5 +91,5 @@ pub use message::{Block, Message, Presence, Want, WantKind};
 pub use peerglass_store::Cid;
 pub use transfer::Transfer;
 
-/// The codec of blocks that are plain bytes and link to nothing.
+/// The multicodec code of raw blocks, which have no links.
 pub(crate) const RAW: u64 = 0x55;

@@ -1,11 +1,11 @@
-//! What is measured of one source: its rate and its window. [`deadlines`] says when it is late.
+//! The rate estimate and the window of one source. [`deadlines`] has its timeouts.
 //!
-//! The window is how many want-blocks are outstanding. Too few leave the pipe empty, too many let a
-//! slow source hoard wants that others could serve. What is steered is therefore not the number but
-//! the *time* that a want waits in the source's queue, as TCP Vegas does (Brakmo and Peterson, 1995)
-//! and LEDBAT (RFC 6817): an answer that came sooner than the smallest latency plus
-//! [`Config::queue_time`] lets the window grow by one, a later one shrinks it by one, a timeout
-//! halves it.
+//! The window is the maximum number of outstanding want-blocks. A window that is too small leaves
+//! the pipe empty. One that is too large lets a slow source hoard wants that others could serve.
+//! The controller therefore targets the *queueing delay* at the source, like TCP Vegas (Brakmo and
+//! Peterson, 1995) and LEDBAT (RFC 6817). A response within the minimum latency plus
+//! [`Config::queue_time`] grows a full window by one. A later response shrinks the window by one,
+//! and a timeout halves it.
 
 mod deadlines;
 
@@ -23,7 +23,7 @@ use crate::schedule::Queue;
 use crate::wire::Signal;
 use crate::{Config, RAW};
 
-/// The most that a source's failures add to its estimates.
+/// The maximum penalty that failures add to a source's arrival estimates.
 const LONGEST_PENALTY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug)]
@@ -31,22 +31,22 @@ pub(crate) struct Ask {
     pub(crate) cid: Cid,
     pub(crate) at: Time,
     ahead: u64,
-    /// When a want that was asked later was answered first.
+    /// The time at which a later want was answered ahead of this one.
     overtaken: Option<Time>,
 }
 
-/// What the sources that are measured teach, now, about one that is not.
+/// A snapshot of statistics over all sources. It supplies the defaults for unmeasured sources.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usual<'c> {
     pub(crate) now: Time,
     pub(crate) config: &'c Config,
-    /// What is nothing unusual for half of them.
+    /// The median over all sources of the latency plus four mean deviations.
     latency: Duration,
-    /// The size of a leaf, if one came.
+    /// The largest estimate of the leaf size, if a leaf has arrived.
     pub(crate) leaf: Option<u64>,
-    /// The rate of the fastest.
+    /// The rate of the fastest source.
     rate: Option<u64>,
-    /// The sum of the rates of the blocks that are arriving, if there are several.
+    /// The combined rate of the blocks in transfer, if there are several.
     competing: Option<u64>,
 }
 
@@ -54,42 +54,43 @@ pub(crate) struct Usual<'c> {
 pub(crate) struct Link {
     asks: VecDeque<Ask>,
     probes: VecDeque<(Cid, Time)>,
-    /// How many wants it has been sent.
+    /// The number of wants sent.
     sent: u32,
     window: u32,
-    /// Whether the window is being filled: from when a message's worth of room is there until there
-    /// is none.
+    /// Whether the window is being refilled. Set when a message's worth of room is free, and
+    /// cleared when the window is full.
     filling: bool,
-    /// When the window was last full. It grows with the answers to the wants up to then.
+    /// The last time that the window was full. Only responses to wants sent by then grow it.
     filled: Option<Time>,
     pace: Pace,
     partial: Option<Partial>,
     latency: Option<Duration>,
-    /// The mean deviation from it.
+    /// The mean deviation of the latency.
     deviation: Duration,
     base: Option<Duration>,
-    /// The sizes that blocks with links, and leaves, are taken to have.
+    /// The estimated sizes of inner blocks and of leaves.
     sizes: [u64; 2],
     heard: Time,
-    /// When the driver last reported a block of it as under way.
+    /// The time of the driver's last progress report for a block from this source.
     reported: Time,
-    /// When a block last came, and how many in a row were not outstanding.
+    /// The arrival time of the last block. `repeats` counts consecutive blocks that were not
+    /// outstanding.
     gave: Time,
     repeats: u8,
-    /// Until when nothing is late, because a block is arriving.
+    /// The time until which timeouts are suspended, because a block is in transfer.
     excused: Time,
-    /// How many wants were moved away as overdue since it was last heard.
+    /// The number of overdue wants moved away since the source's last response.
     pub(crate) doubts: u32,
-    /// Until when it ranks lower for blocks that came twice.
+    /// The end of the penalty for duplicate blocks.
     wasted: Time,
     pub(crate) silences: u32,
-    /// The corrupt blocks that it has sent.
+    /// The number of corrupt blocks received.
     pub(crate) strikes: u32,
     pub(crate) greeted: bool,
-    /// Whether it is the only source there is.
+    /// Whether this is the only source.
     pub(crate) alone: bool,
     pub(crate) armed: Option<Time>,
-    /// How long a member says that it takes to upload 1 MiB.
+    /// The time to upload 1 MiB, as reported by a swarm member.
     pub(crate) upload_time: Option<Duration>,
 }
 
@@ -128,18 +129,18 @@ impl Link {
         self.asks.iter()
     }
 
-    /// Returns since when the outstanding block `cid` has not waited behind an earlier one.
+    /// Returns the time at which the outstanding block `cid` stopped waiting behind earlier ones.
     pub(crate) fn turn_of(&self, cid: &Cid) -> Option<Time> {
         let ask = self.asks.iter().find(|ask| ask.cid == *cid)?;
         Some(ask.at.max(self.gave))
     }
 
-    /// Bytes per second, once it is measured.
+    /// Returns the rate in bytes per second, once it is measured.
     pub(crate) fn rate(&self) -> Option<u64> {
         self.partial.map(|it| it.rate).or(self.pace.rate())
     }
 
-    /// Whether its rate is known, and is not that of a connection in slow start.
+    /// Returns whether the rate is known and the connection has left slow start.
     pub(crate) fn has_steady_rate(&self) -> bool {
         let has_guess = self.pace.rate().is_some();
         self.pace.is_measured() || self.partial.map_or(has_guess, |it| !it.is_rising)
@@ -157,14 +158,14 @@ impl Link {
         self.latency.is_some()
     }
 
-    /// Whether it has room for a want, and nothing that it owes is in doubt.
+    /// Returns whether the window has room and no want is, or recently was, overdue.
     pub(crate) fn is_available(&self, usual: &Usual<'_>) -> bool {
         self.is_free() && self.doubts == 0 && !self.is_overdue(0, usual)
     }
 
-    /// Returns the scheduler's model of it. Until it is measured, it counts as the fastest source,
-    /// so that it gets asked, unless it has reported a slower uplink. Its uploads overlap on that, so
-    /// each gets two thirds.
+    /// Returns the scheduler's model of this source. An unmeasured source is assumed to match the
+    /// fastest one, so that it gets wants, unless it has reported a slower uplink. Its uploads
+    /// overlap, so each is assumed to get two thirds of that uplink.
     fn queue(&self, usual: &Usual<'_>) -> Queue {
         let reported = self.upload_time.map(|it| per_second(1 << 20, it + it / 2));
         let assumed = reported.into_iter().chain(usual.rate).min();
@@ -178,15 +179,15 @@ impl Link {
         }
     }
 
-    /// Returns when the `index`-th outstanding block should arrive. Answers come in order, so a want
-    /// that was overtaken is due since then.
+    /// Returns the estimated arrival of the `index`-th outstanding block. Responses come in order,
+    /// so an overtaken want was due when it was overtaken.
     pub(crate) fn arrival(&self, index: usize, usual: &Usual<'_>) -> Time {
         let (ask, size) = (&self.asks[index], self.expected_size(usual));
         (ask.overtaken)
             .unwrap_or_else(|| self.queue(usual).arrival(ask.at, index as u64 * size, size))
     }
 
-    /// Returns the time until the last of `more` blocks arrives, if they are asked for now.
+    /// Returns the time until the last of `more` blocks arrives, if they are requested now.
     pub(crate) fn eta(&self, more: usize, usual: &Usual<'_>) -> Duration {
         let ahead = (self.asks.len() + more.saturating_sub(1)) as u64 * self.expected_size(usual);
         // An assumed size would make an idle source look too slow to take over an overdue root.
@@ -199,20 +200,21 @@ impl Link {
         queue.arrival(usual.now, ahead, size).since(usual.now) + self.penalty(usual.now)
     }
 
-    /// Lowers its rank: for silence until it is heard again, and for waste until that has worn off.
+    /// Returns the time added to this source's estimates. The penalty for silence lasts until the
+    /// next response, and the penalty for duplicates decays.
     fn penalty(&self, now: Time) -> Duration {
         let unheard = Duration::from_secs(1) * (self.doubts + 5 * self.silences);
         (unheard + self.wasted.since(now)).min(LONGEST_PENALTY)
     }
 
-    /// A block of `size` bytes came twice. Twice its time is added to the source's estimates.
+    /// Handles a duplicate of `size` bytes: adds twice its transfer time to the penalty.
     pub(crate) fn on_waste(&mut self, size: u32, now: Time, config: &Config) {
         let time = span(size.into(), self.rate().unwrap_or(config.rate_assumed));
         self.wasted = (self.wasted.max(now) + 2 * time).min(now + LONGEST_PENALTY);
     }
 
-    /// Whether the `index`-th outstanding block may be on the source's stream before a cancel
-    /// reaches it.
+    /// Returns whether the source may write the `index`-th outstanding block to its stream before a
+    /// cancel reaches it.
     pub(crate) fn is_committed(&self, index: usize, usual: &Usual<'_>) -> bool {
         let queue = self.queue(usual);
         let ahead = (index as u64 * self.expected_size(usual)).saturating_sub(queue.arrived);
@@ -250,40 +252,40 @@ impl Link {
         }
     }
 
-    /// The want is no longer outstanding.
+    /// Removes an outstanding want.
     pub(crate) fn withdraw(&mut self, cid: &Cid, config: &Config) {
         self.asks.retain(|ask| ask.cid != *cid);
         self.refill(config);
     }
 
-    /// How many of its blocks make a message; half its window at most, so that it never runs dry
-    /// meanwhile.
+    /// Returns the number of blocks per message. It is at most half the window, so that the source
+    /// does not go idle between batches.
     pub(crate) fn per_message(&self, config: &Config) -> u32 {
         let fit = config.message_target as u64
             / (self.leaf().unwrap_or_else(|| self.block(config)) + LINE as u64);
         fit.clamp(1, u64::from(self.window / 2).max(1)) as u32
     }
 
-    /// Small blocks are asked for by as many as make a message, not one by one as they come.
+    /// Resumes filling the window once a whole message fits, so that small blocks are batched.
     fn refill(&mut self, config: &Config) {
         self.filling |= self.asks.len() + self.per_message(config) as usize <= self.window as usize;
     }
 
-    /// All outstanding wants are taken back.
+    /// Removes and returns all outstanding wants.
     pub(crate) fn withdraw_all(&mut self, config: &Config) -> Vec<Cid> {
         let cids: Vec<Cid> = self.asks.drain(..).map(|ask| ask.cid).collect();
         self.refill(config);
         cids
     }
 
-    /// The peer said something.
+    /// Records a response from the peer.
     pub(crate) fn heard(&mut self, now: Time) {
         self.heard = now;
         self.silences = 0;
         self.doubts = 0;
     }
 
-    /// A block arrived, which may not have been outstanding.
+    /// Handles a received block, which need not be outstanding.
     pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) {
         self.heard(now);
         (self.gave, self.partial) = (now, None);
@@ -304,7 +306,7 @@ impl Link {
         self.refill(config);
     }
 
-    /// A presence came for `cid`. If its sender `is_busy`, it has waited for its turn.
+    /// Handles a presence for `cid`. One from a busy sender was queued, so it is no latency sample.
     pub(crate) fn told(&mut self, cid: &Cid, is_busy: bool, now: Time) {
         self.heard(now);
         if let Some(index) = self.probes.iter().position(|(probe, _)| probe == cid)
@@ -319,7 +321,7 @@ impl Link {
         self.probes.push_back((cid, now));
     }
 
-    /// How many want-haves may be sent. Those without an answer for long are forgotten.
+    /// Expires old want-haves, and returns how many more may be sent.
     pub(crate) fn free_probes(&mut self, now: Time, config: &Config) -> usize {
         while self
             .probes
@@ -335,18 +337,18 @@ impl Link {
         self.window = (self.window / 2).max(1);
     }
 
-    /// The size of leaves, as soon as one came.
+    /// Returns the estimated leaf size, once a leaf has arrived.
     pub(crate) fn leaf(&self) -> Option<u64> {
         Some(self.sizes[1]).filter(|size| *size > 0)
     }
 
-    /// The size that blocks from it are taken to have.
+    /// Returns the estimated block size.
     fn size(&self) -> u64 {
         self.leaf().unwrap_or(self.sizes[0])
     }
 
-    /// The same for deadlines. What came before the rate could be measured was small, which says
-    /// little of what follows.
+    /// Returns the block size for deadlines. Blocks that arrived before the rate could be measured
+    /// were small, and are a poor predictor of later ones.
     fn block(&self, config: &Config) -> u64 {
         if self.pace.rate().is_none() {
             self.size().max(u64::from(config.size_assumed))
@@ -355,7 +357,8 @@ impl Link {
         }
     }
 
-    /// Keeps a mean of the sizes. It jumps after a much larger block, or the next would seem late.
+    /// Updates the moving average of block sizes. It jumps after a much larger block, or the next
+    /// one would appear late.
     fn learn_size(&mut self, cid: &Cid, size: u64) {
         let known = &mut self.sizes[usize::from(cid.codec() == RAW)];
         *known = if *known == 0 {
@@ -425,7 +428,7 @@ impl<'c> Usual<'c> {
     }
 }
 
-/// The peer whose link it is, for sorted tables.
+/// The links by peer, in a deterministic order.
 pub(crate) type Links = std::collections::BTreeMap<Peer, Link>;
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! Questions to the driver that are under way: "is this block here?"
+//! Tracks the pending store lookups.
 //!
-//! A fetch may ask (to resume, or to learn the links of what arrived) and clients may ask, all
-//! about the same block: the driver is asked once.
+//! Fetches look up blocks to resume or to learn their links, and the server looks up blocks for its
+//! clients. Concurrent lookups of the same block result in one request to the driver.
 
 use std::collections::BTreeSet;
 
@@ -10,22 +10,21 @@ use peerglass_store::Cid;
 
 use crate::{Event, Transfer};
 
-/// Which lookups are pending. Bounded by those who ask: a number per fetch, and one for all
-/// clients.
+/// The pending lookups. The callers bound them, with one limit per fetch and one for all clients.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lookups {
     pending: BTreeSet<Cid>,
 }
 
 impl Lookups {
-    /// Asks the driver about `cid`, unless that is under way.
+    /// Starts a lookup of `cid`, unless one is pending.
     pub(crate) fn ask(&mut self, cid: Cid, cx: &mut Cx<'_, Transfer>) {
         if self.pending.insert(cid) {
             cx.emit(Event::Lookup { cid });
         }
     }
 
-    /// The driver has spoken about `cid`. Returns whether it was asked.
+    /// Completes the lookup of `cid`. Returns whether one was pending.
     pub(crate) fn answered(&mut self, cid: &Cid) -> bool {
         self.pending.remove(cid)
     }

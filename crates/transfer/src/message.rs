@@ -9,61 +9,61 @@ use peerglass_store::Cid;
 
 use crate::wire::{Load, Signal};
 
-/// What one peer says to another.
+/// A Bitswap message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// Whether `wants` replaces everything that the sender wanted before.
+    /// Whether `wants` replaces the sender's whole wantlist.
     pub full: bool,
-    /// What the sender wants, or wants no longer.
+    /// The sender's new, changed and cancelled wants.
     pub wants: Vec<Want>,
-    /// Blocks that the sender gives. The bytes are the driver's business.
+    /// The blocks in this message. The driver handles their data.
     pub blocks: Vec<Block>,
-    /// What the sender has and does not have of what was wanted.
+    /// The HAVE and DONT_HAVE responses to the receiver's wants.
     pub presences: Vec<Presence>,
-    /// How many bytes of blocks the sender still has queued for the receiver.
+    /// The bytes of block data that the sender still has queued for the receiver.
     pub pending_bytes: u32,
 }
 
-/// One line of a wantlist.
+/// A wantlist entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Want {
-    /// What is wanted.
+    /// The wanted block.
     pub cid: Cid,
-    /// Higher comes first.
+    /// The priority. Higher values are served first.
     pub priority: i32,
-    /// The block itself, or only word of it.
+    /// Whether this is a want-block or a want-have.
     pub kind: WantKind,
-    /// Whether this takes back an earlier want.
+    /// Whether this entry cancels an earlier want.
     pub cancel: bool,
-    /// Whether to say DONT_HAVE rather than nothing.
+    /// Whether to respond with DONT_HAVE if the block is missing.
     pub send_dont_have: bool,
 }
 
-/// What is wanted of a block.
+/// The response that a want requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WantKind {
-    /// The block itself: want-block.
+    /// A want-block: requests the block.
     Block,
-    /// Word of whether it is there: want-have.
+    /// A want-have: asks whether the peer has the block.
     Have,
 }
 
-/// A block, by reference: the driver reads the bytes when the stream is writable, and has verified
-/// and stored them before the receiver's protocol hears of them.
+/// A reference to a block. The sender's driver reads the data when the stream is writable. The
+/// receiver's driver verifies and stores it before notifying the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// Its name, which on arrival was computed from its bytes.
+    /// The block's CID. The receiver computes it from the data.
     pub cid: Cid,
-    /// How many bytes it has.
+    /// The block's size in bytes.
     pub size: u32,
 }
 
-/// Word of whether a block is there.
+/// A HAVE or DONT_HAVE response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Presence {
-    /// Which block.
+    /// The block's CID.
     pub cid: Cid,
-    /// HAVE or DONT_HAVE.
+    /// `true` for HAVE, `false` for DONT_HAVE.
     pub have: bool,
 }
 
@@ -78,13 +78,13 @@ impl Message {
         self.pending_bytes == Load::Busy.pending_bytes()
     }
 
-    /// Whether it says nothing.
+    /// Returns whether the message has no wants, blocks or presences, and is not a full wantlist.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         !self.full && self.wants.is_empty() && self.blocks.is_empty() && self.presences.is_empty()
     }
 
-    /// How many bytes its blocks have.
+    /// Returns the total size of the blocks in bytes.
     #[must_use]
     pub fn block_bytes(&self) -> u64 {
         self.blocks.iter().map(|block| u64::from(block.size)).sum()
@@ -92,7 +92,7 @@ impl Message {
 }
 
 impl Describe for Message {
-    /// Named by the weightiest thing it carries, so that statistics tell wants from blocks.
+    /// Names the message by its most significant content, so statistics separate wants and blocks.
     fn name(&self) -> &'static str {
         if !self.blocks.is_empty() {
             return "BLOCK";

@@ -1,17 +1,17 @@
-//! What there is to say to each peer, put together into few messages.
+//! Batches the output for each peer into few messages.
 //!
-//! Wants become one message a peer. Blocks larger than the target go one a message, so that the
-//! driver can stream each from where it lies; small ones and presences are put together up to the
-//! target of 16 KiB.
+//! The wants for a peer form one message. A block larger than the target size gets its own message,
+//! so that the driver can stream it from storage. Small blocks and presences are batched up to the
+//! target, 16 KiB by default.
 //!
-//! The driver answers lookups one by one, and each answer may add a want or a block to a message.
-//! So while lookups are under way a message that has room is held back: until the last is answered,
-//! or it is full, or [`Config::coalesce`] is over. Nagle's algorithm (RFC 896) waits for the
-//! network in the same way; here only our own store is waited for, which takes microseconds.
+//! The driver answers lookups one by one, and each result may add a want or a block to a message. A
+//! partly filled message is therefore held while lookups are pending, until the last one completes,
+//! the message is full, or [`Config::coalesce`] expires. This resembles Nagle's algorithm (RFC
+//! 896), but waits only for the local store, which takes microseconds.
 //!
 //! ```text
 //!   WANT a b c d ─▶ Lookup a..d ─▶ Local a │ Local b │ Local c │ Local d ─▶ one BLOCK a b c d
-//!                                    held      held      held      none under way
+//!                                    held      held      held      none pending
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,31 +22,30 @@ use peerglass_store::Cid;
 use crate::wire::{Load, Signal};
 use crate::{Block, Config, Message, Presence, Transfer, Want, WantKind};
 
-/// About how many bytes a presence takes on the wire, and a want, and what a block takes beyond its
-/// own.
+/// The approximate wire size in bytes of a presence, a want, or a block's header.
 pub(crate) const LINE: usize = 44;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
-    /// Messages that are complete, in order.
+    /// Complete messages, in sending order.
     ready: Vec<(Peer, Message)>,
-    /// Messages that have room.
+    /// The partly filled message for each peer.
     open: BTreeMap<Peer, Letter>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Letter {
     message: Message,
-    /// The blocks of its wants, of which a swarm sends hundreds at once.
+    /// An index of the CIDs in `message.wants`. A swarm sends hundreds of wants at once.
     wanted: BTreeSet<Cid>,
     bytes: usize,
-    /// Cancels do not wait: until they arrive, a block may be sent for nothing.
+    /// Whether the message holds a cancel. Delaying a cancel may cause a needless block transfer.
     urgent: bool,
 }
 
 impl Outbox {
-    /// Wants `cid` of `peer`. `fresh` says that this is the first thing said since the peer was
-    /// reached, so its list of our wants is replaced.
+    /// Queues a want for `peer`. `fresh` marks the first want since the peer was reached, which
+    /// replaces its copy of our wantlist.
     pub(crate) fn want(
         &mut self,
         peer: Peer,
@@ -56,7 +55,7 @@ impl Outbox {
         fresh: bool,
     ) {
         let letter = self.open.entry(peer).or_default();
-        // Of two lines about a block only the last counts, and only a cancel withdraws a queued one.
+        // Only the last entry per block counts, and only a cancel withdraws a queued block.
         let is_cancel = |line: &Want| line.cancel && line.cid == cid;
         if kind == WantKind::Have
             && letter.wanted.contains(&cid)
@@ -74,7 +73,7 @@ impl Outbox {
         });
     }
 
-    /// Asks `peer`, which has said DONT_HAVE, only for a HAVE once it has `cid`.
+    /// Asks `peer`, which has sent DONT_HAVE, to send HAVE once it has `cid`.
     pub(crate) fn watch(&mut self, peer: Peer, cid: Cid, priority: i32) {
         let want = Want {
             cid,
@@ -101,12 +100,12 @@ impl Outbox {
         self.open.entry(peer).or_default().line(want);
     }
 
-    /// Whether a want or a cancel for `cid` waits to be sent to `peer`.
+    /// Returns whether a want or a cancel for `cid` is in the open message to `peer`.
     pub(crate) fn holds(&self, peer: Peer, cid: &Cid) -> bool {
         (self.open.get(&peer)).is_some_and(|letter| letter.wanted.contains(cid))
     }
 
-    /// How many wants are in the message to `peer` that has room.
+    /// Returns the number of wants in the open message to `peer`.
     pub(crate) fn wants(&self, peer: Peer) -> usize {
         self.open
             .get(&peer)
@@ -142,7 +141,7 @@ impl Outbox {
             .push(presence);
     }
 
-    /// The open message to `peer`, [busy](Message::is_busy) or not, with room for `bytes` more.
+    /// Returns an open message to `peer`, [busy](Message::is_busy) or not, with room for `bytes`.
     fn room(&mut self, peer: Peer, bytes: usize, is_busy: bool, config: &Config) -> &mut Message {
         let letter = self.open.entry(peer).or_default();
         let is_unfit =
@@ -157,7 +156,7 @@ impl Outbox {
         &mut letter.message
     }
 
-    /// How many bytes wait for `peer` after what is in its messages.
+    /// Sets `pending_bytes` in all non-busy messages to `peer`.
     pub(crate) fn pending(&mut self, peer: Peer, bytes: u64) {
         let pending = Load::Queued(bytes).pending_bytes();
         let ready = self
@@ -171,14 +170,14 @@ impl Outbox {
         }
     }
 
-    /// Nothing more is said to `peer`.
+    /// Discards all messages to `peer`.
     pub(crate) fn forget(&mut self, peer: Peer) {
         self.open.remove(&peer);
         self.ready.retain(|(to, _)| *to != peer);
     }
 
-    /// Sends what there is; with `hold`, not what may still be added to. Says whether anything was
-    /// held back.
+    /// Sends the queued messages. With `hold`, keeps those that may still grow. Returns whether any
+    /// were kept.
     pub(crate) fn flush(&mut self, hold: bool, cx: &mut Cx<'_, Transfer>) -> bool {
         for (peer, message) in self.ready.drain(..) {
             cx.send(peer, message);
@@ -196,8 +195,7 @@ impl Outbox {
 }
 
 impl Letter {
-    /// Adds a want or a cancel. What was to be said before about the same block is not said any
-    /// more.
+    /// Adds a want or a cancel, replacing any earlier entry for the same block.
     fn line(&mut self, want: Want) {
         match self.wanted.insert(want.cid) {
             true => self.bytes += LINE,

@@ -1,68 +1,67 @@
-//! How fast a source gives: [`Pace`].
+//! [`Pace`]: estimates the delivery rate of a source.
 //!
-//! Bytes over time is the rate only while the source is the bottleneck. Small blocks are asked for
-//! a few at a time, and then most of the time is the way there and back: bytes over time would make
-//! every distant source look slow, the more so the smaller the blocks. So time counts only while
-//! the source was busy with us. A block that was asked for early enough to lie in the source's
-//! queue when the block before it came has taken, since then, what its own transfer takes, and
-//! nothing else (the spacing of a packet train; Jacobson, *pathchar*, 1997, and the delivery rate
-//! samples of BBR, which likewise do not count when the sender had too little to do):
+//! Bytes over elapsed time equals the rate only while the source is the bottleneck. With a few
+//! small blocks in flight, the round trip dominates, and every distant source would appear slow.
+//! The estimate therefore counts only the time in which the source was sending to us. If a want was
+//! already queued at the source when the previous block arrived, the gap between the two arrivals
+//! is the transfer time alone. This is packet-train dispersion (Jacobson, *pathchar*, 1997). BBR's
+//! delivery rate samples likewise exclude application-limited periods.
 //!
 //! ```text
 //!   asked    a b c d              e f
 //!   arrived          a  b  c  d         e  f
-//!   counted            ▬▬ ▬▬ ▬▬           ▬▬      the way there and back, before a and before e, is not
+//!   counted            ▬▬ ▬▬ ▬▬           ▬▬      the round trips before a and e do not count
 //! ```
 //!
-//! One block alone says nothing of the rate, except when it is large and took much longer than the
-//! fastest answer did, or is the first.
+//! A single block yields no sample, unless it is large and either is the first block or took much
+//! longer than the fastest response.
 
 use core::time::Duration;
 
 use peerglass_core::Time;
 use peerglass_core::protocol::PROGRESS_INTERVAL;
 
-/// A rate is measured over at least this many bytes, ...
+/// The minimum number of bytes in a sample.
 const BYTES: u64 = 64 << 10;
-/// ... the first time over at least this long, so that what a socket handed out at once is not
-/// taken for a rate, ...
+/// The minimum duration of the first sample, so that a burst from a socket buffer is not mistaken
+/// for the rate.
 const FIRST: Duration = Duration::from_millis(10);
-/// ... and then over at least this long.
+/// The minimum duration of later samples.
 const SAMPLE: Duration = Duration::from_millis(100);
-/// A block at least this large measures the rate even when it was asked for alone.
+/// The minimum size of a block that yields a sample on its own.
 const LARGE: u32 = 64 << 10;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pace {
     rate: Option<u64>,
-    /// What the first block says when it is large. It took the way there and back too, so this is
-    /// too low, and gives way to the first measurement.
+    /// A provisional rate from a large first block. It includes the round trip, so it is too low,
+    /// and the first sample replaces it.
     guess: Option<u64>,
     bytes: u64,
     busy: Duration,
-    /// When the latest block came, and when the first of those that came without a pause between.
+    /// The arrival time of the latest block. `train` is that of the first block in its train.
     latest: Time,
     train: Time,
 }
 
 impl Pace {
-    /// Bytes a second, once enough was seen.
+    /// Returns the rate in bytes per second, once there is enough data.
     pub(crate) fn rate(&self) -> Option<u64> {
         self.rate.or(self.guess)
     }
 
-    /// Whether the rate is more than a guess.
+    /// Returns whether the rate comes from a sample, as opposed to the provisional estimate.
     pub(crate) fn is_measured(&self) -> bool {
         self.rate.is_some()
     }
 
-    /// A block came that was asked for at `asked`; the fastest answer so far took `base`.
+    /// Handles a block that was requested at `asked`. `base` is the fastest response time so far.
     pub(crate) fn delivered(&mut self, size: u32, asked: Time, base: Option<Duration>, now: Time) {
         let reached = asked + base.unwrap_or_default();
         let queued = reached <= self.latest;
         let before = core::mem::replace(&mut self.latest, now);
         if queued {
-            // What came together with the first of a train was paid for by the way there and back.
+            // Blocks that arrive together with the first of a train fall within its round trip.
             if now > self.train {
                 self.count(size, now.since(before));
             }
@@ -92,10 +91,10 @@ impl Pace {
 /// The block that is arriving from a source.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Partial {
-    /// The time of the last report, and the bytes that were here then.
+    /// The time of the last progress report, when `bytes` had been received.
     pub(crate) at: Time,
     pub(crate) bytes: u64,
-    /// Bytes a second, over the last few reports.
+    /// The rate in bytes per second, smoothed over the last few reports.
     pub(crate) rate: u64,
     /// Whether the rate has just grown by a quarter, as it does in the transport's slow start.
     pub(crate) is_rising: bool,
@@ -123,8 +122,8 @@ pub(crate) fn per_second(bytes: u64, busy: Duration) -> u64 {
         .max(1)
 }
 
-/// How long `bytes` take at `rate` bytes a second; at most a day, so that sums of a few never
-/// overflow.
+/// Returns the transfer time of `bytes` at `rate` bytes per second. It is capped at one day, so
+/// that small sums cannot overflow.
 pub(crate) fn span(bytes: u64, rate: u64) -> Duration {
     let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(rate.max(1));
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)).min(Duration::from_secs(86_400))
@@ -135,8 +134,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Asks for `depth` blocks at a time, all again when the last has come, of a source of `rate`
-    /// bytes a second.
+    /// Measures a source of `rate` bytes per second with stop-and-wait bursts of `depth` blocks.
     fn in_bursts(rate: u64, latency: Duration, size: u32, depth: u32) -> Option<u64> {
         let (mut pace, mut now, mut base) = (Pace::default(), Time::from_secs(1), None);
         for _ in 0..1000 {
@@ -183,8 +181,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the latency and the sizes, a source that is asked for several blocks at a time
-        /// measures as fast as it is.
+        /// With several wants in flight, the estimate matches the rate at any latency and size.
         #[test]
         fn a_train_measures_the_rate(rate in 100_000u64..1_000_000_000, ms in 0u64..500, size in 1000u32..2_000_000, depth in 2u32..64) {
             let measured = in_bursts(rate, Duration::from_millis(ms), size, depth);

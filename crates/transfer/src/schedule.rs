@@ -15,8 +15,8 @@
 //!   slow ██████████████████ ▒▒▒▒▒▒▒▒▒▒
 //! ```
 //!
-//! In a swarm, a member is a candidate only for the blocks that it has offered. The offers still to
-//! come count as one more source (`NextOffer`), for which a want can wait, and to which it can move.
+//! In a swarm, a member is a candidate only for the blocks that it has offered. Future offers count
+//! as one more source (`NextOffer`): a want can wait for it or move to it.
 
 use core::time::Duration;
 
@@ -24,20 +24,21 @@ use peerglass_core::{Peer, Time};
 
 use crate::pace::span;
 
-/// The model of one source: it sends the blocks that were asked of it in order, at a constant rate.
+/// The model of one source: it sends the requested blocks in order, at a constant rate.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Queue {
-    /// The time from a want to the first byte of its block, if no other is before it.
+    /// The time from a want to the first byte of its block, if the queue is empty.
     pub(crate) latency: Duration,
-    /// In bytes a second.
+    /// The rate in bytes per second.
     pub(crate) rate: u64,
-    /// The last progress: at this time, `arrived` bytes of the first block were here.
+    /// The time of the last progress, when `arrived` bytes of the first block had been received.
     pub(crate) at: Time,
     pub(crate) arrived: u64,
 }
 
 impl Queue {
-    /// Returns when a block of `size` bytes arrives, if it was `asked` for behind `ahead` bytes.
+    /// Returns the arrival time of `size` bytes that were requested at `asked`, behind `ahead`
+    /// bytes.
     pub(crate) fn arrival(&self, asked: Time, ahead: u64, size: u64) -> Time {
         let missing = (ahead + size).saturating_sub(self.arrived);
         let queued = self.at + span(missing, self.rate);
@@ -45,34 +46,34 @@ impl Queue {
     }
 }
 
-/// A source that may be asked for a certain block.
+/// A source from which a given block may be requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// Who.
+    /// The source.
     pub peer: Peer,
     /// Whether its window has room.
     pub free: bool,
-    /// When the block is expected from it, if it is asked now.
+    /// The estimated time until the block arrives, if it is requested now.
     pub eta: Duration,
-    /// When it would be done with all that is left to ask for, if it got all of it.
-    /// [`Duration::MAX`] while the end is not in sight.
+    /// The estimated time that this source alone would need for all remaining blocks.
+    /// [`Duration::MAX`] while their number or the source's rate is unknown.
     pub finish: Duration,
 }
 
-/// What to do about a wanted block.
+/// The scheduler's decision for a wanted block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
-    /// Ask this source.
+    /// Request the block from this source.
     Ask(Peer),
-    /// There are sources, but their windows are full, or they are so slow that one whose window is
-    /// full will be done with everything before them.
+    /// Wait. Either all windows are full, or a source with a full window would finish all remaining
+    /// blocks before a free source delivered this one.
     Wait,
-    /// No source is left that is not known to lack it.
+    /// No remaining source may have the block.
     Nobody,
 }
 
-/// The candidate with room that is expected to deliver first; among equals the first. Near the end
-/// it may be better to wait for one without room.
+/// Picks the free candidate with the earliest estimated arrival, or the first one on a tie. Near
+/// the end of a fetch, it may wait for a faster source whose window is full.
 #[must_use]
 pub fn pick(candidates: &[Candidate]) -> Choice {
     match candidates
@@ -93,27 +94,28 @@ pub fn pick(candidates: &[Candidate]) -> Choice {
     }
 }
 
-/// Whether a want that its source is expected to deliver after `left` should move to one that
-/// delivers after `eta`.
+/// Returns whether a want that is due after `left` should move to a source that delivers after
+/// `eta`.
 ///
-/// What was sent already may still come, a duplicate. So it moves only when the other is at least
-/// twice as fast *and* at least `gain` is won.
+/// A block that was already sent may still arrive as a duplicate. The want therefore moves only if
+/// `left` exceeds twice `eta` by more than `gain`.
 #[must_use]
 pub fn worth_moving(left: Duration, eta: Duration, gain: Duration) -> bool {
     left > eta.saturating_mul(2).saturating_add(gain)
 }
 
-/// The prospect of a further offer for a block, in a swarm.
+/// The estimate for a future offer of a block in a swarm.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NextOffer {
-    /// The time that a block usually takes.
+    /// The typical transfer time of a block.
     pub(crate) eta: Duration,
-    /// The time that the fetch needs for its other blocks. One that arrives before costs nothing.
+    /// The time that the fetch needs for its other blocks. A block that arrives within this time
+    /// does not delay it.
     pub(crate) rest: Duration,
 }
 
 impl NextOffer {
-    /// Whether to wait for it instead of a block that arrives after `eta`.
+    /// Returns whether waiting for an offer is better than a block that arrives after `eta`.
     pub(crate) fn beats(&self, eta: Duration) -> bool {
         eta > self.rest && worth_moving(eta, self.eta, Duration::ZERO)
     }
@@ -129,12 +131,12 @@ pub(crate) struct Outstanding {
     pub(crate) is_overdue: bool,
     /// The time that a second copy costs, if a cancel would come too late.
     pub(crate) duplicate_cost: Option<Duration>,
-    /// The least time that a move has to gain.
+    /// The minimum time that a move must save.
     pub(crate) gain: Duration,
 }
 
 impl Outstanding {
-    /// The rule for moving, to a source that delivers after `eta`.
+    /// Returns whether the want should move to a source that delivers after `eta`.
     fn should_move(&self, eta: Duration) -> bool {
         match self.duplicate_cost {
             Some(cost) => worth_moving(self.left, eta, self.gain.saturating_add(cost)),
@@ -253,7 +255,7 @@ mod tests {
             }
         }
 
-        /// Feeding sources of given rates by `pick` gives each a share that follows its rate.
+        /// `pick` distributes blocks among sources in proportion to their rates.
         #[test]
         fn shares_follow_rates(rates in proptest::collection::vec(1u64..100, 1..6)) {
             let blocks = 500u64;

@@ -1,10 +1,10 @@
-//! What others want of us.
+//! The serving side: answers the wants of other peers (*clients*).
 //!
-//! For each want the driver is asked whether the block is here, once for all clients that want it.
-//! Then: a want-block is answered with the block, a want-have with HAVE, or with the block itself
-//! when that is hardly larger than the word. For what is not here the answer is DONT_HAVE to who
-//! asked for that and silence to others; either way the want stays on the list and is served when
-//! the block arrives, ours to fetch or by other ways.
+//! Each wanted block is looked up in the store, once for all clients that want it. A want-block is
+//! answered with the block. A want-have is answered with HAVE, or with the block if that is barely
+//! larger. A missing block gets a DONT_HAVE if the client requested one, and no response otherwise.
+//! In both cases the want stays on the wantlist, and is served once the block is fetched or stored
+//! by other means.
 //!
 //! ```text
 //!   WANT ─▶ wantlist ─▶ backlog ─▶ Lookup ─▶ Local ─┬─ here ────▶ queue by priority ─▶ BLOCK / HAVE
@@ -14,8 +14,8 @@
 //!
 //! The members of a swarm wait for their turn instead: see [`swarm`].
 //!
-//! Everything is bounded by `Config`: wants of a client, wants of all, clients, lookups under way.
-//! What is over a bound is refused as if the block were not here.
+//! `Config` limits the wants per client, the total wants, the clients and the pending lookups. A
+//! want that exceeds a limit is refused as if the block were missing.
 
 mod offers;
 mod swarm;
@@ -38,27 +38,27 @@ use crate::{Block, Config, Presence, RAW, Transfer, Want, WantKind};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Server {
     clients: BTreeMap<Peer, Wantlist>,
-    /// Who wants what, the other way round. Its size is the sum of all lists.
+    /// The reverse index of all wantlists: the clients that want each block.
     wanted: BTreeMap<Cid, Wanted>,
     backlog: VecDeque<Cid>,
     lines: usize,
     /// Clients with a new block in their queue, or new room on their stream.
     busy: BTreeSet<Peer>,
     offers: Offers,
-    /// The clients outside a swarm that have asked for a leaf, each until when that counts. Their
-    /// lists are empty between two windows, and so do not show that they need more.
+    /// Clients outside a swarm that recently requested a leaf, with the expiry of each entry. Their
+    /// wantlists are empty between two windows, and so do not show that they need more.
     readers: BTreeMap<Peer, Time>,
-    /// The blocks that a single member was told of, and has neither asked for nor cancelled. Those
-    /// are no offers, and have left its list, so nothing else shows that it needs more.
+    /// Blocks announced to a sole member, which it has neither requested nor cancelled. They are
+    /// not offers and have left its wantlist, so nothing else shows that it needs more.
     announced: BTreeSet<(Cid, Peer)>,
-    /// When the timer for the oldest offer fires.
+    /// The time for which the offer timer is armed.
     armed: Time,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Wanted {
     by: SmallVec<[Peer; 2]>,
-    /// Those of them that the driver's last answer has not reached, and whether that was a yes. In a
+    /// The clients in `by` that have not had the last lookup result, which is `is_here`. In a
     /// swarm, hundreds may wait for one block.
     unanswered: SmallVec<[Peer; 2]>,
     is_here: bool,
@@ -66,7 +66,7 @@ struct Wanted {
 }
 
 impl Server {
-    /// A client's wants changed. Of several lines about one block the last holds; higher priorities
+    /// Applies a client's wantlist update. The last entry for a block wins, and higher priorities
     /// are looked up first.
     pub(crate) fn on_wants(
         &mut self,
@@ -121,8 +121,8 @@ impl Server {
         self.review(from);
     }
 
-    /// Returns the members that want, were told of or receive a block, and the other clients that
-    /// have wanted one lately.
+    /// Returns the members that want, were told of or are receiving a block, and the other clients
+    /// that recently requested one.
     pub(crate) fn takers(&self, now: Time) -> impl Iterator<Item = Peer> {
         let readers = self.readers.iter().filter(move |(_, until)| **until > now);
         let readers = readers.map(|(peer, _)| *peer);
@@ -130,7 +130,7 @@ impl Server {
         BTreeSet::from_iter(self.offers.members().chain(readers).chain(told)).into_iter()
     }
 
-    /// Puts a want on its client's list and in the backlog of lookups. Says whether there was room.
+    /// Adds a want to its client's wantlist and to the lookup backlog. Returns whether it fit.
     fn put(&mut self, from: Peer, want: &Want, config: &Config) -> bool {
         if self.clients.len() >= config.clients && !self.clients.contains_key(&from) {
             return false;
@@ -190,8 +190,8 @@ impl Server {
 
     fn unlink(&mut self, from: Peer, cid: &Cid) {
         self.lines -= 1;
-        // A name in the backlog stays known until its turn, so that wanting and cancelling over and
-        // over queues it once.
+        // A CID keeps its entry while it is in the backlog, so that repeated wants and cancels
+        // queue it only once.
         if let Some(wanted) = self.wanted.get_mut(cid) {
             wanted.by.retain(|peer| *peer != from);
             wanted.unanswered.retain(|peer| *peer != from);
@@ -201,7 +201,7 @@ impl Server {
         }
     }
 
-    /// Notes whether a client whose list has changed waits for an offer, and forgets it if idle.
+    /// Updates whether a client waits for an offer, and removes the client if it is idle.
     fn review(&mut self, peer: Peer) {
         let Some(list) = self.clients.get(&peer) else {
             return;
@@ -213,7 +213,7 @@ impl Server {
         }
     }
 
-    /// More is here than before: all that clients still wait for is to be looked up once more.
+    /// Queues a new lookup for every wanted block, because the store has grown.
     pub(crate) fn look_again(&mut self) {
         for (cid, wanted) in &mut self.wanted {
             if !core::mem::replace(&mut wanted.in_backlog, true) {
@@ -222,7 +222,7 @@ impl Server {
         }
     }
 
-    /// Asks the driver about what clients want, as far as the bound on lookups allows.
+    /// Starts lookups from the backlog, up to the limit on pending lookups.
     pub(crate) fn look_up(&mut self, lookups: &mut Lookups, cx: &mut Cx<'_, Transfer>) {
         while !self.backlog.is_empty() && lookups.len() < cx.config().serve_lookups {
             let Some(cid) = self.backlog.pop_front() else {
@@ -240,7 +240,7 @@ impl Server {
         }
     }
 
-    /// The block is here (`size`), or is not.
+    /// Handles a lookup result. `size` is `None` if the block is missing.
     pub(crate) fn on_local(
         &mut self,
         cid: &Cid,
@@ -287,12 +287,12 @@ impl Server {
         self.take_line(peer, &cid);
     }
 
-    /// DONT_HAVE is said once for each time it is asked for; the want stays.
+    /// Sends DONT_HAVE once per want that requests it. The want stays on the wantlist.
     fn refuse(&mut self, peer: Peer, &cid: &Cid, config: &Config, out: &mut Outbox) {
         let Some(list) = self.clients.get_mut(&peer) else {
             return;
         };
-        // A block that has arrived may overtake the answer to an earlier lookup.
+        // A received block may overtake the result of an earlier lookup.
         let Some(line) = list.get(&cid).filter(|it| it.stock == Stock::Unknown) else {
             return;
         };
@@ -302,7 +302,7 @@ impl Server {
         }
     }
 
-    /// Sends what is queued, as far as the bound on outstanding bytes allows.
+    /// Sends queued blocks, up to the limit on outstanding bytes.
     pub(crate) fn send(
         &mut self,
         now: Time,
@@ -329,7 +329,7 @@ impl Server {
         }
     }
 
-    /// The stream to `peer` has taken `bytes`. The time `at` which it did measures its speed.
+    /// Records that the stream to `peer` accepted `bytes`. With `at`, also samples its throughput.
     pub(crate) fn on_written(&mut self, peer: Peer, bytes: u64, at: Option<Time>) {
         if let Some(list) = self.clients.get_mut(&peer) {
             at.inspect(|at| list.measure(bytes, *at));
@@ -338,13 +338,13 @@ impl Server {
         }
     }
 
-    /// The client is gone. It will send its full list when it comes back.
+    /// Drops a client's state. The client sends its full wantlist when it reconnects.
     pub(crate) fn on_unreachable(&mut self, peer: Peer) {
         self.clear(peer);
         self.clients.remove(&peer);
     }
 
-    /// How many wants are kept for clients.
+    /// Returns the number of wants stored for all clients.
     pub(crate) fn wants(&self) -> usize {
         self.lines
     }

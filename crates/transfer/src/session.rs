@@ -1,4 +1,4 @@
-//! One fetch: its walk, its sources, and whether it gets on.
+//! The state of one fetch: its walk, its sources and its progress.
 //!
 //! A *confined* fetch takes only the neighbours that are admitted to it, because each want
 //! discloses a CID.
@@ -14,46 +14,46 @@ use crate::source::{Blocks, Gone, Source, State};
 use crate::walk::Walk;
 use crate::{Config, FetchError, FetchSummary};
 
-/// A busy source can make a fetch wait for this many times [`Config::patience`].
+/// A busy source can postpone a fetch's timeout by this multiple of [`Config::patience`].
 const QUEUED: u32 = 10;
-/// A block that will certainly come twice must save the time that the fetch takes for this many.
+/// The cost of a certain duplicate, in block times. A move that causes one must save this much.
 const DUPLICATE_COST: u64 = 2;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
     pub(crate) number: u32,
     pub(crate) root: Cid,
-    /// Whether nothing but the root is wanted.
+    /// Whether only the root is wanted.
     pub(crate) shallow: bool,
-    /// Whether those blocks are asked for first that the fewest have.
+    /// Whether the rarest blocks are requested first.
     pub(crate) rarest_first: bool,
     /// Whether neighbours have to be admitted one by one.
     pub(crate) confined: bool,
-    /// Whether it goes on past blocks that no source has.
+    /// Whether the fetch skips blocks that no source has.
     pub(crate) skips: bool,
-    /// Whether it has returned to blocks that it skipped.
+    /// Whether the fetch has returned to skipped blocks.
     pub(crate) has_resumed: bool,
-    /// The time of a leaf without its wait behind others, as the faster sources take it.
+    /// The smoothed transfer time of a leaf, excluding queueing and biased towards fast sources.
     leaf_time: Option<Duration>,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
-    /// How many of its blocks are in flight, and how many of those are looked up.
+    /// The number of blocks in flight. `looking` counts those with a pending store lookup.
     pub(crate) open: usize,
     pub(crate) looking: usize,
     pub(crate) summary: FetchSummary,
     pub(crate) armed: Option<Time>,
     started: Time,
     progress: Time,
-    /// When a source last said that the fetch waits for its turn.
+    /// The last time that a busy source deferred one of our wants.
     queued: Time,
-    /// When all members last got its wants.
+    /// The last time that the wantlist was resent to all members.
     listed: Time,
     alone: Option<Time>,
     check: Time,
     gap: Duration,
 }
 
-/// What a fetch should do now that it was checked.
+/// The result of a fetch's progress check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     GoOn,
@@ -96,12 +96,12 @@ impl Session {
         self.sources.iter().filter(|source| source.is_active())
     }
 
-    /// Those that are more than neighbours.
+    /// Returns the active sources, excluding neighbours.
     pub(crate) fn active_sources(&self) -> impl Iterator<Item = &Source> {
         self.active().filter(|source| !source.is_neighbour())
     }
 
-    /// The sources that get its wants as members of a swarm.
+    /// Returns the active sources that are swarm members.
     pub(crate) fn members(&self) -> impl Iterator<Item = &Source> {
         let sources = self.active().take_while(|_| self.rarest_first);
         sources.filter(|source| source.makes_offers())
@@ -119,7 +119,7 @@ impl Session {
         self.sources.iter_mut().find(|source| source.peer == peer)
     }
 
-    /// Adds a source or a neighbour, or brings back one that was lost. Returns whether it may be
+    /// Adds a source or a neighbour, or revives a lost one. Returns whether the peer can now be
     /// asked for more than before.
     pub(crate) fn add(&mut self, peer: Peer, blocks: Blocks, config: &Config) -> bool {
         if let Some(source) = self.source(peer) {
@@ -155,18 +155,18 @@ impl Session {
         self.time_for(DUPLICATE_COST * size, now)
     }
 
-    /// A block of it came or was found.
+    /// Records that a block was received or found locally.
     pub(crate) fn progressed(&mut self, now: Time) {
         self.progress = now;
     }
 
-    /// A leaf came whose turn began `took` ago.
+    /// Adds a sample of a leaf's transfer time, excluding queueing.
     pub(crate) fn time_leaf(&mut self, took: Duration) {
         let mean = |old: Duration| (3 * old + took.min(old * 3 / 2)) / 4;
         self.leaf_time = Some(self.leaf_time.map_or(took, mean));
     }
 
-    /// Returns the prospect of a further offer for a leaf of `size` bytes.
+    /// Returns the estimate for a future offer of a leaf of `size` bytes.
     pub(crate) fn next_offer(&self, size: u64, now: Time) -> NextOffer {
         let others = (self.open as u64).saturating_sub(1) * size;
         let is_in_sight = self.leaf_time.is_some() && self.walk.is_done();
@@ -188,17 +188,17 @@ impl Session {
         now.since(self.progress) > config.patience / 3
     }
 
-    /// Returns until when it may pass over slow offers. After that, it takes any.
+    /// Returns the time until which the fetch may pass over slow offers. Afterwards it takes any.
     pub(crate) fn selective_until(&self) -> Time {
         self.progress + self.leaf_time.unwrap_or_default()
     }
 
-    /// A source has the blocks, and serves others first. That postpones the timeout.
+    /// Postpones the timeout, because a source has the blocks but serves other peers first.
     pub(crate) fn was_queued(&mut self, now: Time, config: &Config) {
         self.queued = now.min(self.progress + config.patience.saturating_mul(QUEUED));
     }
 
-    /// `from` said something.
+    /// Records a HAVE or a block from `from`.
     pub(crate) fn answered(&mut self, from: Peer) {
         if self
             .source(from)
@@ -208,7 +208,7 @@ impl Session {
         }
     }
 
-    /// A source is asked no more. Says whether it was before.
+    /// Marks a source as lost. Returns whether it was active.
     pub(crate) fn lose(&mut self, peer: Peer, why: Gone, now: Time) -> bool {
         let Some(source) = self.source(peer).filter(|it| it.is_active()) else {
             return false;
@@ -221,9 +221,9 @@ impl Session {
         true
     }
 
-    /// Returns whether `peer`, which lacks many blocks in a row, stays a source: it is still
-    /// fetching them, or it may have those that follow and no other source should have all. The fetch
-    /// times out as if it were lost.
+    /// Returns whether `peer` stays a source despite many consecutive DONT_HAVEs. It does if it is
+    /// still fetching, or if it may have later blocks and no source is assumed to have all. The
+    /// fetch times out as if the peer were lost.
     pub(crate) fn keeps(&mut self, peer: Peer, now: Time, config: &Config) -> bool {
         let keeps = self.active().any(|it| it.peer == peer && it.is_fetching())
             || self.skips
@@ -235,8 +235,9 @@ impl Session {
         keeps
     }
 
-    /// Returns whether `peer`, which is silent, stays a source: it may be only slow, and no other
-    /// should have all blocks. Without other sources, the fetch times out as if it were lost.
+    /// Returns whether the silent `peer` stays a source. It does if it is the only one assumed to
+    /// have all blocks, because it may just be slow. Without other sources, the fetch times out as
+    /// if the peer were lost.
     pub(crate) fn depends_on(&mut self, peer: Peer, now: Time) -> bool {
         let is_full = |it: &&Source| it.blocks == Blocks::All && !it.is_fetching();
         let depends = self.active().filter(is_full).map(|it| it.peer).eq([peer]);
@@ -249,12 +250,12 @@ impl Session {
         depends
     }
 
-    /// Returns to the blocks that were skipped, if the walk has no others left.
+    /// Requeues the skipped blocks, if the walk has no others left.
     pub(crate) fn resume(&mut self) {
         self.has_resumed |= self.walk.resume();
     }
 
-    /// When it should be checked next.
+    /// Returns the time of the next progress check.
     pub(crate) fn due(&self, config: &Config) -> Time {
         self.check.min(self.ends(config))
     }
@@ -267,7 +268,7 @@ impl Session {
         alone.min(progress + config.patience)
     }
 
-    /// Looks whether it gets on. `stuck` says whether it has wants that nobody can be asked for.
+    /// Checks progress. `stuck` is true if the fetch has wants for which no source can be asked.
     pub(crate) fn check(&mut self, now: Time, stuck: bool, config: &Config) -> Verdict {
         if now >= self.ends(config) {
             return Verdict::GiveUp(self.why(now));
@@ -291,8 +292,8 @@ impl Session {
         }
     }
 
-    /// Lost sources get another chance. After a long wait, all members get our wants again, in case
-    /// they have dropped them.
+    /// Revives lost sources. After a long wait, all members get our wants again, in case they have
+    /// dropped them.
     pub(crate) fn revive(&mut self, now: Time, config: &Config) {
         let is_starved =
             self.is_starved(now, config) && now.since(self.listed) > config.patience / 3;
@@ -315,7 +316,7 @@ impl Session {
         let count = |why| named().filter(|it| it.state == State::Lost(why)).count() as u32;
         match self.alone {
             _ if named().next().is_none() => FetchError::NoSources,
-            // They answer, and do not have it: the connection is not to blame.
+            // If all sources answer DONT_HAVE, the connection is not to blame.
             None if !is_deserted && !named().all(Source::lacks_it) => FetchError::TimedOut {
                 idle: now.since(self.progress),
             },
@@ -339,7 +340,7 @@ impl Session {
     }
 }
 
-/// The operation of a fetch.
+/// Returns the operation id of a fetch.
 pub(crate) fn operation(number: u32) -> Operation {
     Operation {
         protocol: crate::PROTOCOL,

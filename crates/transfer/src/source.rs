@@ -10,8 +10,8 @@
 //!      ▲────────── the fetch retries, unless it is corrupt ──┘
 //! ```
 //!
-//! A source that lacks a block may get it: a sender that was restarted is still reading its files
-//! when the first wants come.
+//! A source that lacks a block may have it later: a restarted sender is still reading its files
+//! when the first wants arrive.
 
 use peerglass_core::Peer;
 
@@ -24,19 +24,20 @@ pub(crate) struct Source {
     pub(crate) state: State,
     pub(crate) blocks: Blocks,
     pub(crate) role: Role,
-    /// Its DONT_HAVEs in a row.
+    /// The number of consecutive DONT_HAVEs.
     pub(crate) misses: u32,
-    /// Whether it has sent a block, and whether it has all our waiting wants.
+    /// Whether the peer has delivered a block. `has_list` is true if it holds all our waiting
+    /// wants.
     pub(crate) gave: bool,
     pub(crate) has_list: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// It has not answered since it was added, or since a retry put it in doubt.
+    /// The peer has not responded since it was added or since a retry reset its state.
     Unheard,
     Heard,
-    /// It is not asked.
+    /// The peer gets no more wants.
     Lost(Gone),
 }
 
@@ -52,25 +53,25 @@ pub(crate) enum Gone {
 /// The blocks of the DAG that a source is assumed to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Blocks {
-    /// A *neighbour*, which is only known to be connected. It neither keeps a fetch going nor takes
-    /// the place of a source.
+    /// A *neighbour*: a peer that is only known to be connected. It neither keeps a fetch from
+    /// timing out nor displaces a source.
     Unknown,
-    /// It is asked for a block only after a HAVE.
+    /// The peer gets a want-block only after it has sent HAVE.
     Some { hits: u32 },
-    /// It is asked for blocks outright.
+    /// The peer gets want-blocks without a prior HAVE.
     All,
 }
 
-/// The part that a source plays in a swarm.
+/// The role of a source in a swarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It serves blocks as they are asked for.
+    /// Serves blocks on request.
     Server,
-    /// It makes offers. It `is_busy` if it has said so since the fetch last retried.
+    /// Makes offers. `is_busy` is true if it has sent a busy message since the last retry.
     Seeder { is_busy: bool },
-    /// It fetches the same DAG outside the swarm.
+    /// Fetches the same DAG outside the swarm.
     Reader,
-    /// It fetches the same DAG, and makes offers.
+    /// Fetches the same DAG, and makes offers.
     Member,
 }
 
@@ -114,13 +115,13 @@ impl Source {
         matches!(self.role, Role::Seeder { .. } | Role::Member)
     }
 
-    /// Whether it may be asked for a block without a HAVE. A leaf of a swarm `is_offered`.
+    /// Returns whether a want-block needs no prior HAVE. `is_offered` marks a leaf of a swarm.
     pub(crate) fn is_certain(&self, is_offered: bool) -> bool {
         let must_offer = matches!(self.role, Role::Seeder { is_busy: true } | Role::Member);
         self.blocks == Blocks::All && !(is_offered && must_offer)
     }
 
-    /// Whether its last answer was DONT_HAVE.
+    /// Returns whether the last response was DONT_HAVE.
     pub(crate) fn lacks_it(&self) -> bool {
         match self.state {
             State::Lost(why) => why == Gone::Without,
@@ -139,7 +140,7 @@ impl Source {
         };
     }
 
-    /// Handles a DONT_HAVE, and returns how many that makes in a row.
+    /// Handles a DONT_HAVE, and returns the number of consecutive ones.
     pub(crate) fn on_miss(&mut self) -> u32 {
         self.on_answer();
         if !self.is_neighbour() {
@@ -157,7 +158,7 @@ impl Source {
         };
     }
 
-    /// Handles its want for a block of the same DAG.
+    /// Handles the peer's want for a block of the same DAG.
     pub(crate) fn on_want(&mut self, is_member: bool) {
         self.role = match is_member || self.makes_offers() {
             true => Role::Member,
@@ -178,7 +179,8 @@ impl Source {
         }
     }
 
-    /// The fetch retries. A seeder is asked outright again, so that it says whether it is only busy.
+    /// Handles a retry. A seeder gets want-blocks again, so that it reveals whether it is just
+    /// busy.
     pub(crate) fn on_retry(&mut self) {
         self.revive();
         if let Role::Seeder { is_busy } = &mut self.role {

@@ -1,5 +1,5 @@
-//! Tests of the whole protocol, and what all tests of this crate share: made-up names and DAGs, and
-//! a small network.
+//! Protocol-level tests, and the crate's shared fixtures: synthetic CIDs and DAGs, and a small
+//! network.
 
 mod fetching;
 mod links;
@@ -23,22 +23,22 @@ fn made_up(codec: u8, number: u32) -> Cid {
     Cid::try_from(&bytes[..]).unwrap()
 }
 
-/// The name of a leaf.
+/// Returns the CID of a leaf.
 pub(crate) fn leaf(number: u32) -> Cid {
     made_up(RAW as u8, number)
 }
 
-/// The name of a block with links.
+/// Returns the CID of an inner block.
 pub(crate) fn node(number: u32) -> Cid {
     made_up(0x70, number)
 }
 
-/// Any name.
+/// Returns a CID whose codec does not matter.
 pub(crate) fn name(number: u32) -> Cid {
     leaf(number)
 }
 
-/// Blocks that link to each other.
+/// A synthetic DAG: the size and links of each block.
 #[derive(Clone, Debug)]
 pub(crate) struct Dag {
     pub(crate) root: Cid,
@@ -46,7 +46,7 @@ pub(crate) struct Dag {
 }
 
 impl Dag {
-    /// A file of `leaves` blocks of `size` bytes, `width` links to a block.
+    /// Builds a file of `leaves` blocks of `size` bytes, with up to `width` links per inner block.
     pub(crate) fn file(leaves: u32, size: u32, width: usize) -> Dag {
         let mut blocks = BTreeMap::new();
         let mut level: Vec<Cid> = (0..leaves).map(leaf).collect();
@@ -81,7 +81,7 @@ impl Dag {
         }
     }
 
-    /// Any small DAG, with blocks met several times.
+    /// Generates small DAGs, in which a block may have several parents.
     pub(crate) fn any() -> impl Strategy<Value = Dag> {
         let links = proptest::collection::vec((any::<bool>(), any::<u8>()), 0..6);
         proptest::collection::vec(links, 1..14).prop_map(|lists| {

@@ -22,44 +22,45 @@ pub struct Transfer {
     lookups: Lookups,
     ledger: Ledger,
     outbox: Outbox,
-    /// Whether it is to be woken to send what was held back.
+    /// Whether the flush timer is armed.
     flushing: bool,
 }
 
 impl Transfer {
-    /// A peer that fetches nothing yet and serves what it is asked for.
+    /// Creates a peer with no fetches, which serves blocks on request.
     #[must_use]
     pub fn new(_config: &Config) -> Self {
         Self::default()
     }
 
-    /// Starts to get the DAG below `root`. `sources` are peers said to have it; more are asked for
-    /// by [`Event::WantSources`]. Ends in [`Event::Done`] or [`Event::Failed`].
+    /// Starts fetching the DAG below `root`. `sources` are peers expected to have it, and
+    /// [`Event::WantSources`] requests more. The fetch ends with [`Event::Done`] or
+    /// [`Event::Failed`].
     pub fn fetch(&mut self, root: Cid, sources: &[Peer], cx: &mut Cx<'_, Self>) -> Operation {
         self.run(cx, |client, env| client.fetch(root, sources, env))
     }
 
-    /// The same for one block, whatever it links to.
+    /// Starts fetching a single block, without following its links.
     pub fn fetch_block(&mut self, cid: Cid, sources: &[Peer], cx: &mut Cx<'_, Self>) -> Operation {
         let operation = self.fetch(cid, sources, cx);
         self.client.set(operation.number, |it| it.shallow = true);
         operation
     }
 
-    /// Makes a fetch a member of a swarm, which gets the rarest blocks first. Call this when it
-    /// begins. While no other peer fetches from its sources, it keeps the order of the file.
+    /// Makes a fetch a member of a swarm, which gets the rarest blocks first. Call this when the
+    /// fetch begins. While no other peer fetches from its sources, it keeps the order of the file.
     ///
-    /// Where many fetch the same, each then gets other blocks than its neighbours and has something
-    /// to give, and no block dies out with the one peer that has it (Cohen: *Incentives Build
-    /// Robustness in BitTorrent*, 2003, section 2.4). The uploaders choose those blocks: see
+    /// When many peers fetch the same DAG, each then gets different blocks and has something to
+    /// upload, and no block disappears with its only holder (Cohen: *Incentives Build Robustness in
+    /// BitTorrent*, 2003, section 2.4). The uploaders choose the blocks: see
     /// [swarms](crate#swarms).
     pub fn rarest_first(&mut self, operation: Operation) {
         self.client
             .set(operation.number, |it| it.rarest_first = true);
     }
 
-    /// Has a fetch go on past blocks that none of its sources has, and get all the others before it
-    /// fails. It asks for the skipped blocks again with each retry.
+    /// Makes a fetch skip blocks that none of its sources has, and get all the others before it
+    /// fails. Each retry requests the skipped blocks again.
     pub fn skip_unavailable(&mut self, operation: Operation) {
         self.client.set(operation.number, |it| it.skips = true);
     }
@@ -75,23 +76,23 @@ impl Transfer {
         self.run(cx, |client, env| client.admit(operation.number, peer, env));
     }
 
-    /// Tells that these peers are connected. Nobody said that they have anything, so the fetches
-    /// that run ask them whether they do, with want-have, unless [confined](Self::confine).
+    /// Reports connected peers. They are not known to have any blocks, so running fetches probe
+    /// them with want-have, unless [confined](Self::confine).
     pub fn neighbours(&mut self, peers: &[Peer], cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.neighbours(peers, env));
     }
 
-    /// Has fetches without a source search again, at once: the peer has come to know others.
+    /// Makes fetches without a source search again immediately. Call this after finding new peers.
     pub fn search_again(&mut self, cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.search_again(env));
     }
 
-    /// Gives a fetch up. No event follows. What arrived stays.
+    /// Cancels a fetch without emitting an event. The received blocks are kept.
     pub fn cancel(&mut self, operation: Operation, cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.cancel(operation.number, env));
     }
 
-    /// Adds sources to a fetch. `done` says that the search for them has ended.
+    /// Adds sources to a fetch. `done` is true if the search for them has ended.
     pub fn sources(
         &mut self,
         operation: Operation,
@@ -104,7 +105,7 @@ impl Transfer {
         });
     }
 
-    /// Answers [`Event::Lookup`], or tells that a block came here by other ways.
+    /// Responds to [`Event::Lookup`], or reports a block that was stored by other means.
     pub fn local(&mut self, cid: Cid, found: Option<Local>, cx: &mut Cx<'_, Self>) {
         // A client's lookup can find a block that the driver has stored and is about to report.
         let is_arriving = self.lookups.answered(&cid) && self.client.asked(&cid).is_some();
@@ -120,88 +121,88 @@ impl Transfer {
         }
     }
 
-    /// Something was put into the store. Peers may have asked for it before, and do not ask again:
-    /// they are served now.
+    /// Looks up all blocks that clients wait for again. Call this after adding blocks to the store,
+    /// because clients do not repeat their wants.
     pub fn look_again(&mut self, cx: &mut Cx<'_, Self>) {
         self.server.look_again();
         self.finish(cx);
     }
 
-    /// The driver has written (or given up) messages with this many bytes of blocks to `peer`. See
+    /// Reports that the driver has written or discarded `bytes` of block data for `peer`. See
     /// [`Config::outstanding_bytes`].
     pub fn written(&mut self, peer: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
         self.server.on_written(peer, bytes, None);
         self.finish(cx);
     }
 
-    /// What was asked of `peer` for fetches is lost, though it can be reached: others are asked for it,
-    /// and `peer` is tried again later.
+    /// Reports that the wants sent to `peer` were lost, although it is reachable. They go to other
+    /// sources, and `peer` is retried later.
     pub fn on_source_lost(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.on_lost(peer, true, env));
     }
 
-    /// More bytes came of a block from `peer` that is slow to arrive. A driver that says so every few
-    /// seconds keeps the source from being taken for silent, and fetches from giving up.
-    /// [`Protocol::on_arriving`] also measures its rate.
+    /// Reports progress on a slowly arriving block from `peer`. Calling this every few seconds
+    /// keeps the source and its fetches from timing out. [`Protocol::on_arriving`] also measures
+    /// the rate.
     pub fn on_receiving(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.on_arriving(peer, 0, cx);
     }
 
-    /// The driver did not send `block` to `peer`, because the peer cancelled it or gets it anyway.
-    /// The [ledger](Self::ledger) no longer counts it.
+    /// Reports that the driver did not send `block` to `peer`, because the peer cancelled it or
+    /// gets it anyway. The [ledger](Self::ledger) no longer counts it.
     pub fn on_unsent(&mut self, peer: Peer, block: Block) {
         self.ledger.unsent(peer, block.size);
     }
 
-    /// The driver has asked a peer about `cid` by itself. If the block comes, that is no offence.
+    /// Reports that the driver requested `cid` itself, so the block does not count as unsolicited.
     #[doc(hidden)]
     pub fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time) {
         self.client.history.insert(cid, now);
     }
 
-    /// Who gave and took how much.
+    /// Returns the ledger of blocks sent and received.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// Whether a fetch wants `cid` and is waiting for it to arrive.
+    /// Returns whether a fetch is waiting for `cid` to arrive.
     #[must_use]
     pub fn is_wanted(&self, cid: &Cid) -> bool {
         self.client.is_wanted(cid)
     }
 
-    /// At whom a want-block for `cid` is outstanding.
+    /// Returns the peer at which a want-block for `cid` is outstanding.
     #[must_use]
     pub fn asked(&self, cid: &Cid) -> Option<Peer> {
         self.client.asked(cid)
     }
 
-    /// How many fetches run.
+    /// Returns the number of running fetches.
     #[must_use]
     pub fn fetches(&self) -> usize {
         self.client.fetches()
     }
 
-    /// How many blocks are in flight for all fetches together.
+    /// Returns the number of blocks in flight over all fetches.
     #[must_use]
     pub fn in_flight(&self) -> usize {
         self.client.in_flight()
     }
 
-    /// The peers that are fetching from this one.
+    /// Returns the peers that are fetching from this one.
     #[doc(hidden)]
     pub fn takers(&self, now: peerglass_core::Time) -> impl Iterator<Item = Peer> {
         self.server.takers(now)
     }
 
-    /// How many wants are kept for clients.
+    /// Returns the number of wants stored for all clients.
     #[must_use]
     pub fn client_wants(&self) -> usize {
         self.server.wants()
     }
 
-    /// How many wants are kept for one client.
+    /// Returns the number of wants stored for one client.
     #[must_use]
     pub fn wantlist_len(&self, peer: Peer) -> usize {
         self.server.wantlist_len(peer)
@@ -238,7 +239,7 @@ impl Transfer {
         }
     }
 
-    /// A block arrived: our fetches go on, and clients that wait for it are served.
+    /// Handles a received block: advances our fetches and serves the clients that wait for it.
     fn on_block(&mut self, from: Peer, block: Block, cx: &mut Cx<'_, Self>) {
         let mut env = Env {
             cx,

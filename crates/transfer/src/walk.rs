@@ -6,7 +6,7 @@
 //! knows and leaves a *hole* for the links of each block in flight:
 //!
 //! ```text
-//!   known            handed out so far                      when A's links come
+//!   known            yielded so far                         when A's links come
 //!   [root]           root                 →  ( )            [A B C D]
 //!   [A B C D]        root A B             →  (A) (B) [C D]   [a1 a2 a3] (B) [C D]      next: a1, then a2, …
 //! ```
@@ -26,24 +26,24 @@ use peerglass_store::Cid;
 
 use crate::RAW;
 
-/// How many blocks with links are remembered as walked. A file of 1 TiB in 1 MiB blocks has 1,025.
+/// The number of visited inner blocks that are remembered. A 1 TiB file in 1 MiB blocks has 1,025.
 const REMEMBERED: usize = 16_384;
 /// The maximum number of deferred blocks: 1 TiB in 1 MiB blocks.
 const MAX_DEFERRED: usize = 1 << 20;
 
-/// The walk over one DAG.
+/// A depth-first traversal of one DAG.
 #[derive(Clone, Debug)]
 pub struct Walk {
     segments: VecDeque<Segment>,
     holes: usize,
     ahead: usize,
-    /// How many links a block of each depth is expected to have: the mean of those seen, or what
-    /// its parent had.
+    /// The expected number of links per block at each depth: a moving average of those seen. An
+    /// unseen depth uses the deepest known value.
     expected: Vec<usize>,
     walked: BTreeSet<Cid>,
     walked_order: VecDeque<Cid>,
     met: u64,
-    /// Blocks to hand out again after [`Walk::resume`], by depth.
+    /// Blocks to yield again after [`Walk::resume`], by depth.
     deferred: BTreeMap<u32, Vec<Cid>>,
 }
 
@@ -59,12 +59,12 @@ enum Segment {
     },
 }
 
-/// The links of a block go deeper than allowed.
+/// The error for links that exceed the depth limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooDeep;
 
 impl Walk {
-    /// The walk from `root`, which is the first name.
+    /// Creates a walk that yields `root` first.
     #[must_use]
     pub fn new(root: Cid) -> Self {
         Self {
@@ -82,7 +82,8 @@ impl Walk {
         }
     }
 
-    /// The next name, if one is known and may be followed yet. `links_ahead` bounds the links held.
+    /// Returns the next CID, if one is known and within the look-ahead. `links_ahead` limits the
+    /// number of buffered links.
     pub fn next(&mut self, links_ahead: usize) -> Option<Cid> {
         loop {
             let index = self
@@ -115,7 +116,7 @@ impl Walk {
         }
     }
 
-    /// A block is here, with these links: its hole is filled. Links below `deepest` are refused.
+    /// Fills the hole of `cid` with its links. Fails if they would be deeper than `deepest`.
     pub fn resolve(&mut self, cid: &Cid, links: Vec<Cid>, deepest: u32) -> Result<(), TooDeep> {
         let Some(index) = self.hole(cid) else {
             return Ok(());
@@ -141,8 +142,7 @@ impl Walk {
         Ok(())
     }
 
-    /// Takes back a block that was handed out, until [`Walk::resume`]. Returns whether there was
-    /// room for it.
+    /// Puts a yielded block aside until [`Walk::resume`]. Returns `false` if too many are deferred.
     pub(crate) fn defer(&mut self, cid: Cid) -> bool {
         if self.deferred.values().map(Vec::len).sum::<usize>() >= MAX_DEFERRED {
             return false;
@@ -159,8 +159,7 @@ impl Walk {
         true
     }
 
-    /// Hands out the deferred blocks again, unless others are still to be handed out. Returns
-    /// whether there were any.
+    /// Requeues the deferred blocks, if all other known CIDs were yielded. Returns whether it did.
     pub(crate) fn resume(&mut self) -> bool {
         if !self.is_drained() || self.deferred.is_empty() {
             return false;
@@ -173,25 +172,25 @@ impl Walk {
         true
     }
 
-    /// Whether every name was handed out and every hole filled.
+    /// Returns whether every CID was yielded, every hole is filled and no block is deferred.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.holes == 0 && self.ahead == 0 && self.deferred.is_empty()
     }
 
-    /// Whether every name known was handed out.
+    /// Returns whether every known CID was yielded.
     #[must_use]
     pub fn is_drained(&self) -> bool {
         self.ahead == 0
     }
 
-    /// How many names were handed out.
+    /// Returns the number of CIDs yielded.
     #[must_use]
     pub fn met(&self) -> u64 {
         self.met
     }
 
-    /// How many links are held.
+    /// Returns the number of buffered links.
     #[must_use]
     pub fn held(&self) -> usize {
         self.ahead
@@ -217,13 +216,12 @@ impl Walk {
         self.holes > 0 && self.hole(cid).is_some()
     }
 
-    /// Whether one more block that may have links can be handed out.
+    /// Returns whether the look-ahead allows yielding another inner block.
     fn may_open(&self, depth: u32, links_ahead: usize) -> bool {
         self.holes == 0 || self.ahead + self.promised() + self.expect(depth) <= links_ahead
     }
 
-    /// How many links the holes are expected to bring. Holes are few kinds of depth, so the count
-    /// is by the deepest mean.
+    /// Returns the expected number of links of all holes, each estimated by its depth.
     fn promised(&self) -> usize {
         self.segments
             .iter()
@@ -344,8 +342,8 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the order in which blocks arrive, every distinct inner block and every leaf is
-        /// handed out, and the walk ends.
+        /// In any arrival order, the walk yields every distinct inner block and every leaf, and
+        /// terminates.
         #[test]
         fn every_walk_meets_all_blocks_and_ends(dag in Dag::any(), picks in proptest::collection::vec(any::<u16>(), 1..50)) {
             let mut walk = Walk::new(dag.root);

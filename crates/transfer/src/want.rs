@@ -1,4 +1,4 @@
-//! What is wanted, by all fetches together: [`Wants`].
+//! [`Wants`]: the table of wanted blocks, shared by all fetches.
 //!
 //! A block that two fetches want is one want that serves both. A want goes through these phases;
 //! every transition is a method here or in `client`:
@@ -10,8 +10,8 @@
 //!      └───────────────────────────────────────────▶ settled ◀┴────────────────────────┘
 //! ```
 //!
-//! A wanted block that is outstanding at nobody is *ready* if some source may be asked for it, or
-//! *stuck* when all are known to lack it.
+//! A wanted block that is not outstanding at any source is *ready* if some source may be asked for
+//! it, and *stuck* if all are known to lack it.
 
 use std::collections::BTreeMap;
 
@@ -23,50 +23,49 @@ pub(crate) type Peers = SmallVec<[Peer; 4]>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// The driver was asked whether it is here.
+    /// The store lookup is pending.
     Looking,
-    /// It is not here.
+    /// The block is not in the store.
     Wanted,
-    /// It arrived, and the driver was asked this many times for its links.
+    /// The block has arrived. Holds the number of lookups issued for its links.
     Learning(u8),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Want {
-    /// Its place among all wants: the DAG order in which they were met or, where rare ones come
-    /// first, [`Want::rank`].
+    /// The sort key: the order of discovery in the DAG, or [`Want::rank`] for rarest-first.
     pub(crate) order: u64,
-    /// Whether it is a leaf of a fetch that takes rare blocks first. Members offer those.
+    /// Whether this is a leaf of a rarest-first fetch. Members offer such blocks.
     pub(crate) is_offered: bool,
     /// The fetches that want it.
     pub(crate) fetches: SmallVec<[u32; 1]>,
     pub(crate) phase: Phase,
-    /// At whom a want-block is outstanding.
+    /// The source at which a want-block is outstanding.
     pub(crate) asked: Option<Peer>,
-    /// Who may have sent it before a cancel arrived. A small block also answers a want-have.
+    /// Peers that may have sent the block before a cancel reached them. This includes recipients of
+    /// a want-have, which a small block also answers.
     pub(crate) asked_before: Peers,
-    /// Whose wantlist has it.
+    /// Peers whose copy of our wantlist holds this want.
     pub(crate) told: Peers,
-    /// Who does not have it or failed, in this round.
+    /// Peers that lacked the block or failed since the last retry.
     pub(crate) tried: Peers,
-    /// Who was late with it: the want or the answer may have been lost, so they are asked again
-    /// when nobody else is left.
+    /// Peers that timed out. The want or the response may have been lost, so they are asked again
+    /// when no other source is left.
     pub(crate) late: Peers,
-    /// Who said HAVE.
+    /// Peers that sent HAVE.
     pub(crate) haves: Peers,
-    /// How often it was moved to a faster source.
+    /// The number of moves to a faster source.
     pub(crate) moves: u8,
 }
 
 impl Want {
-    /// Whether it takes its block from `peer`. A driver need not store a block from any other.
+    /// Returns whether the block is accepted from `peer`. A driver need not store it otherwise.
     pub(crate) fn accepts(&self, peer: Peer) -> bool {
         self.phase == Phase::Wanted
             && (self.told.contains(&peer) || self.asked_before.contains(&peer))
     }
 
-    /// The place of a want where rare ones come first: the number of peers that said HAVE in the
-    /// highest byte, and then the DAG order.
+    /// Returns the rarest-first sort key: the number of HAVEs in the top byte, then the DAG order.
     fn rank(&self) -> u64 {
         (self.haves.len().min(255) as u64) << 56 | self.order & ((1 << 56) - 1)
     }
@@ -85,7 +84,7 @@ pub(crate) struct Wants {
     ready: BTreeMap<u64, Cid>,
     stuck: BTreeMap<u64, Cid>,
     next: u64,
-    /// The wants that have begun to wait since [`Wants::take_freed`].
+    /// The wants that became ready since [`Wants::take_freed`].
     freed: Vec<Cid>,
 }
 
@@ -110,7 +109,7 @@ impl Wants {
         self.table.len()
     }
 
-    /// Starts to look for `cid`, on behalf of a fetch.
+    /// Adds a want for `fetch`, in the `Looking` phase.
     pub(crate) fn insert(&mut self, cid: Cid, fetch: u32, is_offered: bool) {
         let want = Want {
             order: self.next,
@@ -134,7 +133,7 @@ impl Wants {
         self.table.remove(cid)
     }
 
-    /// Makes a want neither ready nor stuck.
+    /// Removes a want from the ready and stuck queues.
     pub(crate) fn dequeue(&mut self, cid: &Cid) -> Option<&mut Want> {
         let want = self.table.get_mut(cid)?;
         self.ready.remove(&want.order);
@@ -142,7 +141,7 @@ impl Wants {
         Some(want)
     }
 
-    /// It is outstanding at nobody and should be asked for.
+    /// Marks a want as no longer outstanding, and queues it for assignment.
     pub(crate) fn make_ready(&mut self, cid: &Cid) {
         if let Some(want) = self.dequeue(cid) {
             want.asked = None;
@@ -159,7 +158,7 @@ impl Wants {
         core::mem::take(&mut self.freed)
     }
 
-    /// Another fetch wants it too: its sources may help.
+    /// Makes a stuck want ready. Called when another fetch joins it, whose sources may help.
     pub(crate) fn rouse(&mut self, cid: &Cid) {
         if self
             .table
@@ -170,7 +169,7 @@ impl Wants {
         }
     }
 
-    /// No source is left that may be asked for it.
+    /// Moves a ready want to the stuck queue, because no source can be asked for it.
     pub(crate) fn make_stuck(&mut self, order: u64) {
         if let Some(cid) = self.ready.remove(&order) {
             self.stuck.insert(order, cid);
@@ -181,7 +180,7 @@ impl Wants {
         self.ready.len()
     }
 
-    /// The first ready want at or after `order`.
+    /// Returns the first ready want at or after `order`.
     pub(crate) fn ready_from(&self, order: u64) -> Option<(u64, Cid)> {
         self.ready
             .range(order..)
@@ -189,18 +188,18 @@ impl Wants {
             .map(|(order, cid)| (*order, *cid))
     }
 
-    /// Wants that wait, the ready ones first, each kind in order.
+    /// Returns the ready wants and then the stuck ones, each in order.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = &Cid> {
         self.ready.values().chain(self.stuck.values())
     }
 
-    /// The stuck wants of `fetch`.
+    /// Returns the stuck wants of `fetch`.
     pub(crate) fn stuck_of(&self, fetch: u32) -> Vec<Cid> {
         let is_its = |cid: &&Cid| self.table[cid].fetches.contains(&fetch);
         self.stuck.values().filter(is_its).copied().collect()
     }
 
-    /// The wants of `fetch`, whatever their phase.
+    /// Returns the wants of `fetch`, in any phase.
     pub(crate) fn of(&self, fetch: u32) -> Vec<Cid> {
         self.table
             .iter()

@@ -1,8 +1,8 @@
-//! What one client wants of us: its [`Wantlist`], as its messages left it.
+//! [`Wantlist`]: the server's copy of one client's wants.
 //!
-//! The client keeps it up to date by deltas; a full list replaces it. It is bounded, and nothing
-//! that a client sends can make it grow past that: repeated wants change their line, cancels of
-//! unknown things do nothing, and what does not fit is refused.
+//! The client updates it with deltas, or replaces it with a full list. No input can grow it past
+//! its limit: a repeated want updates its entry (a `Line`), an unknown cancel is ignored, and a
+//! want that does not fit is refused.
 
 use core::time::Duration;
 use std::cmp::Reverse;
@@ -13,10 +13,10 @@ use peerglass_store::Cid;
 
 use crate::{Block, Want};
 
-/// A stream may have outstanding what it takes in this time. The driver then reads the next blocks
-/// while it writes, and on a slow link every block but one can still be cancelled.
+/// A stream may have as many bytes outstanding as it accepts in this time. The driver then reads
+/// the next blocks while it writes, and on a slow link all blocks but one can still be cancelled.
 pub(crate) const AHEAD: Duration = Duration::from_millis(100);
-/// The most that it may have outstanding for that reason, in bytes.
+/// The cap on the bytes that `AHEAD` allows.
 const MOST_AHEAD: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug)]
@@ -25,35 +25,36 @@ pub(crate) struct Line {
     pub(crate) stock: Stock,
 }
 
-/// What the driver has said about a wanted block.
+/// The lookup result for a wanted block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stock {
     Unknown,
     Missing,
-    /// It has this size, and its line waits for an offer.
+    /// The block is stored with this size, and the entry waits for an offer.
     Here(u32),
 }
 
-/// Blocks on their way to a client, highest priority first, then as they came.
+/// The blocks queued for a client, by descending priority and then in FIFO order.
 type Queue = BTreeMap<(Reverse<i32>, u64), (Block, Want)>;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wantlist {
     lines: BTreeMap<Cid, Line>,
-    /// The number of lines that are being looked up, and of those that wait for an offer.
+    /// The number of entries with a pending lookup. `here` counts those that wait for an offer.
     unknown: usize,
     here: usize,
     queue: Queue,
     queued_bytes: u64,
     outstanding: u64,
     counter: u64,
-    /// When the present period of [`AHEAD`] began, and the bytes written in the last one and in it.
+    /// The start of the current [`AHEAD`] period. `taken` holds the bytes written in the previous
+    /// period and in this one.
     period: Time,
     taken: [u64; 2],
 }
 
 impl Wantlist {
-    /// Puts a want on the list, or changes its line. Says whether there was room.
+    /// Adds or updates a want. Returns whether it fit.
     pub(crate) fn put(&mut self, want: &Want, limit: usize) -> bool {
         if self.lines.len().max(self.queue.len()) >= limit && !self.lines.contains_key(&want.cid) {
             return false;
@@ -101,7 +102,7 @@ impl Wantlist {
         })
     }
 
-    /// Takes everything off the list, and gives the names that were on it.
+    /// Clears the entries and the queue, and returns the CIDs of the entries.
     pub(crate) fn clear(&mut self) -> Vec<Cid> {
         self.queue.clear();
         (self.queued_bytes, self.unknown, self.here) = (0, 0, 0);
@@ -127,7 +128,7 @@ impl Wantlist {
         self.queued_bytes += u64::from(block.size);
     }
 
-    /// Takes the blocks of some wants out of the queue, and returns those wants.
+    /// Removes the queued blocks whose wants match `is_chosen`, and returns those wants.
     pub(crate) fn withdraw_queued(&mut self, is_chosen: impl Fn(&Want) -> bool) -> Vec<Want> {
         let chosen = self.queue.extract_if(.., |_, (_, want)| is_chosen(want));
         let withdraw = |(_, (block, want)): (_, (Block, Want))| {
@@ -141,7 +142,8 @@ impl Wantlist {
         self.queued_bytes
     }
 
-    /// The next block that may go, if `limit` allows more to be under way. One block always may.
+    /// Dequeues the next block, if the outstanding bytes are below `limit`. A block may overshoot
+    /// it.
     pub(crate) fn pop(&mut self, limit: Option<u64>) -> Option<(Block, Want)> {
         let ahead = self.taken[0].max(self.taken[1]).min(MOST_AHEAD);
         if limit.is_some_and(|limit| self.outstanding >= limit.max(ahead)) {
@@ -155,7 +157,7 @@ impl Wantlist {
         Some((block, want))
     }
 
-    /// Measures the stream, which has just taken `bytes`.
+    /// Records that the stream has accepted `bytes`, to measure its throughput.
     pub(crate) fn measure(&mut self, bytes: u64, now: Time) {
         let elapsed = now.since(self.period);
         if elapsed >= AHEAD {

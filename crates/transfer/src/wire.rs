@@ -40,17 +40,17 @@ pub const FRAME_LIMIT: usize = 4 << 20;
 /// The largest block that is exchanged.
 pub const BLOCK_LIMIT: usize = 2 << 20;
 
-/// The most bytes that a CID may have.
+/// The maximum size of a CID in bytes.
 pub const CID_LIMIT: usize = 168;
 
 /// A version of the protocol, as negotiated for a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Version {
-    /// Blocks without a prefix, so only such as have a version 0 CID.
+    /// Blocks have no prefix, so only CIDv0 is supported.
     V1_0,
-    /// Blocks with a prefix.
+    /// Adds block prefixes.
     V1_1,
-    /// Want-have, presences.
+    /// Adds want-have and presences.
     V1_2,
 }
 
@@ -63,7 +63,7 @@ impl Version {
         ("/ipfs/bitswap", Version::V1_0),
     ];
 
-    /// The version of a protocol id.
+    /// Returns the version for a protocol id.
     #[must_use]
     pub fn of(protocol: &str) -> Option<Version> {
         Self::PROTOCOLS
@@ -73,8 +73,8 @@ impl Version {
     }
 }
 
-/// Rewrites a message for a peer that speaks only `version`: want-haves become want-blocks, and
-/// presences are left out, because silence is what says DONT_HAVE there.
+/// Rewrites a message for a peer that only supports `version`. Before 1.2, want-haves become
+/// want-blocks and presences are dropped, because no response means DONT_HAVE there.
 #[must_use]
 pub fn downgrade(mut message: Message, version: Version) -> Message {
     if version < Version::V1_2 {

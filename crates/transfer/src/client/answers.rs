@@ -1,4 +1,4 @@
-//! What answers do, and what happens when they do not come.
+//! Handles blocks, presences, timeouts and lost sources.
 
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
@@ -22,7 +22,7 @@ impl Client {
             return false;
         }
         if is_wanted {
-            // The source would answer a want that is still on hold with a second copy.
+            // The source would answer a want that is still in the outbox with a second copy.
             if env.out.holds(from, &block.cid) {
                 env.out.cancel(from, block.cid);
             }
@@ -38,7 +38,7 @@ impl Client {
         is_wanted
     }
 
-    /// A part of a block came: the fetches that wait for this source get on.
+    /// Handles a partly received block, which is progress for the fetches waiting on `from`.
     pub(crate) fn on_arriving(&mut self, from: Peer, bytes: u64, now: Time) {
         let Some(link) = self.links.get_mut(&from) else {
             return;
@@ -98,7 +98,7 @@ impl Client {
                 from,
             });
         }
-        // The source has answered a guess, so it can be asked for the other blocks too.
+        // The source has answered a speculative want, so it can be asked for the other blocks too.
         revived.into_iter().for_each(|fetch| self.unstick(fetch));
         if cid.codec() == RAW {
             self.resolve(cid, Vec::new(), None, env);
@@ -107,7 +107,8 @@ impl Client {
         }
     }
 
-    /// The block is not wanted from its sender. That is no offence: a cancel may have crossed it.
+    /// Handles a block that is no longer wanted from its sender. This is not misbehaviour: the
+    /// block may have crossed a cancel.
     fn duplicate(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         if let Some(link) = self.links.get_mut(&from) {
             link.on_waste(block.size, env.cx.now(), env.config());
@@ -123,8 +124,8 @@ impl Client {
         });
     }
 
-    /// The block has the hash of nothing that we have wanted. What was asked of its sender goes to
-    /// the next source, and after a few such blocks the sender is banned.
+    /// Handles a block whose hash matches no present or past want. The sender's outstanding wants
+    /// go to other sources, and it is banned after `Config::strikes` such blocks.
     fn corrupt(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         let count = env.ledger.unasked(from, now, config.ledger);
@@ -174,7 +175,7 @@ impl Client {
         });
     }
 
-    /// Takes an outstanding want from its source, to be asked of the next.
+    /// Cancels an outstanding want at `peer` and requeues it for the next source.
     fn next_source(&mut self, cid: Cid, peer: Peer, why: &'static str, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get_mut(&cid).filter(|it| it.asked == Some(peer)) else {
             return;
@@ -192,8 +193,8 @@ impl Client {
     }
 
     pub(crate) fn on_presences(&mut self, from: Peer, message: &Message, env: &mut Env<'_, '_>) {
-        // HAVEs first, or the DONT_HAVEs beside them could drop their sender. In a busy message
-        // they come last, because it may defer a want and then offer that block.
+        // Handle HAVEs first, or the DONT_HAVEs in the same message could drop their sender. In a
+        // busy message HAVEs come last, because it may defer a want and then offer that block.
         let first = !message.is_busy();
         let of = |have| message.presences.iter().filter(move |it| it.have == have);
         for presence in of(first).chain(of(!first)) {
@@ -250,7 +251,8 @@ impl Client {
         if was_asked {
             if let Some(link) = self.links.get_mut(&from) {
                 if had_promised {
-                    // It would say HAVE again at once, and keep the want from other sources.
+                    // The source would repeat its HAVE at once and keep the want from other
+                    // sources.
                     want.told.retain(|told| *told != from);
                     env.out.cancel(from, cid);
                 } else {
@@ -267,7 +269,7 @@ impl Client {
                 continue;
             };
             if let Some((source, its)) = session.source(from).zip(env.server.want_of(from, &cid)) {
-                // Its wants may have come before we knew that this block is part of our DAG.
+                // The peer's wants may have arrived before we knew that the block is in our DAG.
                 source.on_want(its.is_of_member());
             }
             let misses = session.source(from).map_or(0, Source::on_miss);
@@ -285,8 +287,8 @@ impl Client {
         }
     }
 
-    /// Wants that are outstanding at a source that no fetch of theirs counts as one any more go to
-    /// the next.
+    /// Cancels the wants at `peer` whose fetches no longer use it, and requeues those that were
+    /// outstanding there.
     fn take_back(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
         let is_asking = |fetch| {
             (self.sessions.get(fetch)).is_some_and(|it| it.active().any(|it| it.peer == peer))
@@ -307,7 +309,7 @@ impl Client {
         }
     }
 
-    /// The timer of a link fired: what is late is asked of the next source.
+    /// Handles a link's timer: requeues the wants that have timed out for the next source.
     pub(crate) fn on_late(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         let link = self.links.get_mut(&peer);
@@ -331,7 +333,7 @@ impl Client {
             if let Some(want) = self.wants.get_mut(&cid) {
                 want::add(&mut want.late, peer);
                 if want.is_offered && !alone {
-                    // Otherwise a liar could offer it again before any other member hears of it.
+                    // Otherwise a lying peer could offer it again before any other member gets it.
                     want.told.retain(|told| *told != peer);
                 }
             }
@@ -342,7 +344,7 @@ impl Client {
         }
     }
 
-    /// What was asked of it is lost. `reachable` says whether it still hears us.
+    /// Handles the loss of all wants sent to `peer`. Cancels are sent only if it is `reachable`.
     pub(crate) fn on_lost(&mut self, peer: Peer, reachable: bool, env: &mut Env<'_, '_>) {
         if self.links.contains_key(&peer) {
             self.part(peer, Gone::Unreachable, reachable, env);
@@ -351,8 +353,8 @@ impl Client {
         }
     }
 
-    /// A source is lost to all fetches: everything asked of it goes to the next. `reachable` says
-    /// whether it is worth telling it so.
+    /// Drops a source from all fetches and requeues its wants. A fetch that depends on a silent
+    /// source keeps it. Cancels are sent only if the source is `reachable`.
     fn part(&mut self, peer: Peer, why: Gone, reachable: bool, env: &mut Env<'_, '_>) {
         let numbers: Vec<u32> = self.sessions.keys().copied().collect();
         for number in numbers {

@@ -15,16 +15,16 @@ use crate::session::operation;
 use crate::source::{Blocks, Source};
 use crate::want::{self, Peers, Want};
 
-/// How many waiting wants are considered in one call. More only matters when the first hundred can
-/// be asked of nobody who has room.
+/// The maximum number of ready wants that one call of `assign` passes over. It only matters when
+/// none of them has a source with room in its window.
 const CONSIDERED: usize = 128;
-/// How many waiting wants are asked about ahead of time.
+/// The number of waiting wants that are probed with want-have.
 const PROBED: usize = 64;
 
 impl Client {
-    /// Gives ready wants to sources with room, in DAG order. A source gets as many in a row as its
-    /// answer has room for: one message each way then carries them, where dealing them out one by
-    /// one would take a message for each.
+    /// Assigns ready wants to sources with room, in DAG order. A source gets as many consecutive
+    /// wants as fit in one response. One message each way then carries them, whereas round-robin
+    /// would take a message per want.
     pub(super) fn assign(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let backlog = self.backlog();
         let mut room = self.links.values().filter(|link| link.is_free()).count();
@@ -64,8 +64,8 @@ impl Client {
         }
     }
 
-    /// Whether a message to `peer` with wants waits to be sent, and their answer has room for one
-    /// more.
+    /// Returns whether a message with wants is pending for `peer`, and its response would have room
+    /// for one more block.
     fn is_begun(&self, peer: Peer, env: &Env<'_, '_>) -> bool {
         let wants = env.out.wants(peer);
         wants > 0
@@ -75,7 +75,7 @@ impl Client {
                 .is_some_and(|link| wants < link.per_message(env.config()) as usize)
     }
 
-    /// How many blocks are left to ask for, once that is known.
+    /// Returns the number of blocks left to request, once all walks and lookups are done.
     fn backlog(&self) -> Option<usize> {
         let known = self
             .sessions
@@ -84,8 +84,9 @@ impl Client {
         known.then(|| self.wants.ready())
     }
 
-    /// The sources that may have a block: those that should have all and make no offers, and all that
-    /// said HAVE, but not those that failed. Those that were late with it count when there are no others.
+    /// Returns the sources that may have a block: those assumed to have all blocks that need not
+    /// offer it first, and those that sent HAVE. Sources that failed are excluded. Sources that
+    /// timed out on this block are included only if there are no others.
     pub(super) fn candidates(
         &self,
         want: &Want,
@@ -183,7 +184,7 @@ impl Client {
             return;
         }
         want.told.push(peer);
-        // A member answers with an offer, whose time says nothing about its latency.
+        // A member answers with an offer, whose delay is not a latency sample.
         if !is_member {
             link.probe(cid, now);
             want::add(&mut want.asked_before, peer);
@@ -198,9 +199,9 @@ impl Client {
         });
     }
 
-    /// The root of a fetch, before which nothing else can be asked for, is also asked of a few
-    /// other sources, as want-have. Should the one asked for the block be dead, others are known to
-    /// be alive, or a small root has come from them.
+    /// Sends want-have for the root to a few more sources, because the whole fetch waits for that
+    /// block. If the source of the want-block is dead, others are then known to be alive, or have
+    /// already sent a small root.
     fn probe_root(&mut self, number: u32, env: &mut Env<'_, '_>) {
         let Some(session) = self.sessions.get(&number) else {
             return;
@@ -221,8 +222,8 @@ impl Client {
         }
     }
 
-    /// Asks partial sources what they have of the wants that wait, and a few of any kind about
-    /// roots.
+    /// Sends want-haves for the waiting wants to partial sources, and for roots to a few sources of
+    /// any kind.
     pub(super) fn probe(&mut self, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         let mut probes: Vec<(Cid, Peer)> = Vec::new();
@@ -242,7 +243,7 @@ impl Client {
                             && !want.tried.contains(&source.peer)
                     })
                 };
-                // A short file is asked of its seeder as a whole before any member is met.
+                // All of a short file is requested from its seeder before any member is known.
                 let asked = self.links.values().flat_map(Link::asks).map(|ask| &ask.cid);
                 let asked = asked.take_while(|_| session.rarest_first);
                 let cids = self

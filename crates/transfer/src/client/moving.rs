@@ -1,4 +1,4 @@
-//! Applies the [scheduler's](crate::schedule) rule for moving to the outstanding wants.
+//! Moves outstanding wants to faster sources, as the [scheduler](crate::schedule) decides.
 
 use core::cmp::Reverse;
 use core::time::Duration;
@@ -79,7 +79,7 @@ impl Client {
             // Without streams, a source has sent all its blocks before a cancel arrives.
             Some(cost(link.asks().len()))
         };
-        // A guess may be on its way until the first report of its bytes is overdue.
+        // A speculative want's block may be in transit until its first progress report is overdue.
         let may_move = want.moves < usual.config.moves && (is_overdue || !is_guess);
         let outstanding = Outstanding {
             source,

@@ -1,6 +1,6 @@
-//! The field that replays draw of a fetching peer: how fast each of its sources delivers.
+//! The state that replays show for a fetching peer: the delivery rate of each source.
 //!
-//! Which blocks a peer has is known only to its store, so the driver shows that.
+//! Only the store knows which blocks a peer has, so the driver shows those.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Client {
     }
 }
 
-/// Names the rates from 2^`power` bytes per second to twice that: `256-512 KiB/s`.
+/// Formats the range from 2^`power` bytes per second to twice that: `256-512 KiB/s`.
 fn rate_label(power: u32) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let least = 1_u32 << (power % 10);

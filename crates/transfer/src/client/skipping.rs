@@ -1,4 +1,4 @@
-//! Going on past blocks that no source has.
+//! Skips blocks that no source has.
 //!
 //! A fetch looks only a window ahead. If a sender has deleted some files of a folder, their wants
 //! fill that window, and the intact files behind them are never requested. A fetch that skips
@@ -42,8 +42,8 @@ impl Client {
     }
 }
 
-/// Notes the sources that have refused all open wants, so that a timeout blames them and not the
-/// connection. `stuck` are the wants of `session` for which no source can be asked.
+/// Marks the sources that have refused all open wants, so that a timeout blames them and not the
+/// connection. `stuck` holds the wants of `session` for which no source can be asked.
 pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants) {
     if !session.skips || stuck.is_empty() || stuck.len() < session.open {
         return;
@@ -56,9 +56,9 @@ pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants)
     }
 }
 
-/// Returns whether every source that answers has said that it lacks the block. A dead source
-/// returns with each retry, so waiting for it would stall the fetch. Sources that are still
-/// fetching refuse nothing by themselves.
+/// Returns whether every responsive source has sent DONT_HAVE for the block. A dead source is
+/// revived with each retry, so waiting for it would stall the fetch. DONT_HAVEs from sources that
+/// are still fetching are not sufficient on their own.
 fn is_refused(want: &Want, session: &Session) -> bool {
     let heard = || {
         session

@@ -1,8 +1,9 @@
 //! The receiver's side of a swarm; `server::swarm` describes the exchange.
 //!
 //! A *member* is a source that takes part in that exchange: it has sent us a member's want for the
-//! same DAG, or a busy message. Each leaf that is not being received is on the members' lists as a
-//! want-have, and is asked of the first that offers it. A fetch without members asks as any other.
+//! same DAG, or a busy message. Each leaf that is not in transfer is on the members' wantlists as a
+//! want-have, and is requested from the first member that offers it. A fetch without members
+//! behaves like a plain download.
 
 use peerglass_core::Peer;
 use peerglass_store::Cid;
@@ -15,17 +16,17 @@ use crate::source::{Blocks, Role, Source, State};
 use crate::want::{Peers, Want};
 use crate::wire::Signal;
 
-/// The maximum number of members that get a want while blocks arrive.
+/// The maximum number of members that get a want while the fetch makes progress.
 const MEMBERS: usize = 32;
-/// The least number, which still spreads blocks through a swarm.
+/// The minimum number of members that get a want. It still spreads blocks through a swarm.
 const FEWEST: usize = 3;
 /// A want costs about 130 bytes for each member, so one member for this many bytes of a block keeps
 /// that cost at 3 %.
 const PER_MEMBER: u64 = 4 << 10;
 
 impl Client {
-    /// Notes for which of our fetches `from` fetches too. Such a peer has little at first and more
-    /// every second, so its DONT_HAVEs are no reason to drop it.
+    /// Records which of our DAGs `from` is fetching too. Such a peer has few blocks at first and
+    /// more every second, so its DONT_HAVEs are no reason to drop it.
     pub(crate) fn on_wants(&mut self, from: Peer, wants: &[crate::Want], env: &mut Env<'_, '_>) {
         let is_ours = |want: &&crate::Want, session: &Session| {
             let ours = self.wants.get(&want.cid);
@@ -60,14 +61,14 @@ impl Client {
         }
     }
 
-    /// Whether wants from `peer` tell no fetch anything new.
+    /// Returns whether all fetches already know `peer` as a member, so that its wants add nothing.
     pub(crate) fn has_met(&self, peer: Peer) -> bool {
         let is_it = |it: &Source| it.peer == peer && it.role == Role::Member;
         self.sessions.values().all(|it| it.active().any(is_it))
     }
 
-    /// `from` has sent a busy message about `cid`: an offer if it does `have` the block now, and
-    /// otherwise word that our want-block waits for one.
+    /// Handles a presence in a busy message. With `have` it is an offer. Otherwise it means that
+    /// our want-block must wait for an offer.
     pub(super) fn on_busy(&mut self, from: Peer, cid: Cid, have: bool, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get(&cid) else {
             return;
@@ -100,7 +101,7 @@ impl Client {
         }
     }
 
-    /// Tells `from`, if it is a member, that its leaf has arrived, and times that leaf.
+    /// Acknowledges a leaf if `from` is a member, and samples the leaf's transfer time.
     pub(super) fn acknowledge(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
             return;
@@ -115,8 +116,8 @@ impl Client {
         }
     }
 
-    /// Puts the leaves that have begun to wait on the members' lists, and all that wait on the
-    /// lists of new members.
+    /// Sends the newly waiting leaves to the members' wantlists, and all waiting leaves if there is
+    /// a new member.
     pub(super) fn post_waiting(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let mut cids = self.wants.take_freed();
         if !self.sessions.values().any(Session::is_swarming) {
@@ -148,8 +149,8 @@ impl Client {
         // If nothing arrives, any member may be the only one that has the block.
         if !sources.is_empty() && !sessions.any(|it| it.is_idle(env.cx.now(), env.config())) {
             let most = usual.leaf.map_or(MEMBERS, |it| (it / PER_MEMBER) as usize);
-            // The seeders get every want, and the others take turns.
-            // In 64 bits, because an order can exceed the `usize` of a browser.
+            // Seeders get every want, and the other members rotate. This uses 64 bits, because an
+            // order can exceed `usize` in a browser.
             let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
             sources.rotate_left(turn as usize);
             sources.sort_by_key(|source| source.is_fetching());
@@ -160,8 +161,9 @@ impl Client {
         }
     }
 
-    /// Whether asking `peer` for a leaf is a guess: it has not offered it, and may be gone. Such a
-    /// source gets one want at a time, which stays on the members' lists.
+    /// Returns whether requesting a leaf from `peer` is speculative (a *guess*): the peer has not
+    /// offered it and may be gone. Such a source gets one want at a time, which stays on the
+    /// members' wantlists.
     pub(super) fn is_guess(&self, want: &Want, peer: Peer) -> bool {
         let mut sessions = want.fetches.iter().filter_map(|it| self.sessions.get(it));
         let is_unheard = |it: &Source| it.peer == peer && it.state == State::Unheard;
@@ -170,7 +172,7 @@ impl Client {
             && sessions.any(|it| it.active().any(is_unheard) && it.is_swarming())
     }
 
-    /// Returns the prospect of a further offer, if `want` is a leaf of a swarm.
+    /// Returns the estimate for a future offer, if `want` is a leaf of a swarm.
     pub(super) fn next_offer(&self, want: &Want, usual: &Usual<'_>) -> Option<NextOffer> {
         let session = self.sessions.get(&want.fetches[0])?;
         let size = usual.leaf.unwrap_or_default();
@@ -183,7 +185,7 @@ impl Client {
         sessions.flat_map(Session::members)
     }
 
-    /// Takes a leaf that is being received off the lists of the other members.
+    /// Cancels a leaf that is in transfer at the other members.
     pub(super) fn unpost(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
         let want = self.wants.get(&cid);
         let Some(want) = want.filter(|it| it.is_offered && it.told.len() > 1) else {

@@ -1,27 +1,29 @@
-//! When a want at a source is late, or overdue.
+//! Decides when an outstanding want is *late* (timed out) or *overdue* (probably lost).
 //!
-//! **Late.** Sixty-three blocks of 1 MiB queued before one on a slow link do not make it late. So a
-//! deadline is the time that an answer takes (twice the usual latency, plus slack) and three times
-//! what the bytes before it take at the measured rate:
+//! **Late.** A want must not time out just because 63 blocks of 1 MiB are queued before it on a
+//! slow link. Its deadline is therefore the response timeout (twice the smoothed latency, plus
+//! slack) plus three times the transfer time at the measured rate:
 //!
 //! ```text
 //!   deadline(want) = asked + answer + 3 * (bytes before it + its own) / rate
 //!   silent         = last heard + answer + 3 * one block / rate              whichever is first
 //! ```
 //!
-//! A source that is the only one gets eight times as long. One timer is armed per source, for its
-//! first want, and not one per want. Nothing is late while the driver sees the bytes of a
-//! block come in ([`Link::receiving`]): over a mobile link one takes most of a minute.
+//! A sole source gets eight times as long. There is one timer per source, for its oldest want. No
+//! want is late while the driver reports progress on a block ([`Link::receiving`]), because one
+//! block can take most of a minute on a mobile link.
 //!
-//! **Overdue.** Where another source is idle, a want that its source has probably lost need not
-//! wait for a deadline. Answers come in the order of the wants, so a want that a later one overtook
-//! is expected at once; any other when the source is through with what lies before it. Once it is
-//! later than that by four mean deviations of the latency (RFC 6298) it may be asked of another
-//! ([`Link::is_overdue`]). Less would be impatience: every want that is moved although its answer
-//! is on the way is a block sent twice. A stream loses nothing and reports its progress, so there a
-//! want is overdue only if two reports have failed to come. If a block stops midway for [`STALL`],
-//! all wants are overdue, however long they would have taken. Both wait longer while several other
-//! blocks arrive slowly: the downlink may be full, and a second copy would then gain nothing.
+//! **Overdue.** If another source is idle, a want that was probably lost need not wait for its
+//! deadline. Responses follow the order of the wants. An overtaken want is therefore expected
+//! immediately, and any other once the source has sent the blocks before it. A want that misses
+//! this estimate by four mean deviations of the latency (RFC 6298) may move to another source
+//! ([`Link::is_overdue`]). A smaller margin would move wants whose response is in transit, and each
+//! of those causes a duplicate.
+//!
+//! A stream is reliable and reports its progress, so there a want is overdue only after two missed
+//! reports. If a block stalls midway for [`STALL`], all wants are overdue, whatever their
+//! estimates. Both rules wait longer while several other blocks arrive slowly: the downlink may be
+//! saturated, and a second copy would then gain nothing.
 
 use core::time::Duration;
 
@@ -33,39 +35,40 @@ use super::{Ask, Link, Usual};
 use crate::Config;
 use crate::pace::{Partial, span};
 
-/// The factor on the deadlines of an only source: there is no other to fall back to, and asking
-/// twice would only make it send twice.
+/// The factor on a sole source's deadlines. There is no fallback, and repeating a want would only
+/// cause a duplicate.
 const ALONE: u32 = 8;
-/// How long the next bytes of a block that has begun to arrive may take.
+/// The timeout between progress reports for a partly received block.
 const NEXT_BYTES: Duration = Duration::from_secs(10);
-/// The same for the only source. A transport that recovers from heavy loss stalls for longer, and
-/// asking again would repeat all that is in its buffers.
+/// `NEXT_BYTES` for a sole source. A transport that recovers from heavy loss stalls for longer, and
+/// repeating the wants would duplicate everything in its buffers.
 const NEXT_BYTES_ALONE: Duration = Duration::from_secs(30);
-/// The largest block takes less at 100 kbit/s. Bytes that make no block for longer are no excuse.
+/// The time after which progress reports for one block no longer suspend timeouts. The largest
+/// block takes less at 100 kbit/s.
 const LONGEST_BLOCK: Duration = Duration::from_secs(180);
-/// A block that has grown by this many bytes a second may take longer: many peers share a slow link.
+/// Extends `LONGEST_BLOCK` by one second per this many received bytes, because many peers may share
+/// a slow link.
 const SLOWEST: u64 = 500;
-/// A block that does not grow for this long, plus the time of a [`FRAME`], has stalled.
+/// A block has stalled if it makes no progress for this long plus the time of a [`FRAME`].
 const STALL: Duration = PROGRESS_INTERVAL.saturating_mul(4);
-/// On a full downlink, other streams can starve one for about the time that this many blocks take.
+/// On a saturated downlink, other streams can starve one for about this many block times.
 const STARVED_BLOCKS: u64 = 2;
-/// Encrypted TCP hands on this many bytes at once.
+/// The number of bytes that encrypted TCP delivers at once.
 const FRAME: u64 = 64 << 10;
 
 impl Link {
-    /// Whether the `index`-th outstanding block is so late that the want or the answer was probably
-    /// lost.
+    /// Returns whether the `index`-th outstanding want or its response was probably lost.
     pub(crate) fn is_overdue(&self, index: usize, usual: &Usual<'_>) -> bool {
         self.overdue_at(index, usual)
             .is_some_and(|at| at <= usual.now)
     }
 
-    /// Whether a block has begun to arrive, and has not stalled.
+    /// Returns whether a block is partly received and has not stalled.
     pub(crate) fn is_delivering(&self, usual: &Usual<'_>) -> bool {
         self.reported > self.gave && !self.is_overdue(0, usual)
     }
 
-    /// When, from now on, an outstanding block will next be overdue.
+    /// Returns the next future time at which an outstanding block becomes overdue.
     pub(crate) fn next_overdue(&self, usual: &Usual<'_>) -> Option<Time> {
         (0..self.asks.len())
             .filter_map(|index| self.overdue_at(index, usual))
@@ -93,8 +96,8 @@ impl Link {
         Some((overdue.min(stalled.unwrap_or(Time::MAX))).max(alive.max(ask.at) + starved))
     }
 
-    /// More of a block came: `bytes` so far, or zero if that is not known. Says whether that counts
-    /// as progress.
+    /// Handles a progress report. `bytes` is the total received of the block, or zero if unknown.
+    /// Returns whether the report counts as progress.
     pub(crate) fn receiving(&mut self, bytes: u64, now: Time) -> bool {
         let began = self.asks.front().map(|ask| ask.at.max(self.gave));
         let longest = LONGEST_BLOCK + span(bytes, SLOWEST);
@@ -114,19 +117,19 @@ impl Link {
         counts
     }
 
-    /// A block of ours has entered the stream to the peer, and our wants wait behind it.
+    /// Suspends timeouts, because our wants are queued behind a block that we sent to the peer.
     pub(crate) fn excuse(&mut self, now: Time) {
         self.excused = self.excused.max(now + NEXT_BYTES);
     }
 
-    /// When the first outstanding want is late.
+    /// Returns the time at which the oldest outstanding want times out.
     pub(crate) fn deadline(&self, config: &Config) -> Option<Time> {
         let first = self.deadline_of(self.asks.front()?, config);
         Some(first.min(self.silent_at(config)?).max(self.excused))
     }
 
-    /// The wants that are late, and whether the peer was silent altogether. They stay outstanding
-    /// until withdrawn.
+    /// Returns the timed-out wants, and whether the peer was completely silent. The wants stay
+    /// outstanding until they are withdrawn.
     pub(crate) fn late(&self, now: Time, config: &Config) -> (Vec<Cid>, bool) {
         if now < self.excused {
             return (Vec::new(), false);
@@ -159,7 +162,7 @@ impl Link {
         (self.answer(config) + transfer) * if self.alone { ALONE } else { 1 }
     }
 
-    /// How long an answer may take, apart from bytes.
+    /// Returns the response timeout, excluding transfer time.
     fn answer(&self, config: &Config) -> Duration {
         let usual = self.latency.map_or(config.answer_default, |latency| {
             2 * latency + config.answer_slack

@@ -5,8 +5,8 @@ use crate::tests::leaf;
 
 const MIB: u32 = 1 << 20;
 
-/// A link to a source of `rate` bytes a second that is kept as busy as its window allows, for
-/// `blocks` blocks.
+/// Transfers `blocks` blocks from a source of `rate` bytes per second, with a full window. Returns
+/// the link, the end time and the number of missed deadlines.
 fn busy(rate: u64, latency: Duration, blocks: u32) -> (Link, Time, u32) {
     let config = Config::default();
     let mut now = Time::ZERO;
@@ -146,7 +146,7 @@ fn a_block_that_others_may_have_starved_is_overdue_later() {
         outstanding_bytes: Some(256 << 10),
         ..Config::default()
     };
-    // The block of peer 0 stops after a second, and the others go on at `rate`.
+    // The block of peer 0 stalls after a second, and the others continue at `rate`.
     let is_overdue = |others: u32, rate: u64, seconds: u32| {
         let now = Time::ZERO + Duration::from_secs(seconds.into());
         let links = Links::from_iter((0..=others).map(|peer| {

@@ -12,7 +12,7 @@ use crate::outbox::LINE;
 use crate::wire::Signal;
 use crate::{Block, Want, WantKind};
 
-/// The number of blocks whose uploads are counted. It exceeds what a fetch looks ahead.
+/// The number of blocks whose uploads are counted. It exceeds a fetch's look-ahead.
 const COUNTED: usize = 4096;
 
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(super) struct Offers {
     /// The number of offers so far.
     made: u64,
     pub(super) uplink: Uplink,
-    /// How often the latest blocks were offered or sent, and the order of their first time.
+    /// The upload count of each recently offered or sent block. `counted` is the eviction order.
     uploads: BTreeMap<Cid, u32>,
     counted: VecDeque<Cid>,
 }
@@ -34,12 +34,12 @@ pub(super) struct Offers {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Member {
     offers: BTreeMap<Cid, Offer>,
-    /// How many of them have timed out.
+    /// The number of offers that have timed out.
     overdue: usize,
-    /// The number of its latest offer, and the time of that offer or of its joining.
+    /// The number of the member's latest offer. `served` is the time of that offer, or of joining.
     turn: u64,
     served: Time,
-    /// How long it says that it takes to upload 1 MiB.
+    /// The time to upload 1 MiB, as reported by the member.
     pub(super) upload_time: Option<Duration>,
 }
 
@@ -54,7 +54,7 @@ struct Offer {
     number: u64,
     size: u64,
     at: Time,
-    /// When the next offer may follow, unless this one has ended.
+    /// The earliest time for the next offer, unless this one ends first.
     until: Time,
     /// Whether the block has gone to the member's stream.
     is_sent: bool,
@@ -83,7 +83,7 @@ impl Offers {
         self.members.keys().copied()
     }
 
-    /// Returns whether members compete for the uplink. A single one is served as it asks.
+    /// Returns whether members compete for the uplink. A sole member is served on request.
     pub(super) fn is_crowded(&self) -> bool {
         self.members.len() > 1
     }
@@ -98,7 +98,7 @@ impl Offers {
         self.is_crowded() && now < member.served + 4 * self.uplink.timeout
     }
 
-    /// Handles a line of a wantlist, which may accept, decline or acknowledge an offer.
+    /// Handles a wantlist entry, which may accept, decline or acknowledge an offer.
     pub(super) fn on_want(&mut self, peer: Peer, want: &Want, now: Time) {
         let Some(member) = self.members.get_mut(&peer) else {
             return;
@@ -191,7 +191,7 @@ impl Offers {
         }
     }
 
-    /// Returns when the next offer may be made, unless one ends before.
+    /// Returns the earliest time for the next offer, unless an open one ends first.
     fn next_at(&self) -> Time {
         let Some(((_, oldest), newest)) = self.oldest().zip(self.newest()) else {
             return Time::ZERO;
@@ -203,7 +203,7 @@ impl Offers {
         }
     }
 
-    /// Returns that time, and a member that waits for it.
+    /// Returns the time of the next offer, and a member that waits for it.
     pub(super) fn deadline(&self) -> Option<(Time, Peer)> {
         let peer = *self.waiting.first()?;
         Some((self.next_at(), peer))
@@ -224,7 +224,7 @@ impl Offers {
         }
     }
 
-    /// Forgets the overdue offers of a member that asks for more: it or we have lost a message.
+    /// Forgets the overdue offers of a member that requests more, which shows a message was lost.
     pub(super) fn forgive(&mut self, peer: Peer) {
         if let Some(member) = self.members.get_mut(&peer).filter(|it| it.overdue > 0) {
             (member.offers).retain(|_, offer| self.open.contains_key(&offer.number));
@@ -242,7 +242,7 @@ impl Offers {
         self.members.get(peer)?.offers.get(cid).copied()
     }
 
-    /// A block goes to the stream of a member, which may have asked for it without an offer.
+    /// Records a block sent to a member, which may have requested it without an offer.
     pub(super) fn on_sent(&mut self, peer: Peer, cid: Cid) {
         match (self.members.get_mut(&peer)).and_then(|it| it.offers.get_mut(&cid)) {
             Some(offer) => offer.is_sent = true,

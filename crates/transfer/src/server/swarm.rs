@@ -1,8 +1,8 @@
-//! The uploader's side of a swarm: it decides who gets which block.
+//! The uploader's side of a swarm: decides which member gets which block.
 //!
-//! Receivers that chose for themselves would ask a seeder for the same blocks, and all at once.
-//! But their wantlists tell an uploader what each of them lacks, and it knows when its uplink is
-//! free. So it answers the want-haves of [members](crate::Want::is_of_member) one by one:
+//! Receivers that chose for themselves would all request the same blocks from a seeder at once. An
+//! uploader knows from the wantlists what each receiver lacks, and it knows when its uplink is
+//! free. It therefore answers the want-haves of [members](crate::Want::is_of_member) one by one:
 //!
 //! ```text
 //!   member ── want-have a b c … ──▶ uploader     all that it lacks and is not yet receiving
@@ -12,9 +12,9 @@
 //!          ─────── cancel b ──────▶              the acknowledgement, which measures the uplink
 //! ```
 //!
-//! A member's want-block without an offer gets a DONT_HAVE and becomes a want-have. That answer and
-//! offers travel in [busy](crate::Message::is_busy) messages. All of this needs two members: a
-//! single one is served as it asks, like every other client.
+//! A member's want-block without an offer gets a DONT_HAVE and becomes a want-have. That response
+//! and offers travel in [busy](crate::Message::is_busy) messages. All of this applies only with at
+//! least two members. A sole member is served on request, like any other client.
 
 use core::cell::LazyCell;
 use core::cmp::Reverse;
@@ -30,14 +30,14 @@ use crate::outbox::Outbox;
 use crate::wantlist::Wantlist;
 use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 
-/// The most blocks in a slot. A fetch looks only 512 ahead, and if all of those are on offer, the
-/// seeder can only repeat them.
+/// The maximum number of blocks in a slot. A fetch looks only 512 blocks ahead, and if all of those
+/// are on offer, the seeder can only repeat them.
 const BLOCKS_PER_SLOT: usize = 32;
-/// A block that most members want goes to fast ones until we have uploaded it this often.
+/// A block that most members want goes to fast members for this number of uploads.
 const FIRST_UPLOADS: u32 = 3;
 
 impl Server {
-    /// Returns how long it takes us to upload 1 MiB to a member, as far as that is known.
+    /// Returns our estimated time to upload 1 MiB to a member, if known.
     pub(crate) fn upload_time(&self) -> Option<Duration> {
         self.offers.uplink.upload_time()
     }
@@ -47,7 +47,7 @@ impl Server {
         self.offers.is_uploading(peer)
     }
 
-    /// Makes members wait for an offer of the blocks that they have asked for without one.
+    /// Turns a member's queued want-blocks that had no offer into want-haves, which wait for one.
     pub(super) fn defer_queued(&mut self, peer: Peer, config: &Config, out: &mut Outbox) {
         let Some(list) = self.clients.get_mut(&peer) else {
             return;
@@ -61,7 +61,8 @@ impl Server {
         }
     }
 
-    /// Offers blocks while the uplink has room. A peer `is_sending` if we wait for a block from it.
+    /// Offers blocks while the uplink has room. `is_sending` is true for a peer that owes us a
+    /// block.
     pub(crate) fn offer(
         &mut self,
         is_seeder: bool,

@@ -1,4 +1,4 @@
-//! [`Uplink`]: the pace of an uploader's offers.
+//! [`Uplink`]: paces an uploader's offers.
 //!
 //! A block is of use to others only when it is complete, so an upload should have the uplink to
 //! itself. But uploads must also fill the uplink, even if each receiver is slow or far away. As in
@@ -25,20 +25,21 @@ use crate::pace::{per_second, span};
 
 /// The bytes that one receiver is offered at once: a large block, or many small ones.
 pub(super) const SLOT: u64 = 1 << 20;
-/// The gain after an upload that no other has slowed down, and the least one, which drains a queue.
+/// The pacing gain after an upload at full speed. `DRAIN_GAIN` is the minimum, which drains a
+/// queue.
 const PROBE_GAIN: f64 = 1.3;
 const DRAIN_GAIN: f64 = 0.9;
 /// The number of acknowledged offers over which the rate is measured.
 const SAMPLES: usize = 32;
-/// Below this time, disks and schedulers decide how long a block takes.
+/// The minimum sample duration. Below it, disks and schedulers dominate a block's transfer time.
 const SHORTEST: Duration = Duration::from_millis(20);
-/// The timeout of an offer while nothing is measured.
+/// The offer timeout before the first measurement.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout, as a multiple of the shortest time from an offer to its acknowledgement.
 const TIMEOUT: u32 = 4;
-/// After this many times the timeout, the measurement starts over, because links change.
+/// The lifetime of a measurement, as a multiple of the timeout. Links change, so it then restarts.
 const LIFETIME: u32 = 16;
-/// From this [lead](Uplink::lead) on, members hardly pass blocks on.
+/// The [lead](Uplink::lead) at which members are assumed to forward hardly any blocks.
 const LEAD: u8 = 2;
 /// A seeder's startup lasts while its rate grows by this factor.
 const GROWTH: f64 = 1.25;
@@ -48,14 +49,15 @@ const OVERLAP: f64 = 1.5;
 
 #[derive(Clone, Debug)]
 pub(super) struct Uplink {
-    /// The age at which an offer no longer holds up others.
+    /// The age at which an offer stops blocking further offers.
     pub(super) timeout: Duration,
     /// The shortest time from an offer to its want.
     round_trip: Duration,
     /// The acknowledged bytes of the latest offers.
     samples: BTreeMap<(Time, Peer), u64>,
     measured: Option<Measured>,
-    /// Rises with each block that a member gets from us, and falls with those from elsewhere.
+    /// A counter that rises when a member gets a block from us, and falls when it uses another
+    /// source.
     lead: u8,
     /// Whether this peer fetches nothing itself.
     pub(super) is_seeder: bool,
@@ -66,13 +68,14 @@ pub(super) struct Uplink {
 #[derive(Clone, Copy, Debug, Default)]
 struct Measured {
     since: Time,
-    /// The highest rate of all uploads together, and of a single one, in bytes a second.
+    /// The peak rate of all uploads together, in bytes per second. `single_rate` is the peak of
+    /// one.
     rate: u64,
     single_rate: u64,
     gain: f64,
     /// The number of uploads that fill the uplink.
     uploads: f64,
-    /// The rate when it last grew by [`GROWTH`], and whether that was with the latest block.
+    /// The rate when it last grew by [`GROWTH`]. `is_growing` is true if the latest block did that.
     plateau: u64,
     is_growing: bool,
 }
@@ -96,7 +99,7 @@ impl Uplink {
         self.round_trip = self.round_trip.min(round_trip);
     }
 
-    /// `peer` has acknowledged `bytes` that were `offered` to it.
+    /// Handles `peer`'s acknowledgement of `bytes` that were offered at `offered`.
     pub(super) fn on_acknowledged(&mut self, peer: Peer, offered: Time, bytes: u64, now: Time) {
         self.lead = (self.lead + 1).min(4 * LEAD);
         let took = now.since(offered);
@@ -132,7 +135,7 @@ impl Uplink {
         }
         let (alone, on_link) = (span(SLOT, it.single_rate), span(SLOT, it.rate));
         let speed = single_rate as f64 / it.single_rate as f64;
-        // A far receiver takes round trips to reach its full rate, which is then measured too low.
+        // A distant receiver needs several round trips to reach its rate, which is underestimated.
         let far = round_trips.div_duration_f64(round_trips + on_link);
         it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + far;
         if self.is_seeder && it.rate as f64 > OVERLAP * it.single_rate as f64 {
@@ -140,20 +143,20 @@ impl Uplink {
         }
         it.uploads = (round_trips + alone).div_duration_f64(on_link);
         self.measured = Some(it);
-        // The time that a few small blocks suggest for a slot is far too long.
+        // Extrapolating from a few small blocks greatly overestimates the time of a slot.
         self.timeout = TIMEOUT
             * (round_trips + alone)
                 .min(took.max(FIRST_TIMEOUT / TIMEOUT))
                 .max(TIMEOUT * SHORTEST);
     }
 
-    /// A member gets a block from another source.
+    /// Records that a member gets a block from another source.
     pub(super) fn on_cancel(&mut self) {
         self.lead = self.lead.saturating_sub(1);
     }
 
-    /// Offers have timed out. If the uplink is that slow, more uploads would make it worse. Members
-    /// that stall cause timeouts too, so their effect is bounded.
+    /// Backs off after offers time out: on a slow uplink, more uploads would make it worse. Stalled
+    /// members cause timeouts too, so the backoff is capped.
     pub(super) fn on_timeout(&mut self) {
         self.timeout = (2 * self.timeout)
             .min(TIMEOUT * FIRST_TIMEOUT)
@@ -167,7 +170,7 @@ impl Uplink {
         self.measured.map_or(self.timeout, paced)
     }
 
-    /// Returns the most bytes on offer, which bounds the queue if the pace is too fast. The
+    /// Returns the maximum bytes on offer, which bounds the queue if the pace is too fast. The
     /// acknowledgements of slow members wait behind their uploads, which keeps offers open longer.
     pub(super) fn limit(&self) -> u64 {
         let factor = match (self.is_boosted(), self.has_slow_member) {

@@ -1,4 +1,4 @@
-//! What one fetch says and does, by its effects.
+//! Tests the effects of a single fetch.
 
 mod bans;
 
@@ -47,7 +47,7 @@ impl Bench {
         act(&mut self.transfer, &mut cx)
     }
 
-    /// Starts a fetch and says that nothing is here.
+    /// Starts a fetch, and reports its root as missing from the store.
     fn fetch(&mut self, root: Cid, sources: &[Peer]) -> Operation {
         let operation = self.act(|transfer, cx| transfer.fetch(root, sources, cx));
         assert!(
@@ -101,7 +101,7 @@ impl Bench {
             .collect()
     }
 
-    /// What was wanted of whom: `B` a block, `H` word of it, `C` a cancel.
+    /// Returns the wants sent: `B` for want-block, `H` for want-have, `C` for cancel.
     fn wants(&self) -> Vec<(Peer, char, Cid)> {
         let sends = self.effects.iter().filter_map(|effect| {
             if let Effect::Send { to, message } = effect {
@@ -304,7 +304,7 @@ fn sixteen_dont_haves_in_a_row_drop_a_source() {
     }
     assert_eq!(dropped, 1);
 
-    // It was started again and has not read all of its files yet: it is asked once more.
+    // The source may have restarted and still be reading its files, so it is asked again.
     bench.now += 2 * bench.config.retry;
     bench.act(|transfer, cx| transfer.on_timer(Timer::Fetch(1), cx));
     let again: Vec<_> = leaves[..16].iter().map(|cid| (A, 'H', *cid)).collect();

@@ -1,4 +1,4 @@
-//! Fetches from one source over links that are long, become slow, or fall silent.
+//! Tests single-source fetches over links that have high latency, slow down or go silent.
 
 use core::time::Duration;
 
@@ -11,10 +11,10 @@ const MIB: u32 = 1 << 20;
 const MBIT: u64 = 125_000;
 const HOURS: Duration = Duration::from_secs(10 * 3600);
 
-/// A fetch that starts at 1 s, over a link of `rate` bytes a second. Returns fetcher and source.
+/// Starts a fetch at 1 s, over a link of `rate` bytes per second. Also returns fetcher and source.
 fn link(dag: &Dag, rate: u64, round_trip_ms: u64) -> (Net, Peer, Peer) {
     let mut net = Net::new(dag);
-    // As `peerglass get` has them.
+    // The settings of `peerglass get`.
     net.config.queue_time = Duration::from_secs(2);
     net.config.patience = Duration::from_secs(90);
     net.config.patience_alone = net.config.patience;

@@ -1,8 +1,8 @@
 //! A network for tests: real [`Transfer`]s, links with latency and bandwidth, and peers with
 //! faults.
 //!
-//! It also watches every peer: no block may be asked (want-block) of two peers at a time, and no
-//! block may count against a peer that has sent no corrupt one.
+//! It also checks two invariants: a want-block is outstanding at no more than one peer, and no
+//! block counts against a peer that has sent no corrupt one.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,19 +16,19 @@ use crate::{
     wire,
 };
 
-/// What is wrong with a peer.
+/// A fault injected into a peer.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Fault {
     None,
-    /// It is not there: who sends to it is told.
+    /// The peer is offline, and senders are told that it is unreachable.
     Down,
-    /// It never says anything.
+    /// All of the peer's messages are dropped.
     Mute,
-    /// Its blocks are corrupt.
+    /// The peer's blocks are corrupt.
     Corrupt,
-    /// It loses this share of its messages.
+    /// The peer's messages are dropped with this probability.
     Lossy(f64),
-    /// It offers every block that it is asked about, and sends none.
+    /// The peer offers every requested block, and delivers none.
     Boastful,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Host {
     pub(super) transfer: Transfer,
     pub(super) store: BTreeMap<Cid, Local>,
     pub(super) fault: Fault,
-    /// Bytes a second, up and down.
+    /// The uplink and downlink rate, in bytes per second.
     pub(super) rate: u64,
     pub(super) latency: Duration,
     up_free: Time,
@@ -55,7 +55,7 @@ pub(super) struct Host {
 }
 
 enum What {
-    /// It reaches the receiver's access link.
+    /// A message reaches the receiver's access link.
     Reached(Peer, Message),
     Message(Peer, Message),
     Timer(Timer),
@@ -73,13 +73,13 @@ pub(super) struct Net {
     dag: BTreeMap<Cid, Local>,
     queue: BTreeMap<(Time, u64), (Peer, What)>,
     seq: u64,
-    /// What a search for sources finds.
+    /// The result of every provider search.
     pub(super) providers: Vec<Peer>,
-    /// Whether receivers hear of blocks that are slow to arrive, as from a real driver.
+    /// Whether receivers get progress reports for slow blocks, as from a real driver.
     pub(super) reports_receiving: bool,
     /// Whether fetches skip unavailable blocks, as those of a real driver do.
     pub(super) skips: bool,
-    /// Whether fetches take the rarest blocks first, and the peers that then still meet no other.
+    /// Whether fetches take the rarest blocks first. `isolated` peers then get no neighbours.
     pub(super) swarms: bool,
     pub(super) isolated: Vec<Peer>,
 }
@@ -101,7 +101,7 @@ impl Net {
         }
     }
 
-    /// A peer without blocks.
+    /// Adds a peer without blocks.
     pub(super) fn add(&mut self, rate: u64) -> Peer {
         self.hosts.push(Host {
             transfer: Transfer::new(&self.config),
@@ -126,7 +126,7 @@ impl Net {
         Peer(self.hosts.len() as u32 - 1)
     }
 
-    /// A peer with all blocks.
+    /// Adds a peer with all blocks.
     pub(super) fn seeder(&mut self, rate: u64) -> Peer {
         let peer = self.add(rate);
         self.hosts[peer.index()].store = self.dag.clone();
@@ -157,7 +157,7 @@ impl Net {
         self.push(time, peer, What::Rate(rate));
     }
 
-    /// Runs until nothing is left to happen, or until `limit`.
+    /// Runs until the event queue is empty, or for `limit`.
     pub(super) fn run(&mut self, limit: Duration) {
         let end = self.now + limit;
         while let Some(((time, _), (peer, what))) = self.queue.pop_first() {
@@ -366,7 +366,7 @@ impl Host {
         }
     }
 
-    /// A block is asked of one peer at a time, over everything that one handler sends.
+    /// Checks that a want-block is outstanding at only one peer, after all of a handler's effects.
     fn watch(&mut self, me: Peer, effects: &[Effect<Transfer>]) {
         let wants = || {
             effects
@@ -394,7 +394,7 @@ impl Host {
         }
     }
 
-    /// The one fetch that ended well.
+    /// Returns the summary of the only completed fetch.
     pub(super) fn summary(&self) -> &FetchSummary {
         match &self.done[..] {
             [(_, summary, _)] => summary,

@@ -13,7 +13,7 @@ const MIB: u32 = 1 << 20;
 const FAST: u64 = 100 << 20;
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A fetcher, and seeders of these rates.
+/// Builds a network with one fetcher, and seeders of these rates.
 fn net(dag: &Dag, rates: &[u64]) -> (Net, Peer, Vec<Peer>) {
     let mut net = Net::new(dag);
     let me = net.add(1 << 30);
@@ -410,9 +410,8 @@ fn fault() -> impl Strategy<Value = Fault> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever the DAG, the sources and their faults, at whatever times: the fetch ends, no block
-    /// is ever asked of two sources at once (the network watches), and with one source that stays
-    /// good it ends well.
+    /// For any DAG, sources and fault schedule, the fetch terminates, and succeeds if one source
+    /// stays healthy. The network checks that no block is requested from two sources at once.
     #[test]
     fn every_fetch_ends(
         dag in Dag::any(),
@@ -446,7 +445,7 @@ proptest! {
     }
 }
 
-/// A sender that lacks more blocks in a row than a fetch may want at once, and one inner node.
+/// Builds a sender that lacks one inner block, and more consecutive leaves than the look-ahead.
 fn sender_with_gaps(dag: &Dag) -> (Net, Peer, Peer) {
     let (mut net, me, seeders) = net(dag, &[FAST]);
     net.skips = true;

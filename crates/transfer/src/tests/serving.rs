@@ -1,4 +1,4 @@
-//! What a serving peer does, by its effects, and what hostile clients cannot do.
+//! Tests the effects of a serving peer, and its limits under hostile clients.
 
 use std::collections::BTreeSet;
 
@@ -362,8 +362,8 @@ fn clients_beyond_the_bounds_are_refused() {
 }
 
 proptest! {
-    /// Whatever clients send, the lists and the driver's pending questions stay within their
-    /// bounds, and once all clients are gone nothing is left.
+    /// For any client input, the wantlists and pending lookups stay within their limits, and no
+    /// want remains once all clients are gone.
     #[test]
     fn hostile_wantlists_stay_bounded(messages in proptest::collection::vec(
         (0u32..6, any::<bool>(), proptest::collection::vec((0u32..30, any::<bool>(), any::<bool>(), any::<i32>()), 0..40), any::<Option<u16>>()), 1..60))

@@ -16,8 +16,8 @@ const HOME: u64 = 2_500_000;
 /// of 0.5.
 const LATENCIES: [u64; 12] = [17, 22, 27, 31, 35, 38, 42, 46, 52, 59, 72, 105];
 
-/// The seeders' latencies are dealt out anew for each `turn`, and so are the dice of loss, which
-/// are seeded by a peer's number.
+/// Builds a lossy network. Each `turn` assigns different latencies and shifts the peer numbers,
+/// which seed the RNGs for loss.
 fn net(
     dag: &Dag,
     seeders: usize,
@@ -49,7 +49,7 @@ fn net(
     (net, fetchers, seeders)
 }
 
-/// A directory of `count` files in folders of a dozen, of 1 to 9 KB.
+/// Builds a directory of `count` files of 1 to 9 KB, twelve per folder.
 fn directory(count: u32) -> Dag {
     let mut dag = Dag::file(count, 5000, 12);
     for n in 0..count {

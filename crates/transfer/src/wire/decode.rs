@@ -1,5 +1,5 @@
-//! From bytes to [`WireMessage`]. The bytes are hostile: nothing is allocated by a length that they
-//! claim, and everything is counted.
+//! Decodes frames into [`WireMessage`]. The input is untrusted: no allocation depends on a declared
+//! length, and all entry counts are limited.
 
 use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, take_minimal_varint};
@@ -8,40 +8,40 @@ use peerglass_store::Cid;
 use super::{BLOCK_LIMIT, CID_LIMIT, FRAME_LIMIT, Prefix};
 use crate::{Block, Message, Presence, Want, WantKind};
 
-/// The most wants, the most presences and the most blocks that one message may carry.
+/// The maximum number of wants, of presences and of blocks in one message.
 const ENTRIES: usize = 16_384;
 
-/// A message as it came, its blocks not yet hashed.
+/// A decoded message whose blocks are not yet hashed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WireMessage {
-    /// Whether `wants` replaces everything that the sender wanted before.
+    /// Whether `wants` replaces the sender's whole wantlist.
     pub full: bool,
-    /// What the sender wants, or wants no longer.
+    /// The sender's new, changed and cancelled wants.
     pub wants: Vec<Want>,
-    /// Blocks, cut out of the frame without copying.
+    /// The blocks, as zero-copy slices of the frame.
     pub blocks: Vec<WireBlock>,
-    /// What the sender has and has not.
+    /// The HAVE and DONT_HAVE responses.
     pub presences: Vec<Presence>,
-    /// How many bytes of blocks the sender has queued for us.
+    /// The bytes of block data that the sender has queued for us.
     pub pending_bytes: u32,
 }
 
-/// A block whose name is not computed yet.
+/// A block whose CID is not yet computed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WireBlock {
-    /// How to compute its name.
+    /// The parameters for computing the CID.
     pub prefix: Prefix,
-    /// Its bytes: a slice of the frame. Holding it holds the frame.
+    /// The block's data. This is a slice of the frame, and keeps the whole frame allocated.
     pub data: Bytes,
 }
 
-/// Reads the length of a frame from the first bytes of a stream: how many bytes the length itself
-/// takes, and how many follow. `None` when more bytes are needed to tell.
+/// Parses a frame's length prefix. Returns the sizes of the prefix and of the body, or `None` if
+/// more bytes are needed.
 ///
 /// # Errors
 ///
-/// [`WireError::TooLong`] over [`FRAME_LIMIT`], [`WireError::Varint`] for a malformed length: the
-/// stream is of no use any more.
+/// Returns [`WireError::TooLong`] above [`FRAME_LIMIT`], and [`WireError::Varint`] for a malformed
+/// length. The stream is unusable after either.
 pub fn frame_length(bytes: &[u8]) -> Result<Option<(usize, usize)>, WireError> {
     let mut rest = bytes;
     match take_minimal_varint(&mut rest) {
@@ -60,8 +60,8 @@ impl WireMessage {
     ///
     /// # Errors
     ///
-    /// Whatever is wrong with the bytes. The sender is broken or hostile, and its stream should be
-    /// closed.
+    /// Fails if the body is malformed or exceeds a limit. The sender is then faulty or hostile, and
+    /// its stream should be closed.
     pub fn decode(body: &Bytes) -> Result<Self, WireError> {
         let mut message = Self::default();
         let mut fields = FieldReader::new(body);
@@ -82,8 +82,8 @@ impl WireMessage {
         Ok(message)
     }
 
-    /// The protocol's message, with the names that the driver computed for the blocks, in the same
-    /// order.
+    /// Builds the protocol's message. `names` are the CIDs that the driver computed for the blocks,
+    /// in the same order.
     #[must_use]
     pub fn into_message(self, names: impl IntoIterator<Item = Cid>) -> Message {
         let blocks = names
@@ -205,7 +205,7 @@ fn read_want(bytes: &[u8]) -> Result<Want, WireError> {
             _ => {}
         }
     }
-    // In proto3 an absent number and a zero are the same; of priorities both mean the usual one.
+    // Proto3 does not distinguish an absent field from zero. Both mean the default priority.
     if want.priority == 0 {
         want.priority = 1;
     }

@@ -1,7 +1,6 @@
-//! From a message to bytes, with the data of blocks or around it.
+//! Encodes messages, either with their block data or as the bytes that surround it.
 //!
-//! Fields stand in the order of their numbers and defaults are left out, as protobuf's canonical
-//! form has it.
+//! Fields are written in numeric order and defaults are omitted, as in protobuf's canonical form.
 
 use peerglass_core::wire::{
     bytes_field_len, put_bytes_field, put_varint, put_varint_field, varint_field_len, varint_len,
@@ -14,16 +13,16 @@ use crate::{Message, Presence, Want, WantKind};
 /// The bytes of a frame before and after the data of its one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Split {
-    /// The frame's length, and everything up to the data.
+    /// The length prefix and all fields before the data.
     pub head: Vec<u8>,
-    /// Everything after the data; mostly nothing.
+    /// The fields after the data. Usually empty.
     pub tail: Vec<u8>,
 }
 
-/// Encodes `message` as a frame, with the `data` of its blocks in the same order: for messages
-/// without blocks or with small ones.
+/// Encodes `message` as a frame. `data` holds the contents of its blocks, in the same order. Use
+/// this for messages with small blocks or none.
 ///
-/// Blocks without data are left out, so `&[]` encodes everything else.
+/// Blocks without data are omitted, so `&[]` encodes everything else.
 #[must_use]
 pub fn encode(message: &Message, version: Version, data: &[&[u8]]) -> Vec<u8> {
     let mut body = Vec::with_capacity(
@@ -39,10 +38,10 @@ pub fn encode(message: &Message, version: Version, data: &[&[u8]]) -> Vec<u8> {
     framed(body)
 }
 
-/// The frame around the data of `message`'s one block, which has `data_len` bytes. The driver
-/// writes head, data, tail.
+/// Encodes the frame around the single block of `message`, which has `data_len` bytes. The driver
+/// writes the head, the data and the tail.
 ///
-/// A message with no block or several is encoded without: use [`encode`].
+/// A message with no block or several is encoded without blocks: use [`encode`] instead.
 #[must_use]
 pub fn split(message: &Message, version: Version, data_len: usize) -> Split {
     let [block] = &message.blocks[..] else {
@@ -62,8 +61,8 @@ pub fn split(message: &Message, version: Version, data_len: usize) -> Split {
     Split { head, tail }
 }
 
-/// The frame of `message` as version 1.2 up to the data of its first block, which is not there: all
-/// of it if there is no block. The frame has [`wire_len`] bytes.
+/// Returns the version 1.2 frame of `message` up to the data of its first block, or the whole frame
+/// if it has no block. The complete frame has [`wire_len`] bytes.
 #[must_use]
 pub fn head(message: &Message) -> Vec<u8> {
     let Some(block) = message.blocks.first() else {
@@ -76,15 +75,15 @@ pub fn head(message: &Message) -> Vec<u8> {
     head
 }
 
-/// How many bytes `message` takes on the wire as version 1.2, with its frame and the bytes of its
-/// blocks.
+/// Returns the size of `message` as a version 1.2 frame, including the length prefix and block
+/// data.
 #[must_use]
 pub fn wire_len(message: &Message) -> usize {
     let body = body_len(message);
     varint_len(body as u64) + body
 }
 
-/// How many bytes that is without the frame's length.
+/// Returns the size of `message` as a version 1.2 frame, excluding the length prefix.
 #[must_use]
 pub fn body_len(message: &Message) -> usize {
     let mut body = 0;
@@ -165,8 +164,7 @@ fn put_want(out: &mut Vec<u8>, want: &Want) {
     }
 }
 
-/// The fields of a want after its CID. Negative priorities take ten bytes, as protobuf's int32
-/// does.
+/// Returns a want's fields after its CID. A negative priority takes ten bytes, as a protobuf int32.
 fn want_numbers(want: &Want) -> [(u32, u64); 4] {
     let have = u64::from(want.kind == WantKind::Have);
     [

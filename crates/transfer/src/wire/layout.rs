@@ -1,4 +1,4 @@
-//! [`FORMAT`]: the fields of a message, for whoever looks at its bytes.
+//! [`FORMAT`]: the field layout of a message, for packet inspection.
 
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 

@@ -8,28 +8,28 @@ use peerglass_store::Cid;
 use super::CID_LIMIT;
 use crate::RAW;
 
-/// How the name of a block is computed from its bytes.
+/// The parameters for computing a block's CID from its data.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Prefix {
     /// The version of the CID, 0 or 1.
     pub version: u64,
-    /// How the block is encoded.
+    /// The multicodec code of the block's encoding.
     pub codec: u64,
-    /// How it is hashed.
+    /// The multihash code of the hash function.
     pub hash: u64,
-    /// How many bytes of digest there are.
+    /// The length of the digest in bytes.
     pub digest_len: u64,
 }
 
 impl Prefix {
-    /// Of a version 0 CID: dag-pb, SHA2-256.
+    /// The prefix of a CIDv0: dag-pb, SHA2-256.
     pub const V0: Prefix = Prefix {
         version: 0,
         codec: 0x70,
         hash: 0x12,
         digest_len: 32,
     };
-    /// Of most blocks: plain bytes, SHA2-256.
+    /// The prefix of most blocks: raw, SHA2-256.
     pub const RAW_SHA256: Prefix = Prefix {
         version: 1,
         codec: RAW,
@@ -37,7 +37,7 @@ impl Prefix {
         digest_len: 32,
     };
 
-    /// The prefix of `cid`.
+    /// Returns the prefix of `cid`.
     #[must_use]
     pub fn of(cid: &Cid) -> Self {
         let hash = cid.hash();
@@ -49,8 +49,8 @@ impl Prefix {
         }
     }
 
-    /// Reads a prefix that must fill all of `bytes`. Both forms in use for version 0 are read:
-    /// `00 70 12 20` and `12 20`.
+    /// Parses a prefix, which must span all of `bytes`. Accepts both encodings in use for version
+    /// 0: `00 70 12 20` and `12 20`.
     pub fn parse(mut bytes: &[u8]) -> Result<Self, WireError> {
         if bytes == [0x12, 0x20] {
             return Ok(Self::V0);
@@ -77,14 +77,14 @@ impl Prefix {
         Ok(prefix)
     }
 
-    /// Appends the prefix; that of version 0 as `00 70 12 20`.
+    /// Appends the encoded prefix to `out`. Version 0 is written as `00 70 12 20`.
     pub fn put(&self, out: &mut Vec<u8>) {
         for value in [self.version, self.codec, self.hash, self.digest_len] {
             put_varint(out, value);
         }
     }
 
-    /// The prefix as bytes.
+    /// Returns the encoded prefix.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(8);
@@ -92,8 +92,8 @@ impl Prefix {
         out
     }
 
-    /// The name of a block with this digest. `None` when the digest's length is not the one
-    /// announced, or longer than a CID here can hold (64 bytes).
+    /// Returns the CID with this prefix and `digest`. Returns `None` if the digest's length differs
+    /// from `digest_len`, or exceeds the 64 bytes that a `Cid` can hold.
     #[must_use]
     pub fn cid(&self, digest: &[u8]) -> Option<Cid> {
         if digest.len() as u64 != self.digest_len {

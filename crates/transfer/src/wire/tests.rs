@@ -1,4 +1,4 @@
-//! The bytes against the golden frames of the reference, and against hostile ones.
+//! Tests the codec against the reference's golden frames, and against hostile input.
 
 use bytes::Bytes;
 use peerglass_core::layout::{Holding, Kind, Name, parts};
@@ -42,7 +42,7 @@ fn body(frame: &[u8]) -> Bytes {
     Bytes::copy_from_slice(&frame[header..])
 }
 
-/// The golden frames of the reference, made there by an independent encoder.
+/// Returns the reference's golden frames, which an independent encoder produced.
 fn golden() -> Vec<(Message, &'static str)> {
     let wants = |full, want| Message {
         full,
@@ -96,7 +96,7 @@ fn the_golden_frames_are_written_and_read_byte_for_byte() {
         assert_eq!(wire_len(&message), bytes.len());
         let read = WireMessage::decode(&body(&bytes)).unwrap();
         let mut expected = message.clone();
-        // A cancel says nothing of priority; protobuf's default is read as 1, Bitswap's.
+        // A cancel has no priority. Protobuf's default of 0 decodes as Bitswap's default of 1.
         expected.wants.iter_mut().for_each(|want| want.priority = 1);
         assert_eq!(
             read.into_message(message.blocks.iter().map(|block| block.cid)),
@@ -308,7 +308,7 @@ fn any_want() -> impl Strategy<Value = Want> {
     )
         .prop_map(|(cid, priority, have, cancel, send_dont_have)| Want {
             cid,
-            // Zero is protobuf's default, which is not written and read as 1.
+            // Zero is protobuf's default: it is omitted, and decodes as 1.
             priority: if priority == 0 { 1 } else { priority },
             kind: if have {
                 WantKind::Have
@@ -371,7 +371,7 @@ proptest! {
         let _ = WireMessage::decode(&Bytes::from(bytes));
     }
 
-    /// Bytes that look like a message, so that the inner decoders are reached.
+    /// Mutates valid frames, so that the inner decoders are reached.
     #[test]
     fn mangled_messages_are_read_without_panic(which in 0usize..6, at: usize, byte: u8, cut: usize) {
         let mut bytes = hex(golden()[which].1);

@@ -1,4 +1,4 @@
-//! Which blocks are accepted, which are waste, and which count against their sender.
+//! Tests which blocks are accepted, which are duplicates, and which count against their sender.
 
 use super::*;
 
