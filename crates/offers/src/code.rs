@@ -8,8 +8,8 @@
 //! deterministic keys*, 2013): short, common English words that are unique in their first four
 //! letters. A word may therefore be abbreviated to four letters, or have a wrong ending.
 //!
-//! A code that works *anywhere* is looked for in a public DHT, where 900 numbers are too few. Its
-//! five digits mark it, and its first two words help to find the sender (decision 0015):
+//! A code that works *anywhere* is looked up in a public DHT, where 900 numbers are too few. It has
+//! five digits, and its first two words help to locate the sender (decision 0015):
 //!
 //! ```text
 //!   417   01   -ocean-violin   -tiger-maple-river
@@ -24,57 +24,58 @@ use bip39::Language;
 use peerglass_core::pasted;
 use thiserror::Error;
 
-/// Words in a code, unless somebody wants more.
+/// The default and minimum number of words in a code.
 pub const WORDS: usize = 2;
-/// Words in a code at most.
+/// The maximum number of words in a code.
 pub const MOST_WORDS: usize = 8;
-/// The first four letters of a word are those of no other.
+/// The length of the prefix that identifies a word uniquely.
 const TELLING: usize = 4;
 /// The minimum number of words in a code that works anywhere.
 const ANYWHERE_WORDS: usize = 5;
-/// How many of them belong to the rendezvous.
+/// The number of words that belong to the rendezvous.
 const RENDEZVOUS_WORDS: usize = 2;
 /// The number of values of the two check digits.
 const CHECKS: u32 = 100;
 
-/// What one person says and another types.
+/// A short transfer code: a public number followed by words.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Code {
     number: u32,
     words: Vec<&'static str>,
 }
 
-/// Why a text is no code.
+/// An error from parsing a code.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CodeError {
-    /// It does not begin with a number.
+    /// The text does not begin with a number.
     #[error("a code begins with a number, followed by words, like 417-ocean-violin")]
     Number,
-    /// Words are missing.
+    /// There are too few words.
     #[error("a code has at least two words after its number, like 417-ocean-violin")]
     Short,
     /// There are too many words.
     #[error("the code has too many words: type only the number and the words after it")]
     Long,
-    /// A word that no code has.
+    /// A word is not in the word list.
     #[error("no code has the word `{word}`{}", .meant.map(|word| format!(": is it `{word}`?")).unwrap_or_default())]
     Word {
-        /// As it was typed.
+        /// The word as it was typed.
         word: String,
-        /// A word that looks much like it.
+        /// The closest word in the list, if one is similar.
         meant: Option<&'static str>,
     },
 }
 
 impl Code {
-    /// The code that follows from random bytes, with so many words: from 2 to [`MOST_WORDS`].
+    /// Derives a code from the random bytes in `dice`. `words` is clamped to the range from 2 to
+    /// [`MOST_WORDS`].
     #[must_use]
     pub fn new(dice: &[u8; 4 + 2 * MOST_WORDS], words: usize) -> Self {
         let [a, b, c, d, rest @ ..] = dice;
         let list = Language::English.word_list();
         let word = |pair: &[u8]| list[usize::from(pair[0]) << 3 | usize::from(pair[1]) & 7];
         Self {
-            // Always three digits: what is said is as long as what is typed.
+            // Always three digits, so there is no leading zero to drop when it is read aloud.
             number: 100 + u32::from_le_bytes([*a, *b, *c, *d]) % 900,
             words: rest
                 .chunks_exact(2)
@@ -101,8 +102,8 @@ impl Code {
         (10_000..100_000).contains(&self.number)
     }
 
-    /// Describes a mistake that shows without asking the sender. One in the rendezvous would
-    /// otherwise look like an expired code.
+    /// Describes a typo that can be detected without contacting the sender. A typo in the
+    /// rendezvous would otherwise look like an expired code.
     #[doc(hidden)]
     #[must_use]
     pub fn typo(&self) -> Option<&'static str> {
@@ -118,7 +119,7 @@ impl Code {
         }
     }
 
-    /// Returns the part by which the sender is found. DHT servers can learn it.
+    /// Returns the part of the code that locates the sender. DHT servers can learn it.
     #[doc(hidden)]
     #[must_use]
     pub fn rendezvous(&self) -> String {
@@ -129,8 +130,8 @@ impl Code {
         format!("{}-{words}", self.number / CHECKS)
     }
 
-    /// Returns the rendezvous modulo a prime, as in an IBAN. That detects any one wrong digit, and
-    /// any word that is confused with a neighbour in the alphabet.
+    /// Returns the rendezvous modulo a prime, as in an IBAN. This detects any single wrong digit,
+    /// and any word that is confused with an alphabetical neighbour.
     fn check(&self) -> u32 {
         let list = Language::English.word_list();
         let words = self.words[..RENDEZVOUS_WORDS].iter();
@@ -138,25 +139,25 @@ impl Code {
         indices.fold(self.number / CHECKS, |sum, index| (sum * 2048 + index) % 97)
     }
 
-    /// Which of several codes it is. Everybody may know.
+    /// Returns the public number, which distinguishes concurrent codes.
     #[must_use]
     pub fn number(&self) -> u32 {
         self.number
     }
 
-    /// How many words it has.
+    /// Returns the number of words.
     #[must_use]
     pub fn words(&self) -> usize {
         self.words.len()
     }
 
-    /// What only those know who were told the code.
+    /// Returns the words, which are the SPAKE2 password.
     pub(crate) fn secret(&self) -> String {
         self.words.join("-")
     }
 
-    /// Whether `text` is meant as a code, rightly written or not: it begins with a number that
-    /// something else follows. No CID and no ticket does.
+    /// Returns whether `text` looks like a code, valid or not: a number followed by a separator. No
+    /// CID or ticket has this form.
     #[must_use]
     pub fn is_meant(text: &str) -> bool {
         let text = pasted::trim(text);
@@ -173,7 +174,7 @@ impl fmt::Display for Code {
 }
 
 impl fmt::Debug for Code {
-    /// Without the secret: what is shown for debugging ends up in logs.
+    /// Omits the secret words, because debug output ends up in logs.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Code({}-…)", self.number)
     }
@@ -182,7 +183,7 @@ impl fmt::Debug for Code {
 impl FromStr for Code {
     type Err = CodeError;
 
-    /// Reads what somebody typed: in any case, with spaces, commas or dashes in between.
+    /// Parses user input. Case is ignored, and spaces, commas or dashes may separate the parts.
     fn from_str(text: &str) -> Result<Self, CodeError> {
         let text = pasted::trim(text);
         let mut parts = text
@@ -202,17 +203,17 @@ impl FromStr for Code {
     }
 }
 
-/// The words that begin so, for whoever is typing.
+/// Returns the words that start with `beginning`, for completion.
 #[must_use]
 pub fn words_from(beginning: &str) -> &'static [&'static str] {
-    // The list is in the order of the alphabet.
+    // The list is sorted alphabetically.
     let list = Language::English.word_list();
     let from = list.partition_point(|word| *word < beginning);
     let words = list[from..].partition_point(|word| word.starts_with(beginning));
     &list[from..from + words]
 }
 
-/// The word that was meant.
+/// Resolves a typed word by exact match, by unique prefix, or by its first four letters.
 fn word(typed: &str) -> Result<&'static str, CodeError> {
     let lower = typed.to_lowercase();
     let telling: String = lower.chars().take(TELLING).collect();
@@ -230,7 +231,7 @@ fn word(typed: &str) -> Result<&'static str, CodeError> {
     }
 }
 
-/// The word that takes the fewest letters to change, if those are few.
+/// Returns the word with the smallest edit distance, if that distance is small.
 fn nearest(typed: &str) -> Option<&'static str> {
     let words = Language::English.word_list().iter();
     let near = words
@@ -334,7 +335,7 @@ mod tests {
             prop_assert!((100..1000).contains(&code.number()));
             let text = code.to_string();
             prop_assert!(Code::is_meant(&text));
-            // To the fourth letter is enough.
+            // The first four letters of each word suffice.
             let short: Vec<String> = text.split('-').map(|part| part.chars().take(4).collect()).collect();
             prop_assert_eq!(short.join(" ").parse(), Ok(code.clone()));
             prop_assert_eq!(text.parse(), Ok(code));

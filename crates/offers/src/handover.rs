@@ -10,18 +10,18 @@
 //!     ◀───────────────── ANSWER 417 ──                        ◀──── ABSENT 417
 //!     ── PROOF 417 ────────────────▶       wrong: WRONG 417, and one try less
 //!     ◀───────────────── PROVEN 417 ──
-//!     ◀──────────── READING 417 43 % ──    as long as files are read
+//!     ◀──────────── READING 417 43 % ──    while files are being read
 //!     ◀───────────────── PARCEL 417 ──
 //!     ── RECEIVED 417 ─────────────▶       the code is spent
-//!     ◀───────────────── ABSENT 417 ──     and there is nothing more
+//!     ◀───────────────── ABSENT 417 ──     confirms RECEIVED
 //! ```
 //!
 //! # Resistance to guessing
 //!
 //! Two words have four million combinations. Each guess costs one exchange, exchanges for one code
 //! are serialized, and a fixed number of wrong guesses invalidates the code ([`Command::Give`]).
-//! An attacker who has ten succeeds for one code in 400,000. A peer that impersonates the giver
-//! also gets one guess, and a taker sends a proof to at most three peers ([`Config::givers`]).
+//! An attacker with ten guesses breaks one code in 400,000. A peer that impersonates the giver also
+//! gets one guess, and by default a taker sends at most three proofs ([`Config::givers`]).
 //!
 //! The cost is that an attacker can exhaust a code. The users notice, and create another, with more
 //! words and more tries if necessary.
@@ -45,24 +45,26 @@ use taking::Search;
 /// The protocol's name in records and streams.
 pub const NAME: &str = "code";
 
-/// Parameters of all peers.
+/// Protocol parameters, shared by all peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// After a wrong try nobody may try the code for so long.
+    /// The lockout of a code after a wrong guess.
     pub pause: Duration,
-    /// Who says nothing for so long in the middle of an exchange has gone.
+    /// The timeout for a peer's next message during an exchange.
     pub silence: Duration,
-    /// Who had no such code is asked again after this time.
+    /// The retry interval for a peer that did not have the code.
     pub again: Duration,
-    /// So long a taker who was refused waits for others with the same number.
+    /// The time that a refused taker waits for other givers with the same number. A taker also
+    /// waits this long for the giver to confirm `Received`.
     pub settle: Duration,
-    /// A taker tells at most so many peers a proof.
+    /// The maximum number of proofs that a taker sends per search. A code that works anywhere
+    /// allows 32 times as many.
     pub givers: u32,
-    /// At most so many codes of a peer are open at once.
+    /// The maximum number of open codes per peer.
     pub codes: u32,
     /// The number of most recently met peers that are remembered.
     pub neighbours: u32,
-    /// At most so many who know a code wait for what it is for.
+    /// The maximum number of authenticated takers per code that wait for the parcel.
     pub guests: u32,
 }
 
@@ -81,8 +83,8 @@ impl Default for Config {
     }
 }
 
-/// Random bytes that nobody else knows, from the operating system. What is secret in exchanges
-/// follows from them.
+/// Secret random bytes from the operating system. The ephemeral secrets of all exchanges are
+/// derived from them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Seed(pub [u8; 32]);
 
@@ -92,39 +94,39 @@ impl fmt::Debug for Seed {
     }
 }
 
-/// What the local application asks for.
+/// A command from the local application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// This peer runs the protocol too.
+    /// Reports a peer that also runs this protocol.
     Met {
-        /// Who.
+        /// The discovered peer.
         peer: Peer,
     },
-    /// Opens a code. Another one with the same number is closed.
+    /// Opens a code, replacing any code with the same number. Ignored at the limit on open codes.
     Give {
-        /// Which.
+        /// The code to open.
         code: Code,
-        /// Never the same for two codes.
+        /// A fresh seed. It must never be reused for another code.
         seed: Seed,
-        /// So many wrong tries close it.
+        /// The number of wrong guesses that closes the code.
         tries: u32,
-        /// So many may have what it is for.
+        /// The number of takers that may receive the parcel.
         times: u32,
     },
-    /// What a code is for is still being read.
+    /// Reports progress in reading the files that a code shares.
     Reading {
         /// The code's number.
         number: u32,
-        /// Bytes that were read.
+        /// The number of bytes read so far.
         done: u64,
-        /// Bytes in all.
+        /// The total number of bytes.
         total: u64,
     },
-    /// This is what a code is for.
+    /// Sets the parcel that a code delivers.
     Fill {
         /// The code's number.
         number: u32,
-        /// What.
+        /// The parcel to deliver.
         parcel: Parcel,
     },
     /// Closes a code.
@@ -132,103 +134,103 @@ pub enum Command {
         /// The code's number.
         number: u32,
     },
-    /// Finds out what a code is for. An earlier search ends without a word.
+    /// Starts a search for a code's parcel. Any earlier search ends without an event.
     Take {
-        /// Which.
+        /// The code to redeem.
         code: Code,
-        /// Never the same for two searches.
+        /// A fresh seed. It must never be reused for another search.
         seed: Seed,
-        /// Gives up after this time.
+        /// The timeout of the search.
         patience: Duration,
     },
 }
 
-/// What the local application is told.
+/// An event for the local application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Somebody tried a code of ours in vain.
+    /// A peer made a wrong guess at one of our codes.
     Guessed {
         /// The code's number.
         number: u32,
-        /// How many wrong tries it still bears. With none left it is closed.
+        /// The number of wrong guesses left. At zero, the code is closed.
         left: u32,
     },
-    /// Somebody who knows a code has got what it is for.
+    /// An authenticated taker has received the parcel.
     Given {
         /// The code's number.
         number: u32,
-        /// Who.
+        /// The taker.
         to: Peer,
-        /// How many more may have it. With none left it is closed.
+        /// The number of further takers allowed. At zero, the code is closed to new takers.
         left: u32,
     },
-    /// Whoever made the code that we have is still reading the files.
+    /// The giver of the searched code is still reading its files.
     Reading {
-        /// Bytes that were read.
+        /// The number of bytes read so far.
         done: u64,
-        /// Bytes in all.
+        /// The total number of bytes.
         total: u64,
     },
-    /// This is what the code is for.
+    /// The search succeeded.
     Taken {
-        /// Who made it.
+        /// The giver.
         from: Peer,
-        /// What.
+        /// The received parcel.
         parcel: Parcel,
     },
-    /// There are codes with this number, and their words are others.
+    /// A giver has a code with this number, but with different words.
     Refused {
-        /// How many wrong tries are left.
+        /// The number of wrong guesses left.
         left: u32,
     },
-    /// Nobody has a code with this number.
+    /// No peer has a code with this number.
     NotFound {
-        /// How many were asked.
+        /// The number of peers that were asked.
         asked: u32,
     },
-    /// Whoever has a code with this number had no time, because somebody else was trying it.
+    /// The search ended while the giver was busy with another taker.
     Busy,
 }
 
-/// What comes back later.
+/// The timers of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// Whoever this exchange was with would have gone on by now.
+    /// Fires when the taker of an exchange times out.
     Silent {
         /// The code's number.
         number: u32,
-        /// Which exchange of that code.
+        /// The exchange's sequence number within that code.
         exchange: u32,
     },
-    /// A peer that had no such code, or no time, or nothing to say, can be asked again.
+    /// Fires when a peer that lacked the code, was busy or did not respond can be asked again.
     Again {
-        /// In which search.
+        /// The search's id.
         search: u32,
-        /// Who.
+        /// The peer to ask.
         peer: Peer,
-        /// The last exchange with it. If there was another one since, this is over.
+        /// The last exchange with the peer. The timer is stale if another has begun since.
         exchange: u32,
     },
-    /// Others with the same number would have answered by now.
+    /// Fires after a refusal, once other givers with the same number have had time to respond.
     Settled {
-        /// In which search.
+        /// The search's id.
         search: u32,
     },
-    /// Patience is over.
+    /// Fires when a search times out.
     Over {
-        /// Of which search.
+        /// The search's id.
         search: u32,
     },
 }
 
-/// One peer.
+/// The handover state of one peer, as both giver and taker.
 #[derive(Clone, Debug, Default)]
 pub struct Handover {
     neighbours: Neighbours,
-    /// Codes of ours, by number.
+    /// Our codes, by number.
     offers: BTreeMap<u32, Offer>,
     search: Option<Search>,
-    /// How many searches there were.
+    /// The number of searches started.
     searches: u32,
 }
 
@@ -239,10 +241,10 @@ impl Protocol for Handover {
     type Command = Command;
     type Event = Event;
 
-    /// A code lives as long as the process that made it: there is nothing to begin with.
+    /// Does nothing, because codes do not outlive the process that created them.
     fn start(&mut self, _: &mut Cx<'_, Self>) {}
 
-    /// Codes are as secret as the memory they were in, and that is gone.
+    /// Discards all codes and any search. Secrets are only held in memory.
     fn restart(&mut self, _: &mut Cx<'_, Self>) {
         *self = Self {
             searches: self.searches,
@@ -285,7 +287,7 @@ impl Protocol for Handover {
                 times,
             } => {
                 if self.offers.len() >= cx.config().codes as usize {
-                    // Those that are spent are kept as long as there is room.
+                    // Spent codes are evicted only when the table is full.
                     self.offers.retain(|_, offer| !offer.is_spent());
                 }
                 if self.offers.len() < cx.config().codes as usize {
@@ -324,7 +326,7 @@ impl Protocol for Handover {
 }
 
 impl Handover {
-    /// Whether a code with this number is open here.
+    /// Returns whether this peer has an open code with this number.
     #[must_use]
     pub fn gives(&self, number: u32) -> bool {
         let offer = self.offers.get(&number);
@@ -332,7 +334,7 @@ impl Handover {
     }
 }
 
-/// The operation of a search: its steps can be followed.
+/// Returns the operation id under which a search's steps are traced.
 fn operation(search: u32) -> Operation {
     Operation {
         protocol: NAME,
@@ -352,7 +354,7 @@ impl Describe for Command {
         }
     }
 
-    /// Numbers only: records are for others to read.
+    /// Omits the secret words and seeds, because records may be shared.
     fn fields(&self, fields: &mut Fields) {
         match self {
             Command::Met { peer } => fields.add("peer", *peer),

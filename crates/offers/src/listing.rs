@@ -23,7 +23,7 @@ use crate::parcel::{ITEM, LONGEST_NAME, text};
 /// The protocol's name in records and streams.
 pub const NAME: &str = "listing";
 
-/// Parameters of all peers.
+/// Protocol parameters, shared by all peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The number of most recently met peers that are remembered.
@@ -36,78 +36,78 @@ impl Default for Config {
     }
 }
 
-/// One peer.
+/// The listing state of one peer.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
     neighbours: Neighbours,
-    /// What the owner calls this machine, and what is offered on it.
+    /// This peer's host name and listed shares.
     offered: Option<(String, Parcel)>,
-    /// Which look is under way.
+    /// The id of the running query (a *look*).
     looking: Option<u32>,
     looks: u32,
 }
 
-/// What the local application asks for.
+/// A command from the local application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// This peer runs the protocol too.
+    /// Reports a peer that also runs this protocol.
     Met {
-        /// Who.
+        /// The discovered peer.
         peer: Peer,
     },
-    /// Offers this, and nothing else, to whoever asks.
+    /// Replaces the shares that are listed to any peer that asks.
     Offer {
-        /// What to call this machine.
+        /// The display name of this machine.
         host: String,
-        /// What there is. Nothing: then nobody is answered.
+        /// The shares to list. If it is empty, queries get no response.
         parcel: Parcel,
     },
-    /// Asks everybody, and who comes within this time.
+    /// Queries all neighbours for their listings, including those discovered during the query.
     Look {
-        /// How long.
+        /// The duration of the query.
         patience: Duration,
     },
 }
 
-/// What the local application is told.
+/// An event for the local application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Somebody offers something.
+    /// A peer responded with its listing.
     Seen {
-        /// Who.
+        /// The responding peer.
         peer: Peer,
-        /// What they call their machine.
+        /// The display name that the peer reports.
         host: String,
-        /// What there is.
+        /// The listed shares.
         parcel: Parcel,
     },
-    /// Whoever is there has answered.
+    /// The query has ended.
     Over {
-        /// How many were asked.
+        /// The number of neighbours at the end of the query.
         asked: u32,
     },
 }
 
-/// What crosses the network.
+/// A message of the listing protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// "What do you offer?"
+    /// Requests the receiver's listing.
     Look,
-    /// "This."
+    /// Responds with the sender's listing.
     Here {
-        /// What its owner calls the machine.
+        /// The display name of the sender's machine.
         host: String,
-        /// What there is.
+        /// The listed shares.
         parcel: Parcel,
     },
 }
 
-/// What comes back later.
+/// The timers of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// The time for answers is over.
+    /// Fires when a query ends.
     Over {
-        /// Of which look.
+        /// The query's id.
         look: u32,
     },
 }
@@ -129,7 +129,7 @@ impl Protocol for Listing {
             }
             (Message::Look, None) => {}
             (Message::Here { host, parcel }, _) => {
-                // Only what was asked for, and whom.
+                // Ignore unsolicited listings.
                 if self.looking.is_some() && self.neighbours.contains(from) {
                     let peer = from;
                     cx.emit(Event::Seen { peer, host, parcel });
@@ -312,7 +312,7 @@ mod tests {
         Parcel { items: vec![item] }
     }
 
-    /// What a peer wants done after this.
+    /// Runs `call` and returns its effects.
     fn after(
         listing: &mut Listing,
         call: impl FnOnce(&mut Listing, &mut Cx<'_, Listing>),

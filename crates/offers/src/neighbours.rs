@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Peer;
 
-/// The most recently met peers. A departure shows only when a message fails, so on a node that
-/// rarely searches, most of them may have left.
+/// The most recently discovered peers. A departure is only detected when a message fails, so on a
+/// node that rarely searches, most of them may have left.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Neighbours {
-    /// The number of each peer's latest meeting.
+    /// The sequence number of each peer's latest discovery, for LRU eviction.
     peers: BTreeMap<Peer, u64>,
     meetings: u64,
 }
 
 impl Neighbours {
-    /// Notes a meeting, and returns whether it added the peer.
+    /// Inserts or refreshes `peer`, and returns whether it was newly added.
     pub(crate) fn meet(&mut self, peer: Peer, capacity: u32) -> bool {
         self.meetings += 1;
         let is_new = self.peers.insert(peer, self.meetings).is_none();

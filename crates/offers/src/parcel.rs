@@ -3,32 +3,33 @@
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
-/// Things in one parcel at most.
+/// The maximum number of items in a parcel.
 pub const MOST_ITEMS: usize = 256;
-/// Bytes of a name at most: as much as file systems allow.
+/// The maximum length of a name in bytes. It covers the limits of file systems.
 pub const LONGEST_NAME: usize = 1024;
-/// Bytes of a ticket at most.
+/// The maximum length of a ticket in bytes.
 pub const LONGEST_TICKET: usize = 8192;
 
-/// One thing that is shared.
+/// The description of one share.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Item {
-    /// What its owner calls it. It is a stranger's text: neither a path nor fit for a terminal.
+    /// The name chosen by the owner. It is untrusted: do not use it as a path or print it
+    /// unescaped.
     pub name: String,
-    /// Bytes of its files.
+    /// The total size of the share's files in bytes.
     pub bytes: u64,
-    /// All that a machine needs to fetch it.
+    /// The ticket, which holds everything needed to fetch the share.
     pub ticket: String,
 }
 
-/// Things that are handed on together.
+/// A list of shares that is delivered in one message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parcel {
-    /// Which: [`MOST_ITEMS`] at most.
+    /// The shares, at most [`MOST_ITEMS`].
     pub items: Vec<Item>,
 }
 
-/// The fields of an item.
+/// The field layout of an item.
 pub(crate) static ITEM: Format = Format(&[
     Known(1, "name", Holds::Bytes(Kind::Plain)),
     Known(2, "bytes", Holds::Number),
@@ -36,14 +37,14 @@ pub(crate) static ITEM: Format = Format(&[
 ]);
 
 impl Parcel {
-    /// Bytes of all files.
+    /// Returns the total size of all shares in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let sizes = self.items.iter().map(|item| item.bytes);
         sizes.fold(0, u64::saturating_add)
     }
 
-    /// Writes each item as a field `number`.
+    /// Encodes the items as the repeated field `number`.
     pub(crate) fn put(&self, out: &mut Vec<u8>, number: u32) {
         for item in self.items.iter().take(MOST_ITEMS) {
             let mut body = Vec::new();
@@ -54,7 +55,7 @@ impl Parcel {
         }
     }
 
-    /// Adds an item that [`Parcel::put`] has written.
+    /// Decodes and appends an item that [`Parcel::put`] has written.
     pub(crate) fn add(&mut self, body: &[u8]) -> Result<(), WireError> {
         if self.items.len() >= MOST_ITEMS {
             return Err(WireError::Invalid("more things than a parcel may hold"));
@@ -73,7 +74,7 @@ impl Parcel {
     }
 }
 
-/// A text of a stranger.
+/// Decodes untrusted UTF-8 text of at most `longest` bytes.
 pub(crate) fn text(bytes: &[u8], longest: usize) -> Result<String, WireError> {
     if bytes.len() > longest {
         return Err(WireError::TooLong {

@@ -1,9 +1,9 @@
-//! Who knows the words of a code, proved without telling them.
+//! Proves knowledge of a code's words without disclosing them.
 //!
 //! SPAKE2 (Michel Abdalla and David Pointcheval: *Simple Password-Based Encrypted Key Exchange
-//! Protocols*, 2005) turns a short secret that both sides know into a key that nobody else has.
-//! Whoever does not know the secret gets another key, learns nothing from what is said, and has to
-//! ask again for every guess.
+//! Protocols*, 2005) derives a strong shared key from a short password. A party without the
+//! password derives a different key and learns nothing from the transcript, so every guess needs a
+//! new exchange.
 //!
 //! The variant is that of the `spake2` crate, which follows python-spake2 over Ed25519. It predates
 //! RFC 9382 and does not interoperate with it. By its own documentation, the crate has not been
@@ -13,13 +13,13 @@
 //!   taker                                  giver
 //!     ── X = xB + wM ──────────────────────▶
 //!     ◀────────────────────── Y = yB + wN ──       w: the words; x, y: drawn for this exchange
-//!     key = H(w, taker, giver, X, Y, xyB)          the same on both sides, if the words are
-//!     ── HMAC(key, "taker") ───────────────▶       the taker proves first: who only guesses
-//!     ◀────────────── HMAC(key, "giver") ──        hears no more than that it was wrong
+//!     key = H(w, taker, giver, X, Y, xyB)          equal on both sides if the words match
+//!     ── HMAC(key, "taker") ───────────────▶       the taker proves first, so a guesser
+//!     ◀────────────── HMAC(key, "giver") ──        learns only that the guess was wrong
 //! ```
 //!
-//! The names of both peers are in the key. Somebody in between, with a connection to each, is another
-//! peer to both of them, and so has two keys that are good for nothing.
+//! The key is bound to the identities of both peers. A man in the middle has its own identity on
+//! each connection, so relaying the messages yields two keys that do not match.
 
 use hmac::{Hmac, KeyInit, Mac};
 use peerglass_core::Key;
@@ -27,21 +27,21 @@ use rand_core::{CryptoRng, RngCore};
 use sha2::Sha256;
 use spake2::{Ed25519Group, Identity, Password, Spake2};
 
-/// What is said in the first two messages: the side, and a point of the curve.
+/// The length of a SPAKE2 message (an *element*): one byte for the side, and a curve point.
 pub(crate) const ELEMENT: usize = 33;
 /// The length of a proof.
 pub(crate) const PROOF: usize = 32;
 
-/// Who is who in an exchange.
+/// A peer's role in an exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
-    /// Whoever was told the code, and wants what it is for.
+    /// The peer that redeems the code.
     Taker,
-    /// Whoever made the code.
+    /// The peer that created the code.
     Giver,
 }
 
-/// One side of one exchange. It follows from these, so nothing has to be kept but them.
+/// One side of one exchange. The SPAKE2 state is recomputed from these fields instead of stored.
 #[derive(Clone, Copy)]
 pub(crate) struct Exchange<'a> {
     pub(crate) side: Side,
@@ -54,13 +54,13 @@ pub(crate) struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    /// What this side says first.
+    /// Returns this side's SPAKE2 message.
     pub(crate) fn element(self) -> Vec<u8> {
         self.start().1
     }
 
-    /// What both sides can prove now, given what the other one said. `None` if that is nothing that
-    /// the protocol says.
+    /// Derives the key from the peer's SPAKE2 message, and returns both sides' proofs. Returns
+    /// `None` if the message is invalid.
     pub(crate) fn proofs(self, theirs: &[u8]) -> Option<Proofs> {
         let key = self.start().0.finish(theirs).ok()?;
         Some(Proofs {
@@ -80,7 +80,7 @@ impl Exchange<'_> {
     }
 }
 
-/// What each side says to prove that it knows the words.
+/// The key confirmations of both sides, which prove knowledge of the words.
 #[derive(Clone)]
 pub(crate) struct Proofs {
     taker: Hmac<Sha256>,
@@ -88,12 +88,12 @@ pub(crate) struct Proofs {
 }
 
 impl Proofs {
-    /// The proof of this side.
+    /// Returns the proof that `side` sends.
     pub(crate) fn of(&self, side: Side) -> Vec<u8> {
         self.on(side).clone().finalize().into_bytes().to_vec()
     }
 
-    /// Whether `proof` is that of this side. How long the answer takes does not depend on it.
+    /// Verifies the proof of `side` in constant time.
     pub(crate) fn is(&self, side: Side, proof: &[u8]) -> bool {
         self.on(side).clone().verify_slice(proof).is_ok()
     }
@@ -121,12 +121,12 @@ fn proof(key: &[u8], side: Side) -> Option<Hmac<Sha256>> {
     Some(proof)
 }
 
-/// The secret of the exchange with this number, of all that follow from `seed`.
+/// Derives the secret of the exchange with this number from `seed`.
 pub(crate) fn secret_of(seed: &[u8; 32], exchange: u32) -> [u8; 32] {
     Key::of(&[&seed[..], b"exchange", &exchange.to_be_bytes()].concat()).to_bytes()
 }
 
-/// The random numbers that follow from a secret: SHA-256 of it and a counter.
+/// A deterministic RNG: SHA-256 of a secret and a counter.
 struct Stream {
     secret: [u8; 32],
     counter: u32,
@@ -181,7 +181,7 @@ mod tests {
         }
     }
 
-    /// Whether each side believes the other.
+    /// Returns whether each side accepts the other's proof.
     fn believe(taker: Exchange<'_>, giver: Exchange<'_>) -> [bool; 2] {
         let at_taker = taker.proofs(&giver.element()).unwrap();
         let at_giver = giver.proofs(&taker.element()).unwrap();
@@ -202,7 +202,7 @@ mod tests {
         );
     }
 
-    /// Who stands in between is a peer of its own to each side.
+    /// A man in the middle has its own identity, so the two sides derive different keys.
     #[test]
     fn a_go_between_who_passes_everything_on_is_not_believed() {
         let words = "ocean-violin";
@@ -216,7 +216,7 @@ mod tests {
         let (taker, giver) = (side(Side::Taker, words, 1), side(Side::Giver, words, 1));
         let proofs = giver.proofs(&taker.element()).unwrap();
         assert!(!proofs.is(Side::Giver, &proofs.of(Side::Taker)));
-        // Its own element, sent back, is refused.
+        // A reflected element is rejected.
         assert!(taker.proofs(&taker.element()).is_none());
         for nonsense in [&[][..], &[0x42; 5], &[0xff; ELEMENT]] {
             assert!(taker.proofs(nonsense).is_none(), "{nonsense:?}");

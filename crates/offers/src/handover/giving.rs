@@ -1,18 +1,19 @@
-//! The side that made a code.
+//! The giver: the side that created a code.
 //!
 //! ```text
-//!           OPEN                PROOF, right            parcel there
+//!           OPEN                PROOF, right            parcel ready
 //!   free ──────────▶ visitor ───────────────▶ guest ─────────────────▶ PARCEL ── RECEIVED ──▶ served
 //!    ▲                  │                       │
-//!    ├── a pause ───────┤ wrong                 └── gone: the place is free again
+//!    ├── a pause ───────┤ wrong                 └── gone: the slot is released
 //!    └──────────────────┘ gone, or silent
 //! ```
 //!
-//! One visitor at a time: whoever comes meanwhile is told to come back. Who goes without a proof has
-//! learnt nothing, for nothing was proved to it; so that is no try.
+//! A *visitor* is a taker that is not yet authenticated, and a *guest* is one that is. A code has
+//! one visitor at a time, and other takers get BUSY meanwhile. A visitor that leaves without
+//! sending a proof has seen no proof either, so it has learned nothing and uses up no guess.
 //!
-//! Who was served once may come again, as somebody does whose program was ended before it noted what it
-//! was told. That uses no place up.
+//! A taker that was already served may repeat the exchange, for example if its process ended before
+//! it saved the parcel. This does not count against the number of takers.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,31 +24,31 @@ use super::{Event, Handover, Message, Seed, Timer};
 use crate::proof::{Exchange, Proofs, Side, secret_of};
 use crate::{Code, Parcel};
 
-/// The shortest wait for another visitor.
+/// The minimum retry delay while another exchange is in progress.
 const SOON: Duration = Duration::from_millis(20);
 
-/// A code that is open here.
+/// The giver's state for one code.
 #[derive(Clone, Debug)]
 pub(super) struct Offer {
     words: String,
     seed: Seed,
-    /// Wrong tries that it still bears.
+    /// The number of wrong guesses left.
     tries: u32,
-    /// So many may still have what it is for.
+    /// The number of further takers that may receive the parcel.
     times: u32,
-    /// How many exchanges there were: each has a secret of its own.
+    /// The number of exchanges so far. Each has its own secret.
     exchanges: u32,
-    /// Nobody may try it before.
+    /// The end of the lockout after a wrong guess.
     free: Time,
     visitor: Option<Visitor>,
-    /// Who knows the code and has not told yet that the parcel came, and by which exchange.
+    /// Authenticated takers that have not acknowledged the parcel, with their exchange numbers.
     guests: BTreeMap<Peer, u32>,
-    /// Who has it.
+    /// Takers that have acknowledged the parcel.
     served: BTreeSet<Peer>,
     content: Content,
 }
 
-/// Somebody who may be guessing.
+/// A taker that is not yet authenticated.
 #[derive(Clone, Debug)]
 struct Visitor {
     peer: Peer,
@@ -56,7 +57,7 @@ struct Visitor {
     proofs: Proofs,
 }
 
-/// What a code is for.
+/// The parcel of a code, or the bytes read and the total while it is being prepared.
 #[derive(Clone, Debug)]
 enum Content {
     Reading([u64; 2]),
@@ -84,7 +85,7 @@ impl Offer {
         self.visitor.iter().for_each(|visitor| visit(visitor.peer));
     }
 
-    /// Tells a guest what there is to be had, or how far that is.
+    /// Sends a guest the parcel, or the progress in preparing it.
     fn tell(&self, number: u32, guest: Peer, cx: &mut Cx<'_, Handover>) {
         match &self.content {
             Content::Reading([done, total]) => cx.send(
@@ -112,24 +113,24 @@ impl Offer {
             .for_each(|guest| self.tell(number, *guest, cx));
     }
 
-    /// Whether this peer may try.
+    /// Returns whether `peer` may start an exchange.
     fn is_open_to(&self, peer: Peer) -> bool {
         self.tries > 0 && (self.times > 0 || self.served.contains(&peer))
     }
 
-    /// Whether nobody new can have anything of it any more.
+    /// Returns whether the code has no guests and accepts no new takers.
     pub(super) fn is_spent(&self) -> bool {
         self.guests.is_empty() && (self.tries == 0 || self.times == 0)
     }
 
-    /// Whether it may be forgotten: nobody can have anything of it, also not once more.
+    /// Returns whether the code can be removed: not even a served taker can use it again.
     fn is_dead(&self) -> bool {
         self.guests.is_empty() && self.tries == 0
     }
 }
 
 impl Handover {
-    /// Somebody wants to try a code of ours.
+    /// Handles OPEN, which starts an exchange.
     pub(super) fn opened(
         &mut self,
         from: Peer,
@@ -142,7 +143,7 @@ impl Handover {
         let Some(offer) = offer.filter(|offer| offer.is_open_to(from)) else {
             return cx.send(from, Message::Absent { number });
         };
-        // A guest that begins again has lost the thread, and its place with it.
+        // A guest that starts over has lost its state, so its slot is released.
         offer.guests.remove(&from);
         let places = offer.times.max(1).min(config.guests) as usize;
         if offer.guests.len() >= places || now < offer.free {
@@ -150,7 +151,7 @@ impl Handover {
             return cx.send(from, Message::Busy { number, wait });
         }
         if let Some(visitor) = &offer.visitor {
-            // An exchange takes one round trip, and a whole class may be waiting.
+            // An exchange takes one round trip, and a whole classroom of takers may be waiting.
             let wait = now.since(visitor.since).max(SOON).min(config.pause);
             return cx.send(from, Message::Busy { number, wait });
         }
@@ -162,7 +163,7 @@ impl Handover {
             giver: cx.key(cx.me()),
             secret: secret_of(&offer.seed.0, offer.exchanges),
         };
-        // What is no point of the curve costs a try too, or it could be sent without end.
+        // An invalid curve point counts as a guess too, or it could be sent without limit.
         let Some(proofs) = exchange.proofs(element) else {
             return self.guessed(number, from, cx);
         };
@@ -178,7 +179,7 @@ impl Handover {
         cx.wake_in(config.silence, Timer::Silent { number, exchange });
     }
 
-    /// The visitor says that it knows the words.
+    /// Handles PROOF from the current visitor.
     pub(super) fn proved(&mut self, from: Peer, number: u32, proof: &[u8], cx: &mut Cx<'_, Self>) {
         let Some(offer) = self.offers.get_mut(&number) else {
             return;
@@ -195,7 +196,7 @@ impl Handover {
         offer.tell(number, from, cx);
     }
 
-    /// A try was in vain.
+    /// Counts a wrong guess and starts the lockout.
     fn guessed(&mut self, number: u32, by: Peer, cx: &mut Cx<'_, Self>) {
         let Some(offer) = self.offers.get_mut(&number) else {
             return;
@@ -208,7 +209,7 @@ impl Handover {
         self.remove_if_dead(number);
     }
 
-    /// A visitor has not gone on, or a guest has not told that the parcel came.
+    /// Handles the timeout of a visitor's proof, or of a guest's acknowledgement.
     pub(super) fn silent(&mut self, number: u32, exchange: u32) {
         let Some(offer) = self.offers.get_mut(&number) else {
             return;
@@ -222,14 +223,14 @@ impl Handover {
         }
     }
 
-    /// A guest has the parcel.
+    /// Handles RECEIVED, a guest's acknowledgement of the parcel.
     pub(super) fn received(&mut self, from: Peer, number: u32, cx: &mut Cx<'_, Self>) {
         let Some(offer) = self.offers.get_mut(&number) else {
             return;
         };
         let is_ready = matches!(offer.content, Content::Ready(_));
         if is_ready && offer.guests.remove(&from).is_some() {
-            // Noted: there is nothing more for this guest.
+            // ABSENT confirms the acknowledgement.
             cx.send(from, Message::Absent { number });
             if offer.served.insert(from) {
                 offer.times = offer.times.saturating_sub(1);
@@ -240,7 +241,7 @@ impl Handover {
         }
     }
 
-    /// Tells who waits how far the reading is.
+    /// Updates the reading progress and sends it to all guests.
     pub(super) fn reading(&mut self, number: u32, read: [u64; 2], cx: &mut Cx<'_, Self>) {
         let offer = self.offers.get_mut(&number);
         if let Some(offer) = offer.filter(|offer| !matches!(offer.content, Content::Ready(_))) {
@@ -249,7 +250,7 @@ impl Handover {
         }
     }
 
-    /// What the code is for is there.
+    /// Sets the parcel and sends it to all guests.
     pub(super) fn fill(&mut self, number: u32, parcel: Parcel, cx: &mut Cx<'_, Self>) {
         if let Some(offer) = self.offers.get_mut(&number) {
             offer.content = Content::Ready(parcel);
@@ -257,7 +258,7 @@ impl Handover {
         }
     }
 
-    /// Nobody can have it any more.
+    /// Removes a code and notifies its guests.
     pub(super) fn close(&mut self, number: u32, cx: &mut Cx<'_, Self>) {
         let gone = self.offers.remove(&number);
         for guest in gone.iter().flat_map(|offer| offer.guests.keys()) {
@@ -265,7 +266,7 @@ impl Handover {
         }
     }
 
-    /// The places of somebody who cannot be reached are free again.
+    /// Releases the slots of an unreachable peer.
     pub(super) fn guest_is_gone(&mut self, peer: Peer) {
         for offer in self.offers.values_mut() {
             offer.guests.remove(&peer);

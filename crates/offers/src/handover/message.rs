@@ -1,4 +1,4 @@
-//! What crosses the network, and how it is written.
+//! The messages of the handover protocol, and their codec.
 
 use core::time::Duration;
 
@@ -12,86 +12,86 @@ use crate::Parcel;
 use crate::parcel::ITEM;
 use crate::proof::{ELEMENT, PROOF};
 
-/// What crosses the network. Each message names the code that it is about.
+/// A handover message. Each carries the number of its code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// "Is this number yours? Then let me try."
+    /// Starts an exchange, if the receiver has a code with this number.
     Open {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// The taker's half of the exchange.
+        /// The taker's SPAKE2 message.
         element: Vec<u8>,
     },
-    /// "It is."
+    /// Accepts an `Open`.
     Answer {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// The giver's half.
+        /// The giver's SPAKE2 message.
         element: Vec<u8>,
     },
-    /// "It is not", or not any more.
+    /// Reports that the sender has no open code with this number. Also confirms `Received`.
     Absent {
-        /// Of the code.
+        /// The code's number.
         number: u32,
     },
-    /// "It is, but not now."
+    /// Reports that the sender has the code, but cannot start an exchange now.
     Busy {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// After this time it is worth asking again.
+        /// The suggested retry delay.
         wait: Duration,
     },
-    /// "I know the words."
+    /// Proves that the taker knows the words.
     Proof {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// What shows it.
+        /// The taker's key confirmation (an HMAC).
         proof: Vec<u8>,
     },
-    /// "You do not."
+    /// Rejects the taker's guess.
     Wrong {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// How many wrong tries are left.
+        /// The number of wrong guesses left.
         left: u32,
     },
-    /// "You do, and so do I."
+    /// Accepts the taker's proof, and proves that the giver knows the words too.
     Proven {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// What shows it.
+        /// The giver's key confirmation (an HMAC).
         proof: Vec<u8>,
     },
-    /// "I am still reading the files."
+    /// Reports that the giver is still reading the files.
     Reading {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// Bytes that were read.
+        /// The number of bytes read so far.
         done: u64,
-        /// Bytes in all.
+        /// The total number of bytes.
         total: u64,
     },
-    /// "This is what it is for."
+    /// Delivers the parcel.
     Parcel {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// What.
+        /// The names, sizes and tickets of the shares.
         parcel: Parcel,
     },
-    /// "I have it."
+    /// Acknowledges the parcel.
     Received {
-        /// Of the code.
+        /// The code's number.
         number: u32,
     },
 }
 
-/// Names by the number of the kind on the wire.
+/// The message names, indexed by the `kind` field on the wire.
 const KINDS: &[&str] = &[
     "OPEN", "ANSWER", "ABSENT", "BUSY", "PROOF", "WRONG", "PROVEN", "READING", "PARCEL", "RECEIVED",
 ];
 
 impl Message {
-    /// The number of the code that it is about.
+    /// Returns the number of the message's code.
     #[must_use]
     pub fn number(&self) -> u32 {
         match self {
@@ -166,7 +166,7 @@ static FORMAT: Format = Format(&[
     Known(9, "item", Holds::Message(&ITEM)),
 ]);
 
-/// The fields of any message.
+/// The decoded fields of a message of any kind.
 #[derive(Default)]
 struct Read {
     kind: Option<u64>,
@@ -275,7 +275,7 @@ impl Read {
     }
 }
 
-/// Bytes of which there must be so many.
+/// Copies `bytes`, which must have exactly this `length`.
 fn sized(bytes: &[u8], length: usize) -> Result<Vec<u8>, WireError> {
     match bytes.len() == length {
         true => Ok(bytes.to_vec()),
@@ -293,7 +293,7 @@ mod tests {
     use super::*;
     use crate::Item;
 
-    /// One of each kind, with these numbers and this text in them.
+    /// Returns one message of each kind, filled with these values.
     fn messages(number: u32, value: u64, text: &str) -> Vec<Message> {
         let (element, proof) = (vec![value as u8; ELEMENT], vec![value as u8; PROOF]);
         let item = Item {

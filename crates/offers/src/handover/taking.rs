@@ -1,4 +1,4 @@
-//! The side that was told a code.
+//! The taker: the side that redeems a code.
 //!
 //! ```text
 //!            ABSENT, BUSY, silence: again later
@@ -9,7 +9,7 @@
 //!                               └─ WRONG ──▶ refused
 //! ```
 //!
-//! All who are around are asked, and so is who comes later, until patience is over.
+//! The taker asks all neighbours, including those discovered later, until the search times out.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,38 +20,38 @@ use super::{Event, Handover, Message, Seed, Timer, operation};
 use crate::proof::{Exchange, Proofs, Side, secret_of};
 use crate::{Code, Parcel};
 
-/// Nobody is believed who wants to be left alone for longer.
+/// The cap on the retry delay that a busy giver can request.
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 /// Multiplies [`Config::givers`](super::Config::givers) for a code that works anywhere. Any peer
 /// can claim its rendezvous, and its password is 2,048 times harder to guess.
 const MORE_GIVERS: u32 = 32;
 
-/// The search for what a code is for.
+/// The search for a code's giver and parcel.
 #[derive(Clone, Debug)]
 pub(super) struct Search {
-    /// Its number among those of this peer.
+    /// The search's sequence number at this peer.
     id: u32,
     number: u32,
     words: String,
     is_anywhere: bool,
     seed: Seed,
-    /// How many exchanges there were: each that is not a repetition has a secret of its own.
+    /// The number of exchanges so far. Each has its own secret, unless it retransmits an OPEN.
     exchanges: u32,
     talks: BTreeMap<Peer, Talk>,
-    /// How often somebody was told a proof, and so could try one guess.
+    /// The number of proofs sent. Each lets its receiver test one guess.
     told: u32,
-    /// How many tries are left, says who refused the words.
+    /// The number of guesses left, as reported by the last giver that rejected the words.
     wrong: Option<u32>,
-    /// Who has such a code and has had no time yet.
+    /// Peers whose last response was BUSY.
     busy: BTreeSet<Peer>,
-    /// When somebody who knows the words has last said something.
+    /// The time of the last PROVEN, READING or PARCEL.
     heard: Time,
 }
 
-/// How it stands with one peer.
+/// The state of the exchange with one peer.
 #[derive(Clone, Debug)]
 struct Talk {
-    /// The last exchange with it.
+    /// The number of the latest exchange.
     exchange: u32,
     /// The exchange whose secret is in use: an earlier one, if its OPEN was repeated.
     secret: u32,
@@ -62,21 +62,21 @@ struct Talk {
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// It was asked, and may have said that it has no such code for now.
+    /// OPEN was sent. The peer may have responded with ABSENT or BUSY.
     Asked,
-    /// It said that the number is its own, and was told a proof.
+    /// The peer sent ANSWER, and our proof was sent.
     Proving(Box<Proofs>),
-    /// It knows the words.
+    /// The peer has proved that it knows the words.
     Proved,
-    /// It told what the code is for, and has yet to note that this came. Who leaves before would keep
-    /// the code open for others.
+    /// The parcel arrived, and the giver has yet to confirm our acknowledgement. Exiting earlier
+    /// could leave the code open for other takers.
     Told(Box<Parcel>),
-    /// It has other words, or breaks the rules. It is not asked again.
+    /// The peer has other words or violated the protocol, or no proofs are left. It is not retried.
     Refused,
 }
 
 impl Search {
-    /// This peer cannot be reached.
+    /// Forgets an unreachable peer, unless its parcel has already arrived.
     pub(super) fn forget(&mut self, peer: Peer) {
         let is_over = |talk: &Talk| !matches!(talk.stage, Stage::Told(_));
         if self.talks.get(&peer).is_some_and(is_over) {
@@ -98,12 +98,12 @@ impl Search {
         }
     }
 
-    /// Whether this holds for how it stands with anybody.
+    /// Returns whether the stage of any peer satisfies `holds`.
     fn any(&self, holds: impl Fn(&Stage) -> bool) -> bool {
         self.talks.values().any(|talk| holds(&talk.stage))
     }
 
-    /// What came of it when nothing did.
+    /// Returns the event that ends an unsuccessful search.
     fn failure(&self) -> Event {
         match self.wrong {
             Some(left) => Event::Refused { left },
@@ -116,7 +116,7 @@ impl Search {
 }
 
 impl Handover {
-    /// Begins to look for who made a code.
+    /// Starts a search, and sends OPEN to all neighbours.
     pub(super) fn take(
         &mut self,
         code: &Code,
@@ -145,7 +145,7 @@ impl Handover {
         }
     }
 
-    /// Somebody has come who may have made the code that is looked for.
+    /// Sends OPEN to a newly discovered peer, if a search is running.
     pub(super) fn ask_newcomer(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let search = self.search.as_ref();
         if search.is_some_and(|search| !search.talks.contains_key(&peer)) {
@@ -175,7 +175,7 @@ impl Handover {
             step.named("ask").with("peer", peer)
         });
         cx.send(peer, Message::Open { number, element });
-        // What is said can be lost with a connection.
+        // OPEN or its response can be lost when a connection breaks.
         let again = Timer::Again {
             search: search.id,
             peer,
@@ -184,7 +184,7 @@ impl Handover {
         cx.wake_in(cx.config().silence, again);
     }
 
-    /// It is time to ask somebody once more, unless there was another exchange since.
+    /// Handles the retry timer of a peer, unless a newer exchange has made it stale.
     pub(super) fn ask_again(&mut self, id: u32, peer: Peer, exchange: u32, cx: &mut Cx<'_, Self>) {
         let Some(search) = self.search.as_ref().filter(|search| search.id == id) else {
             return;
@@ -212,7 +212,7 @@ impl Handover {
         }
     }
 
-    /// Somebody who was asked answers.
+    /// Handles a giver's message.
     pub(super) fn answered(&mut self, from: Peer, answer: Message, cx: &mut Cx<'_, Self>) {
         let search = self.search.as_mut();
         let Some(search) = search.filter(|search| search.number == answer.number()) else {
@@ -246,7 +246,7 @@ impl Handover {
                     None => Stage::Refused,
                 }
             }
-            // Who took the number of somebody else cannot prove anything.
+            // A peer that only claims the number cannot produce a valid proof.
             (Stage::Proving(proofs), Message::Proven { proof, .. }) => {
                 search.heard = cx.now();
                 match proofs.is(Side::Giver, &proof) {
@@ -256,7 +256,8 @@ impl Handover {
             }
             (Stage::Proving(_), Message::Wrong { left, .. }) => {
                 search.wrong = Some(left);
-                // A false provider can answer while the sender is still dialled through its relay.
+                // A false provider can respond while the giver is still being dialled via its
+                // relay.
                 let waits = search.is_anywhere && search.any(|it| matches!(it, Stage::Asked));
                 let delay = if waits { config.silence } else { config.settle };
                 cx.wake_in(delay, Timer::Settled { search: id });
@@ -303,8 +304,7 @@ impl Handover {
         }
     }
 
-    /// Others with the same number would have answered by now. If none is left who may have the
-    /// right words, the words are wrong.
+    /// Fails the search after a refusal, unless another giver may still have the right words.
     pub(super) fn settled(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let has_hope = |search: &Search| {
             search.any(|stage| matches!(stage, Stage::Proving(_) | Stage::Proved | Stage::Told(_)))
@@ -317,7 +317,7 @@ impl Handover {
         }
     }
 
-    /// Patience is over, unless who has the code is known and only reads.
+    /// Handles the search's timeout. It is extended while an authenticated giver is still active.
     pub(super) fn over(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let (now, silence) = (cx.now(), cx.config().silence);
         let reads = |search: &Search| {
