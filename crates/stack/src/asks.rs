@@ -1,8 +1,7 @@
-//! Who is waiting for which operation.
+//! Tracks the pending operations of the child protocols.
 //!
-//! Every command that starts an operation of a child protocol leaves a line here: the operation's
-//! number and what to do with its answer. A line goes when its operation ends, so there are never
-//! more lines than the children's own bounds on operations.
+//! A command that starts an operation adds an entry with the operation's id and its purpose. The
+//! entry is removed when the operation ends, so the children's own limits bound the table.
 
 use std::sync::Arc;
 
@@ -10,12 +9,12 @@ use peerglass_core::Operation;
 
 use crate::{Privacy, Tag};
 
-/// What an operation of a child protocol is for.
+/// The reason for an operation of a child protocol, which determines where its result goes.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Purpose {
     /// Joining the network.
     Join,
-    /// Announcing that a DAG is here.
+    /// Announcing this peer as a provider of a DAG.
     Share { tag: Tag },
     /// Finding peers, for the application.
     FindNode { tag: Tag },
@@ -27,12 +26,12 @@ pub(crate) enum Purpose {
     Put { tag: Tag },
     /// Finding a value.
     Get { tag: Tag },
-    /// Fetching a DAG. The privacy holds a CID, which would triple the size of every line.
+    /// Fetching a DAG. `Privacy` holds a CID, which would triple the size of every entry if inline.
     Fetch { tag: Tag, privacy: Arc<Privacy> },
 }
 
 impl Purpose {
-    /// The tag of the command behind it.
+    /// Returns the tag of the originating command.
     pub(crate) fn tag(&self) -> Option<Tag> {
         match self {
             Purpose::Share { tag }
@@ -46,8 +45,8 @@ impl Purpose {
     }
 }
 
-/// The operations under way and what they are for. There are few at a time, so a list beats a map,
-/// and an idle peer holds no memory here.
+/// The pending operations and their purposes. There are few at a time, so a list beats a map, and
+/// an idle peer allocates nothing here.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Asks(Vec<(Operation, Purpose)>);
 
@@ -72,7 +71,7 @@ impl Asks {
         Some(purpose)
     }
 
-    /// The operations that answer the command with this tag.
+    /// Returns the operations started by the command with this tag.
     pub(crate) fn of_tag(&self, tag: Tag) -> Vec<Operation> {
         self.0
             .iter()
@@ -81,7 +80,7 @@ impl Asks {
             .collect()
     }
 
-    /// A search for sources that runs for this fetch.
+    /// Returns a running provider search for this fetch.
     pub(crate) fn sources_of(&self, fetch: Operation) -> Option<Operation> {
         self.0
             .iter()

@@ -1,135 +1,134 @@
-//! What the local application can ask of its peer.
+//! The commands that the local application sends to the stack.
 
 use peerglass_core::{Describe, Fields, Peer};
 use peerglass_kad::{Mode, Target};
 use peerglass_store::{Cid, Local};
 
-/// Chosen by whoever asks; comes back in the events that answer.
+/// A correlation id. The caller chooses it, and the events that answer the command repeat it.
 pub type Tag = u64;
 
-/// What the local application asks.
+/// A command from the local application.
 #[derive(Clone, Debug)]
 pub enum Command {
-    /// Join the network through these contacts. Answered by
+    /// Joins the network through these contacts. Answered by
     /// [`Event::Joined`](crate::Event::Joined). If no peer responds, the join is repeated, and so
     /// is that event.
     Join {
-        /// Peers to start from.
+        /// The bootstrap peers.
         contacts: Vec<Peer>,
     },
-    /// The driver learnt whether `peer` serves Kademlia.
+    /// Reports whether `peer` is a Kademlia server.
     Contact {
-        /// Who.
+        /// The remote peer.
         peer: Peer,
-        /// Whether it accepts our Kademlia protocol.
+        /// Whether the peer accepts our Kademlia protocol.
         server: bool,
     },
-    /// Serve Kademlia to others, or only use it.
+    /// Switches Kademlia between server and client mode.
     SetMode {
-        /// Which of the two.
+        /// The new mode.
         mode: Mode,
     },
-    /// Tell the network that the DAG below `root`, which is in the store already, can be had here;
-    /// go on telling it. Answered by [`Event::Shared`](crate::Event::Shared).
+    /// Announces this peer as a provider of the DAG below `root`, which is already in the store,
+    /// and keeps republishing the record. Answered by [`Event::Shared`](crate::Event::Shared).
     ///
     /// A peer that is still fetching `root` joins its swarm: others find it, and its fetch keeps
     /// searching for them.
     Share {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
         /// The root of the DAG.
         root: Cid,
     },
-    /// Stop telling.
+    /// Stops republishing the provider record.
     Unshare {
         /// The root of the DAG.
         root: Cid,
     },
-    /// Get the DAG below `root`. Answered by [`Event::Fetched`](crate::Event::Fetched) or
+    /// Fetches the DAG below `root`. Answered by [`Event::Fetched`](crate::Event::Fetched) or
     /// [`Event::FetchFailed`](crate::Event::FetchFailed).
     Fetch {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
         /// The root of the DAG.
         root: Cid,
-        /// Peers said to have it; may be empty, then Kademlia is asked.
+        /// Peers expected to have the DAG. If it is empty, Kademlia searches for providers.
         sources: Vec<Peer>,
     },
-    /// Get one block, whatever it links to. Answered as `Fetch` is.
+    /// Fetches one block, without following its links. Answered like `Fetch`.
     FetchBlock {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
-        /// The block.
+        /// The block to fetch.
         cid: Cid,
-        /// Peers said to have it; may be empty, then Kademlia is asked.
+        /// Peers expected to have the block. If it is empty, Kademlia searches for providers.
         sources: Vec<Peer>,
     },
-    /// The fetch with this tag, which has just begun, asks first for what the fewest have: see
+    /// Makes a fetch that has just begun request the rarest blocks first: see
     /// [`Transfer::rarest_first`](peerglass_transfer::Transfer::rarest_first).
     RarestFirst {
-        /// Of the command to fetch.
+        /// The tag of the fetch.
         tag: Tag,
     },
-    /// These peers are connected: fetches ask them too whether they have what is missing, be they
-    /// in the DHT or not.
+    /// Reports connected peers. Fetches probe them for missing blocks, whether or not they are in
+    /// the DHT.
     Neighbours {
-        /// Who.
+        /// The connected peers.
         peers: Vec<Peer>,
     },
-    /// Fetches without a source search again now: the peer has come to know others.
+    /// Makes fetches without a source search again immediately. Send it after finding new peers.
     SearchAgain,
-    /// Give up what was asked with this tag.
+    /// Cancels the operations of an earlier command.
     Cancel {
-        /// Of the command to give up.
+        /// The tag of the command to cancel.
         tag: Tag,
     },
-    /// Find the peers closest to a target. Answered by [`Event::Nodes`](crate::Event::Nodes).
+    /// Finds the peers closest to a target. Answered by [`Event::Nodes`](crate::Event::Nodes).
     FindNode {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
-        /// A peer or any name.
+        /// A peer or an arbitrary key.
         target: Target,
     },
-    /// Find peers that provide `cid`. Answered by [`Event::Providers`](crate::Event::Providers),
-    /// the last of them with `done`.
+    /// Finds providers of `cid`. Answered by one or more
+    /// [`Event::Providers`](crate::Event::Providers), of which the last has `done` set.
     FindProviders {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
-        /// What is to be provided.
+        /// The content to find providers for.
         cid: Cid,
-        /// Enough; 0 for all that can be found.
+        /// The number of providers at which the search stops, or 0 for no limit.
         wanted: usize,
     },
-    /// Store a value in the DHT. Answered by [`Event::Stored`](crate::Event::Stored).
+    /// Stores a value in the DHT. Answered by [`Event::Stored`](crate::Event::Stored).
     PutValue {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
-        /// Its key, with the namespace.
+        /// The key, including its namespace.
         key: Vec<u8>,
         /// The value, which the namespace's validator must accept.
         value: Vec<u8>,
     },
-    /// Find a value in the DHT. Answered by [`Event::Value`](crate::Event::Value).
+    /// Looks up a value in the DHT. Answered by [`Event::Value`](crate::Event::Value).
     GetValue {
-        /// Comes back.
+        /// The correlation id.
         tag: Tag,
-        /// Its key, with the namespace.
+        /// The key, including its namespace.
         key: Vec<u8>,
     },
-    /// The driver's answer to [`Event::Lookup`](crate::Event::Lookup).
+    /// The driver's response to [`Event::Lookup`](crate::Event::Lookup).
     Local {
-        /// Which block was asked about.
+        /// The block that was looked up.
         cid: Cid,
-        /// What is known of it, if it is here.
+        /// The block's size and links, or `None` if it is not stored.
         found: Option<Local>,
     },
-    /// The driver has written, or given up, this many bytes of blocks of the messages that it was
-    /// to send. Needed, for every block, with
-    /// [`outstanding_bytes`](peerglass_transfer::Config::outstanding_bytes), and only then.
+    /// Reports block bytes that the driver has written or discarded. Required for every block if
+    /// [`outstanding_bytes`](peerglass_transfer::Config::outstanding_bytes) is set, and only then.
     Written {
-        /// To whom.
+        /// The recipient.
         peer: Peer,
-        /// How many bytes of blocks.
+        /// The number of bytes of block data.
         bytes: u64,
     },
 }

@@ -1,4 +1,4 @@
-//! What the local application is told by its peer.
+//! The events that the stack emits to the local application.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,129 +11,130 @@ use thiserror::Error;
 
 use crate::Tag;
 
-/// What the local application is told.
+/// An event for the local application.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// Joining is done, as far as it went.
+    /// A join attempt has ended.
     Joined {
-        /// How many contacts the routing table holds now. None means that nobody answered.
+        /// The number of contacts in the routing table. Zero means that no peer responded.
         contacts: usize,
     },
-    /// The peer began or ceased to serve Kademlia.
+    /// Kademlia switched between server and client mode.
     Mode {
-        /// Which it is now.
+        /// The new mode.
         mode: Mode,
     },
-    /// Is this block here? The driver answers with [`Command::Local`](crate::Command::Local).
+    /// Asks whether a block is in the local store. The driver responds with
+    /// [`Command::Local`](crate::Command::Local).
     Lookup {
-        /// The block asked about.
+        /// The block to look up.
         cid: Cid,
     },
     /// A wanted block arrived and was verified.
     Arrived {
-        /// Of the fetch it arrived for.
+        /// The tag of the fetch.
         tag: Tag,
-        /// Which block.
+        /// The block's CID.
         cid: Cid,
-        /// How many bytes.
+        /// The block's size in bytes.
         size: u32,
-        /// Who sent it.
+        /// The sender.
         from: Peer,
     },
-    /// What was to be shared has been announced.
+    /// The provider record of a share was announced.
     Shared {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// How many peers were told that we have it. None means that only those who already know us
-        /// will find it.
+        /// The number of peers that were sent the record. At zero, only peers that already know
+        /// this one can find the share.
         replicas: usize,
     },
-    /// A whole DAG is here.
+    /// A fetch has completed.
     Fetched {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// What it took.
+        /// The fetch's statistics.
         summary: FetchSummary,
     },
-    /// A DAG could not be had.
+    /// A fetch has failed.
     FetchFailed {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// Why.
+        /// The cause of the failure.
         reason: FetchError,
     },
     /// The closest peers to a target.
     Nodes {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// Closest first.
+        /// The peers, closest first.
         closest: Vec<Peer>,
-        /// The length of the path of answers that led to the closest.
+        /// The length of the chain of responses that led to the closest peer.
         hops: u32,
-        /// How many requests it took.
+        /// The number of requests sent.
         requests: u32,
     },
     /// Providers found, for a search or for a [confined](crate::Privacy::is_confined) fetch.
     Providers {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// Those not reported before.
+        /// The providers that were not reported before.
         providers: Vec<Peer>,
         /// Whether the search has ended.
         done: bool,
-        /// The length of the longest path of answers, once it has ended.
+        /// The length of the longest chain of responses. Zero until the search has ended.
         hops: u32,
     },
     /// A value was stored.
     Stored {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// At how many peers.
+        /// The number of peers that stored the value.
         replicas: usize,
     },
     /// The search for a value has ended.
     Value {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
         /// The best valid value found.
         value: Option<Arc<[u8]>>,
     },
-    /// A region of the keys that this peer keeps alive was announced again.
+    /// This peer republished its keys in one region of the key space.
     Republished {
-        /// How many keys.
+        /// The number of keys.
         keys: usize,
-        /// How many peers were told something.
+        /// The number of peers that were sent a record.
         peers: usize,
-        /// How long ago the oldest of these keys had been announced before.
+        /// The time since the oldest of these keys was last announced.
         age: Duration,
     },
-    /// A command could not be carried out.
+    /// A command was rejected.
     Rejected {
-        /// Of the command.
+        /// The tag of the command.
         tag: Tag,
-        /// Why.
+        /// The reason for the rejection.
         why: Rejection,
     },
-    /// A peer broke the rules of block exchange.
+    /// A peer keeps sending unsolicited or corrupt blocks.
     Misbehaved {
-        /// Who.
+        /// The offending peer.
         peer: Peer,
-        /// How.
+        /// A description of the violation.
         why: &'static str,
     },
 }
 
-/// Why a command could not be carried out.
+/// The reason that a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Rejection {
-    /// A key that the DHT cannot take.
+    /// The key is empty or too long for the DHT.
     #[error("the key is empty or longer than the DHT allows: use a shorter one")]
     Key,
     /// The validator refuses the value of a put, or
     /// [no peer has answered](crate::Stack::with_unanswered_gets_reported) a get.
     #[error("{0}")]
     Value(String),
-    /// Too much is being done already.
+    /// Too many operations are running.
     #[error("too many operations are running: wait for one to end")]
     Busy,
 }
@@ -217,7 +218,7 @@ impl Describe for Event {
 }
 
 impl Event {
-    /// The tag of the command that this answers, if it answers one.
+    /// Returns the tag of the command that this event answers, if any.
     #[must_use]
     pub fn tag(&self) -> Option<Tag> {
         match self {

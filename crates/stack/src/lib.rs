@@ -46,14 +46,15 @@ pub use wire::Wire;
 use peerglass_kad::Name;
 use peerglass_store::Cid;
 
-/// The name under which providers of `cid` are recorded: its multihash, so that the same content
-/// under another codec is found too (libp2p kad-dht specification, "content provider
-/// advertisement"). This name discloses the CID; see [`Privacy`] for the alternative.
+/// Returns the DHT key of the provider records for `cid`. It is the multihash, so that the same
+/// content is also found under another codec (libp2p kad-dht specification, "content provider
+/// advertisement"). This key discloses the CID; see [`Privacy`] for the alternative.
 #[must_use]
 pub fn provider_name(cid: &Cid) -> Option<Name> {
     Name::new(&cid.hash().to_bytes())
 }
 
-/// The number of a swarm's members that a newcomer meets at once. About as many others meet it.
+/// The number of swarm members that a joining peer is introduced to at once. About as many others
+/// are introduced to it.
 #[doc(hidden)]
 pub const INTRODUCTIONS: usize = 12;

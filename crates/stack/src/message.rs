@@ -1,4 +1,4 @@
-//! What crosses the network between two peers, and what comes back to one peer from its clock.
+//! The stack's messages and timers, which wrap those of its child protocols.
 
 use peerglass_core::{Describe, Fields};
 use peerglass_kad as kad;
@@ -7,10 +7,10 @@ use peerglass_transfer as transfer;
 /// A message of any of the stack's protocols.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// Of Kademlia.
+    /// A Kademlia message.
     Kad(kad::Message),
-    /// Of block exchange. Boxed, as there are few of them and they are large: messages of Kademlia,
-    /// of which there are many, stay small.
+    /// A block exchange message. These are rare and large, so boxing them keeps the enum small for
+    /// the many Kademlia messages.
     Transfer(Box<transfer::Message>),
 }
 
@@ -41,9 +41,9 @@ impl Describe for Message {
 /// A timer of any of the stack's protocols.
 #[derive(Clone, Copy, Debug)]
 pub enum Timer {
-    /// Of Kademlia.
+    /// A Kademlia timer.
     Kad(kad::Timer),
-    /// Of block exchange.
+    /// A block exchange timer.
     Transfer(transfer::Timer),
 }
 

@@ -1,4 +1,4 @@
-//! [`Privacy`]: what a command may disclose of the CID that it names.
+//! [`Privacy`]: limits how far a command discloses its CID.
 //!
 //! A peer that knows a CID can fetch the content. IPFS discloses CIDs in two ways: the key of a
 //! provider record is the multihash, and wants go to every connected peer and every provider.
@@ -21,10 +21,10 @@ use crate::provider_name;
 
 /// Separates one-way keys from other hashes of a multihash.
 const DOMAIN: &[u8] = b"peerglass/provider/1/";
-/// The codec of plain bytes. Only the multihash of the resulting CID is used.
+/// The multicodec code of raw blocks. Only the multihash of the resulting CID is used.
 const RAW: u64 = 0x55;
 
-/// What a command may disclose of the CID that it names.
+/// The policy for disclosing a command's CID in DHT keys and wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Privacy {
     one_way: bool,

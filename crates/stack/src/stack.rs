@@ -1,5 +1,5 @@
-//! [`Stack`]: the composed peer. Inputs go to the child they are for; children's events are turned
-//! into commands for the other child or into events for the application.
+//! [`Stack`]: the composed peer. It routes each input to a child protocol, and translates the
+//! child's events into commands for the other child or into events for the application.
 
 use std::sync::Arc;
 
@@ -11,29 +11,29 @@ use peerglass_transfer::{self as transfer, Transfer};
 use crate::asks::{Asks, Purpose};
 use crate::{Command, Event, Message, Privacy, Rejection, Tag, Timer};
 
-/// The parameters of all parts. Shared by many peers.
+/// The parameters of both child protocols, shared by many peers.
 #[derive(Debug, Default)]
 pub struct Config {
-    /// Of Kademlia.
+    /// The Kademlia parameters.
     pub kad: kad::Config,
-    /// Of block exchange.
+    /// The block exchange parameters.
     pub transfer: transfer::Config,
 }
 
-/// One peer: Kademlia and block exchange put together. In this order, because most messages are
-/// Kademlia's.
+/// One peer: Kademlia composed with block exchange. Kademlia comes first in memory, because it
+/// handles most messages.
 #[derive(Clone)]
 #[repr(C)]
 pub struct Stack {
     kad: Kad,
-    /// Made when it is first needed: of a million peers most only route.
+    /// Allocated on first use, because most peers of a million-peer simulation only route.
     transfer: Option<Box<Transfer>>,
     asks: Asks,
     reports_unanswered_gets: bool,
 }
 
 impl Stack {
-    /// A peer that knows nobody yet.
+    /// Creates a peer with an empty routing table.
     #[must_use]
     pub fn new(config: &Config) -> Self {
         Self {
@@ -44,36 +44,35 @@ impl Stack {
         }
     }
 
-    /// Makes a get that finds no value, because no peer answered, end with
-    /// [`Rejection::Value`], which ends no other get. By default it ends like a get of a key
-    /// without a value.
+    /// Makes a get end with [`Rejection::Value`] if no peer responded and no value was found. No
+    /// other get ends with that rejection. By default, such a get ends as if the key had no value.
     #[must_use]
     pub fn with_unanswered_gets_reported(mut self) -> Self {
         self.reports_unanswered_gets = true;
         self
     }
 
-    /// The Kademlia part, to look at.
+    /// Returns the Kademlia state.
     #[must_use]
     pub fn kad(&self) -> &Kad {
         &self.kad
     }
 
-    /// The block exchange part, to look at, if this peer has had to do with blocks.
+    /// Returns the block exchange state, if this peer has used block exchange.
     #[must_use]
     pub fn transfer(&self) -> Option<&Transfer> {
         self.transfer.as_deref()
     }
 
-    /// Whether a fetch is under way.
+    /// Returns whether a fetch is running.
     #[must_use]
     pub fn is_fetching(&self) -> bool {
         self.transfer()
             .is_some_and(|transfer| transfer.fetches() > 0)
     }
 
-    /// Has the fetch with this tag go on past blocks that no source has: see
-    /// [`Transfer::skip_unavailable`]. Every fetch does that from its start.
+    /// Makes the fetch with this tag skip blocks that no source has: see
+    /// [`Transfer::skip_unavailable`]. Every fetch of the stack already does so from its start.
     pub fn skip_unavailable(&mut self, tag: Tag) {
         if let Some(transfer) = &mut self.transfer {
             let fetches = self.asks.of_tag(tag).into_iter();
@@ -86,7 +85,7 @@ impl Stack {
         self.asks.is_empty()
     }
 
-    /// Runs Kademlia and acts on what it says.
+    /// Calls into Kademlia and handles the events that it emits.
     fn with_kad<R>(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -101,7 +100,7 @@ impl Stack {
         result
     }
 
-    /// Runs block exchange and acts on what it says.
+    /// Calls into block exchange and handles the events that it emits.
     fn with_transfer<R>(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -116,7 +115,7 @@ impl Stack {
         result
     }
 
-    /// Carries out a command, and discloses no more of its CID than `privacy` allows.
+    /// Executes a command, disclosing its CID only as far as `privacy` allows.
     /// [`Protocol::on_command`] does the same with [`Privacy::PUBLIC`].
     pub fn on_command_with(&mut self, command: Command, privacy: Privacy, cx: &mut Cx<'_, Self>) {
         match command {
@@ -218,36 +217,36 @@ impl Stack {
         }
     }
 
-    /// What was asked of `peer` for fetches is lost, though it can be reached.
+    /// Reports that the wants sent to `peer` were lost, although it is reachable.
     pub fn on_source_lost(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if self.transfer.is_some() {
             self.with_transfer(cx, |transfer, cx| transfer.on_source_lost(peer, cx));
         }
     }
 
-    /// More bytes came of a block that is slow to arrive: see [`Transfer::on_receiving`].
+    /// Reports progress on a slowly arriving block: see [`Transfer::on_receiving`].
     pub fn on_receiving(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if self.is_fetching() {
             self.with_transfer(cx, |transfer, cx| transfer.on_receiving(peer, cx));
         }
     }
 
-    /// The driver has sent wants of its own. The blocks that answer them are no offence.
+    /// Reports wants that the driver sent itself, so that their blocks do not count as unsolicited.
     #[doc(hidden)]
     pub fn on_asked_by_driver(&mut self, wants: &[transfer::Want], cx: &mut Cx<'_, Self>) {
         let transfer = made(&mut self.transfer, &cx.config().transfer);
         (wants.iter()).for_each(|want| transfer.on_asked_by_driver(&want.cid, cx.now()));
     }
 
-    /// The driver did not send a block: see [`Transfer::on_unsent`].
+    /// Reports that the driver did not send a block: see [`Transfer::on_unsent`].
     pub fn on_unsent(&mut self, peer: Peer, block: peerglass_transfer::Block) {
         if let Some(transfer) = &mut self.transfer {
             transfer.on_unsent(peer, block);
         }
     }
 
-    /// Starts an operation of Kademlia. It is written down before its events are looked at, so that
-    /// even an operation that ends at once is answered.
+    /// Starts a Kademlia operation. It is registered before its events are handled, so that even an
+    /// operation that ends immediately is answered.
     fn ask_kad(
         &mut self,
         purpose: Purpose,
@@ -336,7 +335,7 @@ impl Stack {
 
     fn end_of_get(&self, tag: Tag, value: Option<Arc<[u8]>>, report: &kad::Report) -> Event {
         if self.reports_unanswered_gets && value.is_none() && report.hops == 0 {
-            // `pg.Kademlia` uses the same words.
+            // `pg.Kademlia` uses the same message.
             let why = "no peer has answered, so the value may exist: try again later";
             let why = Rejection::Value(why.to_owned());
             return Event::Rejected { tag, why };
@@ -344,8 +343,8 @@ impl Stack {
         Event::Value { tag, value }
     }
 
-    /// Providers came to light: for the application, or for a fetch. `ended` tells the hops of a
-    /// search that is over.
+    /// Passes providers to the application or to a fetch. `ended` holds the hop count once the
+    /// search has ended.
     fn on_providers(
         &mut self,
         purpose: Option<Purpose>,
@@ -427,7 +426,7 @@ impl Stack {
         }
     }
 
-    /// The fetch is over: its searches for sources are too.
+    /// Ends a fetch and cancels its provider searches. Returns the fetch's tag.
     fn end_fetch(&mut self, fetch: Operation, cx: &mut Cx<'_, Self>) -> Option<Tag> {
         while let Some(search) = self.asks.sources_of(fetch) {
             self.asks.end(search);
@@ -490,7 +489,7 @@ impl Stack {
     }
 }
 
-/// Block exchange, made now if this peer had nothing to do with blocks before.
+/// Returns the block exchange state, creating it on first use.
 fn made<'a>(
     transfer: &'a mut Option<Box<Transfer>>,
     config: &transfer::Config,
@@ -511,8 +510,8 @@ impl Protocol for Stack {
         self.with_kad(cx, |kad, cx| kad.start(cx));
     }
 
-    /// What Kademlia keeps is still there. Fetches and everything else that was asked for are over,
-    /// and nobody is told: who asked is gone too.
+    /// Keeps Kademlia's persistent state. Fetches and all other pending operations are dropped
+    /// without an event, because their caller has restarted too.
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
         self.transfer = None;
         self.asks = Asks::default();

@@ -1,4 +1,4 @@
-//! The stack's own work: carrying questions between its parts and answers back to whoever asked.
+//! Tests the routing of requests between the child protocols, and of results to the caller.
 
 use peerglass_core::codec::{Codec, SimulatedPeers};
 use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Time};
@@ -40,7 +40,7 @@ impl Bench {
         effects
     }
 
-    /// Lets `peer` into the routing table: it is said to be a server, is probed, and answers.
+    /// Adds `peer` to the routing table: reports it as a server, and answers the probe.
     fn admit(&mut self, peer: Peer) {
         for effect in self.command(Command::Contact { peer, server: true }) {
             if let Effect::Send {
@@ -315,7 +315,7 @@ fn a_search_for_providers_that_cannot_ask_anybody_ends_at_once() {
     );
 }
 
-/// A want-block for the root.
+/// Returns a message with a want-block for the root.
 fn wanted() -> transfer::Message {
     transfer::Message {
         wants: vec![transfer::Want {
@@ -344,7 +344,7 @@ fn what_a_client_waits_for_is_looked_up_again_when_something_is_shared() {
     assert!(matches!(events(&effects)[0], Event::Lookup { cid } if *cid == root()));
 }
 
-/// As filters and records name it.
+/// Formats the name and fields that filters and records use.
 fn described(thing: &impl Describe) -> String {
     Fields::of(thing)
         .iter()

@@ -1,11 +1,12 @@
-//! [`Wire`]: the stack's messages on the wire, which are those of libp2p's Kademlia and of Bitswap.
+//! [`Wire`]: the stack's wire formats, which are those of libp2p's Kademlia and of Bitswap.
 //!
-//! Between real nodes each protocol has streams of its own, and a stream says what a message answers
-//! and whose it is. So the node reads and writes messages with [`peerglass_kad::wire`] and
-//! [`peerglass_transfer::wire`]. The simulator moves messages, not bytes; where bytes are asked for
-//! (to be looked at, or to have their bits flipped) they are those of the real wire, but for ids and
-//! addresses, which simulated peers do not have ([`SimulatedPeers`]), and for the data of blocks,
-//! which exists as sizes only.
+//! Between real nodes, each protocol has its own streams, and the stream identifies a message's
+//! protocol and the request that it answers. The node therefore uses [`peerglass_kad::wire`] and
+//! [`peerglass_transfer::wire`] directly.
+//!
+//! The simulator passes messages unencoded, and encodes them only for inspection or to flip bits.
+//! The bytes match the real wire, with two exceptions: simulated peers have no real ids or
+//! addresses ([`SimulatedPeers`]), and block data exists only as sizes.
 
 mod damage;
 
@@ -38,8 +39,8 @@ impl Codec for Wire {
         ]
     }
 
-    /// Up to the data of the first block, if there is any. A refusal is the reset of a stream, and
-    /// has no bytes.
+    /// Encodes the message up to the data of its first block, if any. A Kademlia rejection is a
+    /// stream reset, and has no bytes.
     fn encode(&self, message: &Message, peers: &dyn Directory, out: &mut Vec<u8>) {
         match message {
             Message::Kad(message) => {

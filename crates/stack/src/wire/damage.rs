@@ -1,29 +1,27 @@
-//! What becomes of a message whose bits flip on the way: the true codec decides.
+//! Simulates bit errors in a message, and runs the real decoder on the result.
 //!
-//! Real links check what they carry: Ethernet, IP, TCP or QUIC, and the cipher above them each
-//! throw a damaged packet away, so protocols almost never see one. Here is the network without any
-//! of that, to see what the checks are good for. The message is encoded as it stands on the real
-//! wire, some bits of the frame are flipped, and the receiver's decoder is run on the result:
+//! On real links, Ethernet, IP, TCP or QUIC, and the cipher above them each discard a corrupt
+//! packet, so protocols almost never see one. This module models a network without those checks, to
+//! show what they prevent. It encodes the message in the real wire format, flips some bits of the
+//! frame, and runs the receiver's decoder:
 //!
 //! ```text
-//!   message ──codec──▶ frame ──flip 1, 2, … of its bits──▶ frame' ──decoder──▶ refuses: the message is lost, as corrupt
-//!                                                                     └──────▶ understands something: that is what arrives
+//!   message ──encode──▶ frame ──flip bits──▶ frame' ──decode──┬─▶ error: dropped as corrupt
+//!                                                             └─▶ ok: delivered as decoded
 //! ```
 //!
-//! Each bit flips with the same chance ([`Flips`]). So of a block of a mebibyte it is nearly always
-//! the data that is hit, and of a FIND_NODE nearly always the target.
+//! All bits are equally likely to flip ([`Flips`]). A flip therefore nearly always hits the data of
+//! a 1 MiB block, and the target of a FIND_NODE.
 //!
-//! What comes of it, by what was hit:
-//!
-//! | hit | the receiver |
+//! | corrupted field | effect at the receiver |
 //! |---|---|
-//! | lengths, tags, types | mostly cannot decode the frame; an answer of the wrong type counts as a refusal, as in the node's driver |
-//! | the target of a search | answers a question that nobody asked, about a place elsewhere in the key space |
-//! | a peer in an answer | hears of a peer that does not exist: asked, it cannot be reached (`codec::SimulatedPeers`) |
-//! | the data of a block | computes another name from it, that of a block which it asked nobody for (`blocks`) |
+//! | lengths, tags, types | decoding usually fails; a response of the wrong type counts as a rejection, as in the node's driver |
+//! | the target of a lookup | it responds for a different point in the key space |
+//! | a peer in a response | it learns of a nonexistent peer, which is unreachable (`codec::SimulatedPeers`) |
+//! | the data of a block | it computes a different CID, so the block is unsolicited (`blocks`) |
 //!
-//! Request ids are not on these wires (libp2p correlates by stream), so no flip changes them; a
-//! stream reset carries no bits and is lost as a whole.
+//! Request ids are not on the wire (libp2p correlates by stream), so no flip changes them. A stream
+//! reset carries no bits, and is lost as a whole.
 
 mod blocks;
 mod kad;
@@ -37,10 +35,10 @@ use peerglass_core::codec::{Flips, PacketView};
 
 use crate::Message;
 
-/// Why the receiver's codec rejects a message.
+/// The reason that the receiver's codec rejects a message.
 type Refusal = Cow<'static, str>;
 
-/// What is understood of a message some of whose bits flip, or why it is rejected.
+/// Flips random bits of a message. Returns what the receiver decodes, or the reason for rejection.
 pub(super) fn understood(
     packet: &PacketView<'_, Message>,
     dice: &mut Rng,

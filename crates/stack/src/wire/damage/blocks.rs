@@ -1,19 +1,18 @@
-//! Messages of block exchange with flipped bits: Bitswap frames, through the codec and the steps of
-//! the node's driver.
+//! Applies bit errors to Bitswap frames, and decodes them as the node's driver does.
 //!
-//! The data of blocks exists as sizes only, so it is not encoded when all flips fall into data,
-//! which for large blocks is nearly always:
+//! Block data exists only as sizes. The frame is therefore not encoded if all flips hit data, which
+//! is nearly always the case for large blocks:
 //!
 //! ```text
 //!   length │ wantlist │ tag, prefix │ ····· data of 1 MiB ····· │ presences │ pending
 //!   ▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲ ▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲ ▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲▲
-//!   the decoder is run on the frame,    the block gets the name    the decoder is run
-//!   with zeros for data                 of other bytes
+//!   the decoder is run on the frame,    the block gets the CID     the decoder is run
+//!   with zeros for data                 of random bytes
 //! ```
 //!
-//! A block travels without its name: the receiver computes it from data and prefix
-//! ([`Block::from_prefix`], as in the node). So data with a flipped bit is not a wrong block but a
-//! right one that nobody asked for, and the protocol holds that against its sender.
+//! A block is sent without its CID, which the receiver computes from the data and the prefix
+//! ([`Block::from_prefix`], as in the node). Corrupt data therefore arrives as a valid but
+//! unsolicited block, which the protocol counts against its sender.
 
 use core::ops::Range;
 
@@ -28,7 +27,8 @@ use peerglass_transfer::wire::{
 
 use super::{Flips, Refusal};
 
-/// What is understood of `message`. The dice stand for the bytes that blocks turn out to have.
+/// Returns `message` as decoded after `flips`. The RNG `dice` supplies stand-in data for corrupted
+/// blocks.
 pub(super) fn understood(
     message: &Message,
     flips: &Flips,
@@ -80,7 +80,7 @@ pub(super) fn understood(
         .map(|block| sound.name(block, &body, dice))
         .collect::<Result<_, _>>()?;
     let message = wire.into_message(names);
-    // The driver does not bother the protocol with a message of nothing.
+    // The driver does not pass empty messages to the protocol.
     if message.is_empty() && message.pending_bytes == 0 {
         Err("nothing is said any more".into())
     } else {
@@ -88,15 +88,15 @@ pub(super) fn understood(
     }
 }
 
-/// Blocks whose data was not hit, and where it is in the frame.
+/// The blocks whose data is intact, with their byte ranges in the frame.
 struct Sound {
     blocks: Vec<(Cid, Range<usize>)>,
-    /// Where the frame's body begins.
+    /// The offset of the frame's body.
     start: usize,
 }
 
 impl Sound {
-    /// The name that the receiver computes for a block cut out of `body`.
+    /// Returns the CID that the receiver computes for a block sliced from `body`.
     fn name(&self, block: &WireBlock, body: &Bytes, dice: &mut Rng) -> Result<Cid, Refusal> {
         if block.data.is_empty() {
             return name_under(&block.prefix, Bytes::new());
@@ -113,8 +113,8 @@ impl Sound {
         if told == true_one {
             return Ok(*cid);
         }
-        // Other words before the same data. Another function makes another digest; another codec
-        // only makes another name.
+        // The prefix changed, but the data did not. A different hash function changes the digest,
+        // whereas a different codec changes only the CID around it.
         let other = name_of_others(&told, dice)?;
         if told.hash == true_one.hash {
             told.cid(cid.hash().digest())
@@ -125,7 +125,7 @@ impl Sound {
     }
 }
 
-/// The name of some other bytes under this prefix.
+/// Returns the CID of random data under this prefix.
 fn name_of_others(prefix: &Prefix, dice: &mut Rng) -> Result<Cid, Refusal> {
     let mut others = [0; 16];
     dice.fill(&mut others);
@@ -138,8 +138,8 @@ fn name_under(prefix: &Prefix, data: Bytes) -> Result<Cid, Refusal> {
         .map_err(|error| error.to_string().into())
 }
 
-/// Where in the frame of `message` the data of each block is: at the end of the block's field.
-/// Fields stand one behind the other, so the lengths of parts add up.
+/// Returns the byte range of each block's data in the frame. The data ends its field, and fields
+/// are contiguous, so their lengths add up.
 fn data_ranges(message: &Message) -> Vec<Range<usize>> {
     let before = Message {
         full: message.full,

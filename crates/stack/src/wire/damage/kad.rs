@@ -1,5 +1,5 @@
-//! Kademlia's messages with flipped bits: libp2p's protobuf, through the codec and the steps of the
-//! node's driver.
+//! Applies bit errors to Kademlia's libp2p protobuf frames, and decodes them as the node's driver
+//! does.
 
 use peerglass_core::Peer;
 use peerglass_core::codec::SimulatedPeers;
@@ -11,7 +11,7 @@ use peerglass_kad::{Message, Name, Request, Response, Target};
 
 use super::{Flips, Refusal};
 
-/// What `to` understands of a message of `from`.
+/// Returns `message` as `to` decodes it after `flips`.
 pub(super) fn understood(
     message: &Message,
     from: Peer,
@@ -22,8 +22,8 @@ pub(super) fn understood(
     let mut frame =
         to_frame(message, &directory).ok_or("a stream reset carries no bits that could flip")?;
     flips.apply(&mut frame);
-    // Of a frame that has become shorter, what is left over is the stream's next frame, which is
-    // the next message's trouble.
+    // If the length prefix shrank, the surplus bytes would start the stream's next frame. They are
+    // ignored here.
     let body = take_frame(&mut &frame[..], MAX_FRAME).map_err(|error| error.to_string())?;
     let wire = WireMessage::decode(body).map_err(|error| error.to_string())?;
     match message {
@@ -35,7 +35,7 @@ pub(super) fn understood(
         Message::Response { id, response } => {
             let request = request_of(response, from).ok_or("it answers nothing")?;
             let answer = response_from_wire(wire, &request, from, *id, &mut directory);
-            // An answer to something else is a refusal: so does the node's driver read it.
+            // A response that does not match the request is a rejection, as in the node's driver.
             Ok(answer.unwrap_or(Message::Response {
                 id: *id,
                 response: Response::Rejected,
@@ -44,8 +44,8 @@ pub(super) fn understood(
     }
 }
 
-/// The place of a simulated peer does not follow from its id, so a target that is the id of a peer
-/// is that peer again. One that is not is a name like any other, somewhere else.
+/// Maps a target that is a simulated peer's id back to that peer, because its position in the key
+/// space is not derived from its id. Any other target stays an ordinary key.
 fn with_peer_as_target(message: Message) -> Message {
     match message {
         Message::Request {
@@ -65,8 +65,8 @@ fn with_peer_as_target(message: Message) -> Message {
     }
 }
 
-/// The question that `response` answers, as far as the codec looks at it: the asking driver knows
-/// it, and the answer does not say it.
+/// Reconstructs the request for `response`, as far as the decoder needs it. The real driver knows
+/// the request, but the response does not contain it.
 fn request_of(response: &Response, from: Peer) -> Option<Request> {
     Some(match response {
         Response::Nodes { .. } => Request::FindNode {
@@ -78,7 +78,7 @@ fn request_of(response: &Response, from: Peer) -> Option<Request> {
         } => Request::GetValue {
             key: record.key.clone(),
         },
-        // Which key does not matter: no flip makes a record under it.
+        // The key is irrelevant, because no flip produces a record under it.
         Response::Value { record: None, .. } => Request::GetValue {
             key: Name::new(b"/")?,
         },

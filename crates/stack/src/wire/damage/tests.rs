@@ -1,5 +1,5 @@
-//! Messages of every kind that the stack sends, with bits flipped: refused, or understood as a
-//! message that a peer could have sent.
+//! Flips bits in every kind of stack message. Each result must be rejected, or decode to a message
+//! that a peer could have sent.
 
 use std::collections::BTreeSet;
 
@@ -156,7 +156,7 @@ fn with_flips(message: &Message, flips: &Flips, dice: &mut Rng) -> Result<Messag
     }
 }
 
-/// The message that the frame of `message` is decoded to; `None` for a stream reset.
+/// Encodes and decodes `message`. Returns `None` for a stream reset.
 fn through_the_codec(message: &Message) -> Option<Message> {
     let none = Flips::from_iter([]);
     match message {
@@ -197,7 +197,7 @@ fn through_the_codec(message: &Message) -> Option<Message> {
     }
 }
 
-/// How many peers a message names.
+/// Returns the number of peers in a message.
 fn named(message: &kad::Message) -> usize {
     match message {
         kad::Message::Request { .. } => 1,
@@ -211,7 +211,7 @@ fn named(message: &kad::Message) -> usize {
     }
 }
 
-/// How much a message holds, in things that take at least a byte on the wire.
+/// Returns the number of items in a message that each take at least one byte on the wire.
 fn held(message: &Message) -> usize {
     match message {
         Message::Kad(message) => named(message),
@@ -261,8 +261,7 @@ proptest! {
         }
     }
 
-    /// A peer in the midst of a lookup and a fetch, told nothing but damaged messages by those it
-    /// asks.
+    /// Feeds only corrupted messages to a peer during a lookup and a fetch.
     #[test]
     fn no_damaged_message_makes_a_peer_panic_or_talk_without_end(messages in vec((any_message(), 1u32..=8), 1..30), seed: u64) {
         let config = Config::default();
@@ -282,7 +281,7 @@ proptest! {
             let Ok(Message::Kad(_) | Message::Transfer(_)) = with_flips(message, &flips, &mut dice) else { continue };
             let understood = with_flips(message, &flips, &mut Rng::new(seed));
             let Ok(mut understood) = understood else { continue };
-            // As if it were the answer to the first thing that was asked.
+            // Make it the response to the first request.
             if let Message::Kad(kad::Message::Response { id, .. }) = &mut understood {
                 *id = 1;
             }
