@@ -35,7 +35,7 @@ use crate::queue::{Queue, Stamp};
 use crate::slot::Slot;
 use crate::world::World;
 
-/// How many events ahead the engine prefetches an event, its peer's state, and what that points to.
+/// Prefetch distances, in events: for the event, its peer's state, and the data behind that.
 /// Looking farther gains nothing: a dozen events fill the first-level cache.
 const FARTHEST: usize = 12;
 const FAR: usize = 7;

@@ -17,7 +17,7 @@ pub(crate) struct Backlog {
     entries: VecDeque<Entry>,
     /// The sum of their sizes.
     bytes: u64,
-    /// Bits a second, if the link is limited.
+    /// The rate in bits per second, if the link is limited.
     rate: Option<u64>,
     /// When the first packet began or continues to leave at that rate. In the future while the link
     /// is paused.
@@ -35,7 +35,7 @@ impl Backlog {
         self.entries.front().copied()
     }
 
-    /// Returns whether the buffer of `link` takes another packet.
+    /// Returns whether the buffer of `link` has room for another packet.
     pub(crate) fn has_room(&self, link: Link, now: Time, bytes: u64) -> bool {
         link.rate.is_none() || link.has_room((self.bytes - self.progress(now)).into(), bytes)
     }
@@ -49,7 +49,8 @@ impl Backlog {
         self.bytes += bytes;
     }
 
-    /// Puts a packet that takes no capacity behind the last one that `is_ahead`, if there is one.
+    /// Inserts a zero-size entry after the last one that matches `is_ahead`. Returns false, and
+    /// inserts nothing, if none matches.
     pub(crate) fn follow(&mut self, key: usize, is_ahead: &dyn Fn(usize) -> bool) -> bool {
         let last = self.entries.iter().rposition(|(key, _)| is_ahead(*key));
         last.inspect(|last| self.entries.insert(last + 1, (key, 0)))
@@ -67,7 +68,8 @@ impl Backlog {
         }
     }
 
-    /// Serves what remains at `rate`, and nothing before `resumes`. Returns whether that is a change.
+    /// Serves the remaining bytes at `rate`, starting no earlier than `resumes`. Returns whether
+    /// anything changed.
     pub(crate) fn retime(&mut self, now: Time, rate: Option<u64>, resumes: Time) -> bool {
         let since = now.max(resumes);
         let is_change = (rate, since) != (self.rate, now.max(self.since));

@@ -1,15 +1,15 @@
-//! What parameters are allowed: one function for each kind of number, so that all models refuse the
-//! same things in the same words.
+//! Parameter validation: one function per kind of value, so that all models reject the same input
+//! with the same message.
 
 use core::time::Duration;
 
 use crate::SetupError;
 
-/// The longest delay that any model takes: a year. The signals of Voyager 1 take a day, and sums of
-/// a few years stay far from the end of time.
+/// The maximum delay in any model: one year. Signals from Voyager 1 take a day, and sums of a few
+/// years stay far below `Time::MAX`.
 pub const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Refuses what is no probability.
+/// Rejects values outside the range from 0 to 1.
 pub(crate) fn probability(what: &'static str, value: f64) -> Result<(), SetupError> {
     if (0.0..=1.0).contains(&value) {
         Ok(())
@@ -18,7 +18,7 @@ pub(crate) fn probability(what: &'static str, value: f64) -> Result<(), SetupErr
     }
 }
 
-/// Refuses delays longer than [`LONGEST`].
+/// Rejects delays longer than [`LONGEST`].
 pub(crate) fn delay(what: &'static str, value: Duration) -> Result<(), SetupError> {
     if value <= LONGEST {
         Ok(())
@@ -31,7 +31,7 @@ pub(crate) fn delay(what: &'static str, value: Duration) -> Result<(), SetupErro
     }
 }
 
-/// Refuses delays of zero and those longer than [`LONGEST`].
+/// Rejects delays of zero and those longer than [`LONGEST`].
 pub(crate) fn positive_delay(what: &'static str, value: Duration) -> Result<(), SetupError> {
     if value.is_zero() {
         Err(SetupError::NoDelay {
@@ -43,7 +43,7 @@ pub(crate) fn positive_delay(what: &'static str, value: Duration) -> Result<(), 
     }
 }
 
-/// Refuses what is negative, infinite or no number.
+/// Rejects negative and infinite values, and NaN.
 pub(crate) fn spread(what: &'static str, value: f64) -> Result<(), SetupError> {
     if value.is_finite() && value >= 0.0 {
         Ok(())
@@ -52,7 +52,7 @@ pub(crate) fn spread(what: &'static str, value: f64) -> Result<(), SetupError> {
     }
 }
 
-/// Refuses what is outside `least..=most`, or no number.
+/// Rejects values outside `least..=most`, and NaN.
 pub(crate) fn range(
     what: &'static str,
     value: f64,

@@ -1,20 +1,20 @@
-//! [`Impairment`]: what else befalls packets on their way: they are held back, doubled, damaged.
+//! [`Impairment`]: packet reordering, duplication and corruption.
 //!
-//! The terms and the shapes are those of the network emulators that people know (Linux's netem:
-//! Hemminger, *Network Emulation with NetEm*, linux.conf.au 2005). All three come with a
-//! probability of their own and are independent of one another and of other packets:
+//! The terms and models follow Linux's netem (Hemminger, *Network Emulation with NetEm*,
+//! linux.conf.au 2005). Each of the three has its own probability, and is independent of the others
+//! and of other packets:
 //!
 //! ```text
 //!   sent          1    2    3    4    5
 //!                 │    ╲    │    │    │╲
 //!                 │     ╲───┼──╮ │    │ ╲
-//!   arrives       1         3  2 4    5  5'        2 was held back: 3 overtook it; 5 came twice
+//!   arrives       1         3  2 4    5  5'        3 overtook 2; 5 was duplicated
 //! ```
 //!
-//! A packet that is held back is late by a delay uniform up to a limit, so what was sent meanwhile
-//! overtakes it. A copy is a packet of its own from there on: it has its own jitter and may itself
-//! be held back. Damage is to one packet, and not to its copy; the engine says what a damaged
-//! packet means (a checksum drops it).
+//! A reordered packet gets a uniform extra delay, so packets sent meanwhile overtake it. A
+//! duplicate is an independent packet: it has its own jitter and may itself be reordered.
+//! Corruption affects a packet but not its duplicate. The engine decides what happens to a
+//! corrupted packet (a checksum drops it).
 
 use core::time::Duration;
 
@@ -23,16 +23,16 @@ use peerglass_core::Rng;
 use crate::SetupError;
 use crate::network::check::{delay, positive_delay, probability};
 
-/// How likely packets are held back, doubled or damaged. The default is never.
+/// The probabilities of reordering, duplication and corruption. All are zero by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Impairment {
-    /// The probability that a packet is held back, so that later ones overtake it.
+    /// The probability that a packet is delayed, so that later ones overtake it.
     pub reorder: f64,
-    /// How long it is held back at most. Must not be zero if anything is to be reordered.
+    /// The maximum extra delay. It must be positive if `reorder` is.
     pub hold: Duration,
     /// The probability that a packet arrives twice.
     pub duplicate: f64,
-    /// The probability that a packet is damaged.
+    /// The probability that a packet is corrupted.
     pub corrupt: f64,
 }
 
@@ -48,14 +48,14 @@ impl Impairment {
         }
     }
 
-    /// Whether packets pass untouched.
+    /// Returns whether all probabilities are zero.
     #[must_use]
     #[inline]
     pub fn is_none(&self) -> bool {
         self.reorder == 0.0 && self.duplicate == 0.0 && self.corrupt == 0.0
     }
 
-    /// How long a packet with these dice is held back: mostly not at all.
+    /// Draws a packet's reordering delay, which is zero unless it is reordered.
     pub fn hold(&self, dice: &mut Rng) -> Duration {
         if self.reorder > 0.0 && dice.chance(self.reorder) {
             dice.duration(Duration::ZERO, self.hold)
@@ -64,12 +64,12 @@ impl Impairment {
         }
     }
 
-    /// Whether a packet with these dice arrives twice.
+    /// Draws whether a packet is duplicated.
     pub fn duplicates(&self, dice: &mut Rng) -> bool {
         self.duplicate > 0.0 && dice.chance(self.duplicate)
     }
 
-    /// Whether a packet with these dice is damaged.
+    /// Draws whether a packet is corrupted.
     pub fn corrupts(&self, dice: &mut Rng) -> bool {
         self.corrupt > 0.0 && dice.chance(self.corrupt)
     }

@@ -1,16 +1,15 @@
-//! [`Jitter`]: what a packet takes on top of the latency of its way, by chance and for itself
-//! alone.
+//! [`Jitter`]: a random per-packet delay, added to the path's latency.
 //!
-//! Packets between two hosts take the same way for minutes, and so nearly the same time: what
-//! varies is how long they wait in the queues of the routers. So the natural model is a latency of
-//! the pair ([`Spread::PerPair`](super::Spread::PerPair)) and jitter of the packet. It is never
-//! negative: the latency is that of an empty way.
+//! Packets between two hosts take the same route for minutes, so only their time in router queues
+//! varies. The natural model is therefore a latency per pair
+//! ([`Spread::PerPair`](super::Spread::PerPair)) and jitter per packet. Jitter is never negative,
+//! because the latency is that of an idle path.
 //!
-//! | kind | mean | what it is like |
+//! | kind | mean | models |
 //! |---|---|---|
 //! | uniform up to `d` | `d / 2` | a slotted medium |
 //! | exponential | as given | the wait of a busy M/M/1 queue |
-//! | normal, deviation `s`, without its sign | `s · √(2/π)` | many small waits |
+//! | half-normal, deviation `s` | `s · √(2/π)` | many small waits |
 
 use core::time::Duration;
 
@@ -21,10 +20,10 @@ use super::normal::quantile;
 use crate::SetupError;
 use crate::network::check::delay;
 
-/// What packets take on top of the latency, drawn for each.
+/// The distribution of the extra delay that is drawn for each packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum Jitter {
-    /// Nothing.
+    /// No jitter.
     #[default]
     None,
     /// Uniform in `[0, up_to)`.
@@ -39,7 +38,7 @@ pub enum Jitter {
     },
     /// The absolute value of a normal variable around zero.
     Normal {
-        /// The standard deviation before the sign is taken off.
+        /// The standard deviation of the underlying normal distribution.
         deviation: Duration,
     },
 }
@@ -54,14 +53,14 @@ impl Jitter {
         }
     }
 
-    /// Whether there is none.
+    /// Returns whether this is `Jitter::None`.
     #[must_use]
     #[inline]
     pub fn is_none(&self) -> bool {
         matches!(self, Jitter::None)
     }
 
-    /// The median.
+    /// Returns the median.
     #[must_use]
     pub fn typical(&self) -> Duration {
         match *self {
@@ -74,7 +73,7 @@ impl Jitter {
         }
     }
 
-    /// The jitter of a packet with these dice.
+    /// Draws the jitter of one packet.
     #[inline]
     pub fn draw(&self, dice: &mut Rng) -> Duration {
         match *self {

@@ -1,10 +1,9 @@
 //! [`Link`]: one direction of an access link, a queue that serves first come, first served.
 //!
-//! A packet of `b` bytes keeps a link of rate `r` bits a second busy for `8·b / r` seconds, rounded
-//! up to a whole nanosecond. What comes meanwhile waits in a buffer; what finds the buffer full is
-//! dropped (tail drop). While the rate is constant, one number is the whole state: the instant at
-//! which all that was taken in will have left. The simulator keeps the packets too, because faults
-//! act on them.
+//! A packet of `b` bytes occupies a link of `r` bits per second for `8·b / r` seconds, rounded up
+//! to a nanosecond. Other packets wait in a buffer, and are dropped if it is full (tail drop). At a
+//! constant rate, the whole state is one number: the time at which the queue drains. The simulator
+//! also keeps the packets, because faults act on them.
 //!
 //! ```text
 //!   arrivals  ──▶ ▒▒▒▒▒▒▒▒▒▒▒▒▒ ──▶ ████ ──▶
@@ -12,8 +11,8 @@
 //!   now ├──────────── backlog ─────────────┤ busy until
 //! ```
 //!
-//! With Poisson arrivals of equal packets this is the M/D/1 queue, whose mean wait is known: a test
-//! compares.
+//! With Poisson arrivals of equal packets this is the M/D/1 queue. A test compares its mean wait
+//! with the formula.
 
 use peerglass_core::Time;
 
@@ -29,7 +28,7 @@ pub struct Access {
 }
 
 impl Access {
-    /// Both directions at these rates in bits a second, with the default buffer.
+    /// Creates links with these rates in bits per second, and the default buffer.
     #[must_use]
     pub fn of(up: u64, down: u64) -> Self {
         Self {
@@ -47,18 +46,17 @@ impl Access {
 /// One direction of an access link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Bits a second. `None` for a link that is never the bottleneck.
+    /// The rate in bits per second. `None` for a link that is never the bottleneck.
     pub rate: Option<u64>,
-    /// How many bytes may wait or be in service. A packet that finds the link idle is taken
-    /// whatever its size.
+    /// The maximum number of bytes queued or in service. An idle link accepts a packet of any size.
     pub buffer: u64,
 }
 
 impl Link {
-    /// The default buffer: 64 MiB, large enough that losses are rare and delays are what is seen.
+    /// The default buffer: 64 MiB, so that congestion shows as delay and rarely as loss.
     pub const BUFFER: u64 = 64 << 20;
 
-    /// A link of this rate in bits a second, with the default buffer.
+    /// Creates a link with this rate in bits per second, and the default buffer.
     #[must_use]
     pub fn of(rate: u64) -> Self {
         Self {
@@ -75,8 +73,8 @@ impl Link {
         }
     }
 
-    /// Takes a packet in at `now`. Gives the instant at which its last bit has left, or `None` when
-    /// the buffer is full.
+    /// Enqueues a packet at `now`. Returns the time at which its last bit leaves, or `None` if the
+    /// buffer is full.
     #[inline]
     pub fn admit(&self, busy_until: &mut Time, now: Time, bytes: u64) -> Option<Time> {
         let Some(rate) = self.rate else {
@@ -90,7 +88,7 @@ impl Link {
         Some(*busy_until)
     }
 
-    /// Returns whether the buffer takes a packet beside the `backlog` of bytes that it holds.
+    /// Returns whether the buffer has room for a packet in addition to `backlog` bytes.
     pub(super) fn has_room(&self, backlog: u128, bytes: u64) -> bool {
         backlog == 0 || backlog.saturating_add(u128::from(bytes)) <= u128::from(self.buffer)
     }
@@ -105,8 +103,8 @@ impl Default for Link {
     }
 }
 
-/// How long `bytes` keep a link busy, at least a nanosecond: so no two packets leave at one
-/// instant, and their order is kept.
+/// Returns the transmission time of `bytes`. It is at least a nanosecond, so that no two packets
+/// leave at one instant and their order is kept.
 #[inline]
 pub(super) fn service(bytes: u64, rate: u64) -> core::time::Duration {
     const BIT_NANOS: u64 = 8_000_000_000;
@@ -120,7 +118,7 @@ pub(super) fn service(bytes: u64, rate: u64) -> core::time::Duration {
     core::time::Duration::from_nanos(nanos.max(1))
 }
 
-/// How many bytes leave within `nanos`, rounded up.
+/// Returns the number of bytes transmitted in `nanos`, rounded up.
 #[inline]
 pub(super) fn bytes_in(nanos: u128, rate: u64) -> u128 {
     (nanos * u128::from(rate)).div_ceil(8_000_000_000)

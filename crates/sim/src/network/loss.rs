@@ -1,11 +1,10 @@
-//! [`Loss`]: which packets the network loses.
+//! [`Loss`]: models of packet loss.
 //!
-//! Bernoulli losses are independent of one another. Losses of real links are not: they come in
-//! bursts, from a queue that overflows or a radio that fades, and a protocol that survives one loss
-//! in a hundred may not survive ten in a row. The smallest model with bursts is the chain of
-//! Gilbert (*Capacity of a Burst-Noise Channel*, Bell System Technical Journal 39, 1960), in the
-//! general form of Elliott (*Estimates of Error Rates for Codes on Burst-Noise Channels*, same
-//! journal 42, 1963):
+//! Bernoulli losses are independent. Real losses come in bursts, from an overflowing queue or a
+//! fading radio link, and a protocol that survives one loss in a hundred may not survive ten in a
+//! row. The smallest model with bursts is the Markov chain of Gilbert (*Capacity of a Burst-Noise
+//! Channel*, Bell System Technical Journal 39, 1960), in the general form of Elliott (*Estimates of
+//! Error Rates for Codes on Burst-Noise Channels*, same journal 42, 1963):
 //!
 //! ```text
 //!                    to_bad
@@ -15,44 +14,44 @@
 //!      loss_good     to_good      loss_bad
 //! ```
 //!
-//! The chain is that of the sender's access link, and moves once for every packet sent. In the long
-//! run it is bad for the share `to_bad / (to_bad + to_good)` of all packets, and each time for
-//! `1 / to_good` packets on average. Its state is one bool, which the engine keeps with the sender
-//! and lends: so the dice are the packet's own, and the outcome does not depend on the order in
-//! which peers are computed.
+//! The chain belongs to the sender's access link, and takes one step per packet sent. In the long
+//! run it is bad for the fraction `to_bad / (to_bad + to_good)` of all packets, in bursts of
+//! `1 / to_good` packets on average. Its state is one bool, which the engine stores with the
+//! sender. Each packet uses its own RNG, so the outcome does not depend on the order in which peers
+//! are computed.
 
 use peerglass_core::Rng;
 
 use crate::SetupError;
 use crate::network::check::probability;
 
-/// Which packets are lost.
+/// A model of packet loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum Loss {
-    /// None.
+    /// No loss.
     #[default]
     None,
-    /// Each with this probability, whatever happens to others.
+    /// Each packet is lost independently with this probability.
     Bernoulli(f64),
-    /// In bursts, by a chain of two states. All four are probabilities.
+    /// Bursty loss, from a two-state Markov chain.
     GilbertElliott {
-        /// That a packet turns a good link bad.
+        /// The probability per packet of moving from the good state to the bad.
         to_bad: f64,
-        /// That a packet turns a bad link good.
+        /// The probability per packet of moving from the bad state to the good.
         to_good: f64,
-        /// That a packet is lost while the link is good.
+        /// The loss probability in the good state.
         loss_good: f64,
-        /// That a packet is lost while the link is bad.
+        /// The loss probability in the bad state.
         loss_bad: f64,
     },
 }
 
 impl Loss {
-    /// Bursts in which everything is lost, nothing between them: the share `rate` of all packets in
-    /// the long run, `length` packets in a row on average.
+    /// Returns a model that loses every packet in a burst and none between bursts. `rate` is the
+    /// long-run loss rate, and `length` the mean number of packets in a burst.
     ///
-    /// [`Network::check`](super::Network::check) refuses what cannot be: a length below one, or a
-    /// rate that leaves no room between bursts.
+    /// [`Network::check`](super::Network::check) rejects a length below one, and a rate that leaves
+    /// no room between bursts.
     #[must_use]
     pub fn bursts(rate: f64, length: f64) -> Self {
         let to_good = 1.0 / length;
@@ -82,7 +81,7 @@ impl Loss {
         }
     }
 
-    /// Whether nothing can be lost.
+    /// Returns whether loss is disabled. A Gilbert-Elliott chain always counts as enabled.
     #[must_use]
     #[inline]
     pub fn is_none(&self) -> bool {
@@ -93,7 +92,7 @@ impl Loss {
         }
     }
 
-    /// The share of packets lost in the long run, by a sender that starts with a good link.
+    /// Returns the long-run loss rate of a sender that starts in the good state.
     #[must_use]
     pub fn rate(&self) -> f64 {
         match *self {
@@ -116,8 +115,8 @@ impl Loss {
         }
     }
 
-    /// Whether a packet with these dice is lost. `bad` is the state of its sender's link: false in
-    /// the beginning, and only this function changes it.
+    /// Draws whether a packet is lost. `bad` is the state of its sender's link: initially false,
+    /// and changed only by this function.
     #[inline]
     pub fn lose(&self, bad: &mut bool, dice: &mut Rng) -> bool {
         match *self {
@@ -144,8 +143,8 @@ mod tests {
 
     const N: u64 = 400_000;
 
-    /// The state after each of `N` packets, and whether it was lost. Each packet has dice of its
-    /// own, as in the engine.
+    /// Returns the state after each of `N` packets, and whether it was lost. Each packet has its
+    /// own RNG, as in the engine.
     fn history(loss: Loss, seed: u64) -> Vec<(bool, bool)> {
         let mut bad = false;
         (0..N)

@@ -57,26 +57,26 @@ use crate::SetupError;
 /// The parameters of the network between all peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Network {
-    /// How long a packet is on its way.
+    /// The one-way delay between peers.
     pub latency: Latency,
     /// Whether the latency is drawn for each packet or once for each pair of peers.
     pub spread: Spread,
-    /// What each packet takes on top.
+    /// The random extra delay of each packet.
     pub jitter: Jitter,
-    /// Which packets are lost.
+    /// The model of packet loss.
     pub loss: Loss,
-    /// Which packets are held back, doubled or damaged.
+    /// The probabilities of reordering, duplication and corruption.
     pub impairment: Impairment,
-    /// The access links of every peer that is not given others.
+    /// The default access links of a peer.
     pub access: Access,
-    /// The size from which messages travel on streams, in bytes. So do smaller ones for which the
+    /// The minimum size in bytes of a message that travels on a stream. Smaller ones do too if the
     /// protocol [asks](peerglass_core::Protocol::streamed). Each direction of a pair of peers has
-    /// one ordered, reliable stream, and streams share access links max-min fairly ([`flow`]).
-    /// `None`: there are no streams, and every message is a packet.
+    /// one ordered, reliable stream, and streams share access links max-min fairly ([`flow`]). With
+    /// `None` there are no streams, and every message is a packet.
     pub bulk: Option<u64>,
-    /// When a sender hears that a receiver is down.
+    /// The delay until a sender is notified that a receiver is down.
     pub detection: Detection,
-    /// How long a message of a peer to itself takes.
+    /// The delay of a message from a peer to itself.
     pub loopback: Duration,
 }
 
@@ -97,15 +97,16 @@ impl Default for Network {
     }
 }
 
-/// When a sender hears that a receiver is down or does not exist.
+/// The delay until a sender is notified that a receiver is down or does not exist.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Detection {
-    /// Never: its host is off, and only timeouts tell.
+    /// Never: the receiver's machine is off, and only the protocol's timeouts detect that.
     Never,
-    /// One round trip after sending: its process is dead, and its host refuses.
+    /// One round trip after sending: the receiver's process is dead, and its machine refuses the
+    /// packet.
     #[default]
     RoundTrip,
-    /// This long after the packet arrived in vain.
+    /// This long after the packet's failed arrival.
     After(Duration),
 }
 
@@ -120,21 +121,21 @@ pub struct Packet {
     pub order: u64,
 }
 
-/// What the network does with a packet.
+/// The outcome of a packet in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It arrives.
+    /// The packet arrives.
     Arrives {
-        /// How long after it left its sender's access link: never below [`Network::min_latency`].
+        /// The delay after it left its sender's access link; never below [`Network::min_latency`].
         after: Duration,
-        /// How long after the packet left its sender's access link a copy of it arrives, undamaged.
-        /// The copy is an event of its own and needs its own place in the order: it may arrive at
-        /// the same instant, or before.
+        /// The delay of an uncorrupted duplicate, if any, measured from the same instant. The
+        /// duplicate is a separate event and needs its own position in the order: it may arrive
+        /// with the original, or before it.
         copy: Option<Duration>,
-        /// Whether it is damaged on the way.
+        /// Whether the packet is corrupted.
         corrupt: bool,
     },
-    /// It is lost.
+    /// The packet is lost.
     Lost(DropCause),
 }
 
@@ -157,15 +158,16 @@ impl Network {
         self.access.check()
     }
 
-    /// The smallest latency between two different peers: nothing arrives, and no copy and no
-    /// refusal, sooner after it was sent. Only [`Detection::After`] can be shorter.
+    /// Returns the minimum latency between two different peers. It bounds packets, duplicates and
+    /// refusals; only [`Detection::After`] can be shorter.
     #[must_use]
     pub fn min_latency(&self) -> Duration {
         self.latency.min()
     }
 
-    /// How wide the queue's windows should be, in nanoseconds: shorter than the smallest latency,
-    /// or, where that is next to nothing, so short that few packets arrive within one.
+    /// Returns the width for the event queue's windows, in nanoseconds: the minimum latency, but at
+    /// least 1/64 of the typical one, so that few packets arrive within the window they were sent
+    /// in.
     #[must_use]
     pub fn window(&self) -> u64 {
         let (min, typical) = (
@@ -175,20 +177,20 @@ impl Network {
         u64::try_from(min.max(typical / 64)).unwrap_or(u64::MAX)
     }
 
-    /// What becomes of `packet` between the two access links.
+    /// Returns the outcome of `packet` between the two access links.
     ///
-    /// A simulation draws normal and log-normal latencies to two ten-thousandths of their
-    /// deviation; here they are exact.
+    /// Normal and log-normal latencies are exact here. A simulation interpolates them, to within
+    /// two ten-thousandths of their standard deviation.
     ///
-    /// `bad` is the state of the sender's link under [`Loss::GilbertElliott`]: false in the
-    /// beginning, and lent for each of its packets in the order in which they are sent.
+    /// `bad` is the state of the sender's link under [`Loss::GilbertElliott`]. It starts as false,
+    /// and must be passed for each of the sender's packets in sending order.
     #[must_use]
     #[inline]
     pub fn verdict(&self, seed: u64, packet: &Packet, bad: &mut bool) -> Verdict {
         self.judge(None, seed, packet, Some(bad))
     }
 
-    /// The same, with the latency's curve. Without the state of a link, the packet is not lost.
+    /// Like `verdict`, with a precomputed latency curve. If `bad` is `None`, no loss is applied.
     pub(crate) fn judge(
         &self,
         curve: Option<&Curve>,
@@ -212,7 +214,7 @@ impl Network {
         }
     }
 
-    /// How long a packet is on its way that nothing impairs; `None` if it is lost.
+    /// Returns the delay of a packet in a network without impairment, or `None` if it is lost.
     #[inline]
     pub(crate) fn travel(
         &self,
@@ -235,7 +237,7 @@ impl Network {
         self.transit(curve, seed, packet, &mut rng)
     }
 
-    /// Apart, because few networks have it and the way past it is to be short.
+    /// Applies the impairment. It is a separate function to keep the common path short.
     #[cold]
     fn impaired(
         &self,
@@ -257,7 +259,7 @@ impl Network {
         }
     }
 
-    /// How long a packet with this RNG is on its way.
+    /// Draws the latency and the jitter of a packet.
     #[inline]
     fn transit(
         &self,
@@ -271,7 +273,7 @@ impl Network {
             .saturating_add(self.jitter.draw(rng))
     }
 
-    /// How long a packet from one peer to another is on its way when nothing holds it up.
+    /// Returns the latency from one peer to another, without jitter or queueing.
     pub(crate) fn distance(
         &self,
         curve: Option<&Curve>,
@@ -285,13 +287,14 @@ impl Network {
             .draw(&self.latency, curve, seed, &packet, &mut rng)
     }
 
-    /// How long after `packet` arrived in vain its sender hears of it. `None` for never.
+    /// Returns the delay between the failed arrival of `packet` and the notification of its sender,
+    /// or `None` if there is none.
     #[must_use]
     pub fn refusal(&self, seed: u64, packet: &Packet) -> Option<Duration> {
         self.refuse(None, seed, packet)
     }
 
-    /// The same, with the latency's curve.
+    /// Like `refusal`, with a precomputed latency curve.
     pub(crate) fn refuse(
         &self,
         curve: Option<&Curve>,

@@ -6,7 +6,7 @@
 //! those of Wichura (*Algorithm AS 241: The Percentage Points of the Normal Distribution*, Applied
 //! Statistics 37, 1988), good to 15 digits; a test inverts them by the error function.
 
-/// Where the tails begin: |p − ½| above it.
+/// The tails begin where |p − ½| exceeds this value.
 const CENTRE: f64 = 0.425;
 
 const A: [f64; 8] = [
@@ -57,7 +57,7 @@ fn polynomial(coefficients: &[f64; 8], x: f64) -> f64 {
         .fold(0.0, |sum, coefficient| sum * x + coefficient)
 }
 
-/// The number that a normal deviate is below with probability `p`, at most 6.6 either way.
+/// Returns the `p`-quantile of the standard normal distribution, clamped to about ±6.6.
 pub(crate) fn quantile(p: f64) -> f64 {
     let q = p - 0.5;
     if q.abs() <= CENTRE {

@@ -1,4 +1,4 @@
-//! The verdict as a whole: what the pieces do together.
+//! Tests of the network models in combination.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! [`Transport`]: what connections cost beyond the links that they use.
+//! [`Transport`]: the overhead of connections, beyond that of their links.
 //!
 //! Every constant here is a setting of the real node's QUIC transport, or comes from RFC 9002.
 //! None is fitted to a measurement.
@@ -21,10 +21,10 @@ pub enum Transport {
 
 /// An IPv4 packet with quinn's largest datagram, 1452 bytes.
 pub(crate) const PACKET: u64 = 1480;
-/// What remains of it without the headers of IP and UDP (28), QUIC (11), the stream frame (7) and
-/// the authentication tag (16).
+/// The payload of such a packet, without the headers of IP and UDP (28), QUIC (11), the stream
+/// frame (7) and the authentication tag (16).
 pub(crate) const PAYLOAD: u64 = 1418;
-/// The bytes on the way back for each packet. Every second one is acknowledged (RFC 9000, section
+/// The bytes on the return path per packet. Every second packet is acknowledged (RFC 9000, section
 /// 13.2.2), with the headers of a packet (55) and a frame that has ECN counts (12).
 pub(crate) const ACKNOWLEDGEMENT: f64 = (55.0 + 12.0) / 2.0;
 /// A connection on which nothing is acknowledged for this long is closed.
@@ -34,8 +34,8 @@ pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A receiver may hold an acknowledgement back for this long.
 const ACK_DELAY: Duration = Duration::from_millis(25);
 
-/// The time until a lost packet of the QUIC handshake is sent again: three times the node's initial
-/// estimate of the round trip (RFC 9002, section 6.2.2).
+/// The time until a lost packet of the QUIC handshake is retransmitted: three times the node's
+/// initial estimate of the round trip (RFC 9002, section 6.2.2).
 pub(crate) const HANDSHAKE_PROBE: Duration = Duration::from_millis(300);
 /// After this many samples of the round trip, the first estimate of its variation has decayed to
 /// less than a ten-thousandth.
@@ -73,8 +73,8 @@ impl Transport {
         }
     }
 
-    /// Returns when a stream continues whose path was broken from `since` until `now`. QUIC finds
-    /// out with its next probe, and doubles the interval between probes.
+    /// Returns when a stream resumes after its path was broken from `since` until `now`. QUIC
+    /// detects the recovery with its next probe, and doubles the interval between probes.
     pub(crate) fn resumption(self, since: Time, now: Time, round_trip: Duration) -> Time {
         let (mut probe, mut interval) = (since, probe_timeout(round_trip, SETTLED));
         while self == Transport::Quic && probe < now {
@@ -84,8 +84,8 @@ impl Transport {
         probe.min(since + IDLE_TIMEOUT).max(now)
     }
 
-    /// Returns the least time that it takes to notice that a peer is down. A host refuses a TCP
-    /// connection, but ignores QUIC packets.
+    /// Returns the minimum time to detect that a peer is down. A host refuses a TCP connection, but
+    /// ignores QUIC packets.
     pub(crate) fn detection(self, is_connected: bool) -> Duration {
         match self {
             Transport::Ideal => Duration::ZERO,

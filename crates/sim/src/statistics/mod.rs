@@ -32,38 +32,38 @@ use peerglass_core::Rng;
 pub use comparison::{Comparison, Tolerance};
 pub use quantile::{normal_quantile, student_quantile};
 
-/// How many times [`median_interval`] draws: the interval's ends are then the 10th smallest and
-/// largest medians at 99 %.
+/// The number of resamples in [`median_interval`]. At 99 %, the bounds are then the 10th smallest
+/// and largest medians.
 const RESAMPLES: usize = 2_000;
 
-/// An estimate, and where the true value lies with a stated confidence.
+/// A point estimate with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// The mean, share or median of the sample.
+    /// The mean, proportion or median of the sample.
     pub estimate: f64,
-    /// The lower end.
+    /// The lower bound.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound.
     pub high: f64,
-    /// The confidence: 0.99 means that of a hundred intervals made so, one misses the true value.
+    /// The confidence level: at 0.99, one such interval in a hundred misses the true value.
     pub confidence: f64,
 }
 
 impl Interval {
-    /// Whether `value` lies within, the ends included.
+    /// Returns whether `value` lies in the interval, bounds included.
     #[must_use]
     pub fn contains(&self, value: f64) -> bool {
         (self.low..=self.high).contains(&value)
     }
 
-    /// How far the farther end is from the estimate.
+    /// Returns the distance from the estimate to the farther bound.
     #[must_use]
     pub fn half_width(&self) -> f64 {
         (self.high - self.estimate).max(self.estimate - self.low)
     }
 }
 
-/// `1.5769 ± 0.0213`, with four digits or as many as asked for.
+/// Formats as `1.5769 ± 0.0213`. The default precision is four decimals.
 impl fmt::Display for Interval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let digits = f.precision().unwrap_or(4);
@@ -76,13 +76,13 @@ impl fmt::Display for Interval {
     }
 }
 
-/// The mean; 0 of nothing.
+/// Returns the mean, or 0 if there are no values.
 #[must_use]
 pub fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len().max(1) as f64
 }
 
-/// The sample standard deviation, with the divisor n − 1; 0 of fewer than two values.
+/// Returns the sample standard deviation, with the divisor n − 1, or 0 for fewer than two values.
 #[must_use]
 pub fn deviation(values: &[f64]) -> f64 {
     let centre = mean(values);
@@ -93,8 +93,8 @@ pub fn deviation(values: &[f64]) -> f64 {
     (squares / values.len().saturating_sub(1).max(1) as f64).sqrt()
 }
 
-/// The median by nearest rank: the smallest value that at least half of the values do not exceed.
-/// `None` of nothing.
+/// Returns the median by nearest rank: the smallest value that at least half of the values do not
+/// exceed. Returns `None` if there are no values.
 #[must_use]
 pub fn median(values: &[f64]) -> Option<f64> {
     let mut sorted = values.to_vec();
@@ -112,11 +112,11 @@ pub fn nearest_rank<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
         .copied()
 }
 
-/// The interval of the mean by Student's t, one value a run: mean ± t(n − 1) · s/√n ("Student":
-/// *The probable error of a mean*, Biometrika 1908).
+/// Returns Student's t interval for the mean, given one value per run: mean ± t(n − 1) · s/√n
+/// ("Student": *The probable error of a mean*, Biometrika 1908).
 ///
-/// Exact for normal values; near enough for means of runs, which are sums of many small parts.
-/// `None` of fewer than two values, which have no spread.
+/// It is exact for normal values, and a good approximation for per-run means, which are sums of
+/// many small terms. Returns `None` for fewer than two values.
 #[must_use]
 pub fn t_interval(values: &[f64], confidence: f64) -> Option<Interval> {
     if values.len() < 2 {
@@ -134,12 +134,12 @@ pub fn t_interval(values: &[f64], confidence: f64) -> Option<Interval> {
     })
 }
 
-/// Wilson's score interval of a share: `hits` of `trials` independent trials (*Probable inference,
-/// the law of succession, and statistical inference*, Journal of the American Statistical
-/// Association 1927).
+/// Returns Wilson's score interval for a proportion of `hits` in `trials` independent trials
+/// (*Probable inference, the law of succession, and statistical inference*, Journal of the American
+/// Statistical Association 1927).
 ///
-/// Unlike share ± z · √(p(1 − p)/n) it is right near 0 and 1 too, and never leaves them. `None` of
-/// no trials.
+/// Unlike p ± z · √(p(1 − p)/n), it is accurate near 0 and 1 and stays within them. Returns `None`
+/// if there are no trials.
 #[must_use]
 pub fn wilson_interval(hits: u64, trials: u64, confidence: f64) -> Option<Interval> {
     if trials == 0 {
@@ -158,9 +158,9 @@ pub fn wilson_interval(hits: u64, trials: u64, confidence: f64) -> Option<Interv
     })
 }
 
-/// The interval of the median by the percentile bootstrap (Efron, *Bootstrap methods: another look
-/// at the jackknife*, Annals of Statistics 1979): 2,000 samples drawn from the sample with the dice
-/// of `seed`, and where the middle of their medians lie. `None` of nothing.
+/// Returns the percentile bootstrap interval for the median (Efron, *Bootstrap methods: another
+/// look at the jackknife*, Annals of Statistics 1979). It draws 2,000 resamples with an RNG seeded
+/// by `seed`. Returns `None` if there are no values.
 #[must_use]
 pub fn median_interval(values: &[f64], confidence: f64, seed: u64) -> Option<Interval> {
     let estimate = median(values)?;
@@ -178,19 +178,19 @@ pub fn median_interval(values: &[f64], confidence: f64, seed: u64) -> Option<Int
     })
 }
 
-/// The most samples that [`bootstrap_interval`] draws: for intervals of 99.98 % and more they tell
-/// their ends from fewer than twenty.
+/// The maximum number of resamples in [`bootstrap_interval`]. Above a confidence of 99.98 %, each
+/// tail then has fewer than twenty.
 const MOST_RESAMPLES: usize = 200_000;
 
-/// The interval of the mean by the studentised bootstrap (Efron and Tibshirani, *An Introduction to
-/// the Bootstrap*, 1993, section 12.5): how far the means of samples drawn from the sample lie from
-/// its own, each in units of its own error.
+/// Returns the studentised bootstrap interval for the mean (Efron and Tibshirani, *An Introduction
+/// to the Bootstrap*, 1993, section 12.5). It uses the distance of each resample's mean from the
+/// sample mean, in units of the resample's standard error.
 ///
-/// It knows nothing of the distribution, so it is right for skewed values too, where Student's misses
-/// the long side.
+/// It assumes no distribution, so it also suits skewed values, for which Student's interval misses
+/// the long tail.
 ///
-/// `None` if there are fewer than two values, or so few differ from the rest that the interval has
-/// no finite end: rare events need more runs.
+/// Returns `None` if there are fewer than two values, or if so few differ from the rest that a
+/// bound is infinite. Rare events need more runs.
 #[must_use]
 pub fn bootstrap_interval(values: &[f64], confidence: f64, seed: u64) -> Option<Interval> {
     let (estimate, tail) = (mean(values), (1.0 - confidence) / 2.0);

@@ -1,13 +1,12 @@
 //! Quantiles of the normal distribution and of Student's t.
 //!
-//! Both are found by bisection on the tail's probability: some hundred evaluations, no table, and
-//! as exact as the functions below it.
+//! Both are found by bisection on the tail probability. That takes about a hundred evaluations,
+//! needs no table, and is as accurate as the underlying functions.
 
-/// How often an interval is halved: more than the bits of a double.
+/// The number of bisection steps: more than the bits of an `f64`.
 const HALVINGS: u32 = 80;
 
-/// The value that a normal variable with mean 0 and deviation 1 stays below with probability `p`:
-/// 2.5758 for 0.995.
+/// Returns the `p`-quantile of the standard normal distribution: 2.5758 for 0.995.
 ///
 /// Infinite at 0 and 1.
 #[must_use]
@@ -15,8 +14,8 @@ pub fn normal_quantile(p: f64) -> f64 {
     symmetric(p, |x| 0.5 * libm::erfc(x / core::f64::consts::SQRT_2))
 }
 
-/// The value that Student's t with `freedom` degrees of freedom stays below with probability `p`:
-/// 3.2498 for 0.995 and 9.
+/// Returns the `p`-quantile of Student's t with `freedom` degrees of freedom: 3.2498 for 0.995 and
+/// 9.
 ///
 /// Infinite at 0 and 1.
 #[must_use]
@@ -28,8 +27,8 @@ pub fn student_quantile(p: f64, freedom: f64) -> f64 {
     })
 }
 
-/// The quantile of a distribution that is symmetric around 0, from its upper tail, which falls from
-/// 1/2 at 0.
+/// Returns the `p`-quantile of a distribution that is symmetric around 0, given its upper tail
+/// probability, which is 1/2 at 0.
 fn symmetric(p: f64, upper: impl Fn(f64) -> f64) -> f64 {
     let tail = p.min(1.0 - p);
     if tail <= 0.0 {
@@ -73,10 +72,10 @@ fn incomplete_beta(a: f64, b: f64, x: f64) -> f64 {
     }
 }
 
-/// The continued fraction 1/(1 + d₁/(1 + d₂/(1 + …))), from the front (Lentz's method as modified
-/// by Thompson and Barnett, 1986).
+/// Evaluates the continued fraction 1/(1 + d₁/(1 + d₂/(1 + …))) front to back (Lentz's method as
+/// modified by Thompson and Barnett, 1986).
 fn fraction(a: f64, b: f64, x: f64) -> f64 {
-    /// Stands in for a zero that would be divided by.
+    /// Replaces a zero divisor.
     const TINY: f64 = 1e-300;
     let away = |value: f64| if value.abs() < TINY { TINY } else { value };
     let (mut c, mut d) = (1.0, 1.0 / away(1.0 - (a + b) * x / (a + 1.0)));

@@ -1,4 +1,4 @@
-//! Known samples, and whether intervals hold the truth as often as they say.
+//! Tests against known samples, and of the intervals' coverage.
 
 use super::*;
 
@@ -101,8 +101,8 @@ fn intervals_hold_the_truth_as_often_as_they_say() {
     assert!(bootstrap < 45, "{bootstrap} of 200 missed");
 }
 
-/// Waiting times are skewed: of a thousand intervals of ten to thirty of them, Student's miss the
-/// truth too often.
+/// Waiting times are skewed: over a thousand samples of thirty, Student's intervals miss the true
+/// mean too often.
 #[test]
 fn the_bootstrap_holds_the_truth_of_skewed_values_as_often_as_it_says() {
     let mut rng = Rng::new(11);

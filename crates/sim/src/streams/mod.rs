@@ -10,8 +10,8 @@
 //! ```
 //!
 //! A message stays in its stream until its last byte has left, so every change of the stream's
-//! [`Path`] acts on the bytes that remain. This module knows no protocol: [`crate::bulk`] keeps the
-//! messages and acts on the [`News`].
+//! [`Path`] applies to the remaining bytes. This module is protocol-independent: [`crate::bulk`]
+//! stores the messages and handles the stream events ([`News`]).
 
 mod queue;
 mod stream;
@@ -36,24 +36,24 @@ use wires::Wires;
 /// The sender and the receiver of a stream.
 pub(crate) type Pair = (Peer, Peer);
 
-/// What lies between the ends of a stream.
+/// The links and the route between the ends of a stream.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Path {
-    /// The sender's uplink and the receiver's downlink in bits a second, if they are limited.
+    /// The sender's uplink and the receiver's downlink in bits per second, if they are limited.
     pub(crate) up: Option<u64>,
     pub(crate) down: Option<u64>,
     pub(crate) route: Route,
     pub(crate) outage: Option<Outage>,
 }
 
-/// A reason why no bytes move.
+/// A period in which a stream cannot transmit.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Outage {
-    /// Its end, as far as that is known.
+    /// Its end, or `Time::MAX` if that is unknown.
     pub(crate) until: Time,
     /// The connection closes when it has been stalled for this long.
     pub(crate) timeout: Duration,
-    /// Why the messages are lost then.
+    /// The drop cause of the messages if the connection closes.
     pub(crate) cause: DropCause,
 }
 
@@ -65,9 +65,9 @@ pub(crate) struct Item {
     /// The sender's counter.
     pub(crate) order: u64,
     pub(crate) bytes: u64,
-    /// How many of them are still to be reported as [`News::Moved`].
+    /// The bytes that are still to be reported as [`News::Moved`].
     pub(crate) unsent: u64,
-    /// Whether a tap has damaged it.
+    /// Whether a tap has corrupted the message.
     pub(crate) is_corrupt: bool,
     /// The result of [`Protocol::streamed`](peerglass_core::Protocol::streamed), or zero.
     pub(crate) bulk: u32,
@@ -77,7 +77,7 @@ pub(crate) struct Item {
     pub(crate) sent: Cause,
 }
 
-/// Something that happened on a stream.
+/// An event on a stream.
 #[derive(Clone)]
 pub(crate) enum News {
     /// The next attempt of a handshake is due. The stream waits for [`Streams::set_dial`].
@@ -98,17 +98,17 @@ pub(crate) enum News {
     Closed,
 }
 
-/// All streams that are in use, or were a moment ago.
+/// All active and recently used streams.
 #[derive(Clone)]
 pub(crate) struct Streams {
     streams: FxHashMap<Pair, Box<Stream>>,
     /// The keys of `streams` in order, and the same with the receiver first.
     by_sender: BTreeSet<Pair>,
     by_receiver: BTreeSet<Pair>,
-    /// When each stream next acts, unless its flow completes before.
+    /// The next timer of each stream. Its flow may complete earlier.
     timers: BTreeSet<(Time, Pair)>,
     wires: Wires,
-    /// How many streams were left when the idle ones were last removed.
+    /// The number of streams left after the last removal of idle ones.
     kept: usize,
 }
 
@@ -128,8 +128,8 @@ impl Streams {
         }
     }
 
-    /// Appends a message to a stream, which sends nothing before its handshakes are complete and
-    /// its links are free. `ready` says when that is.
+    /// Appends a message to a stream. The stream sends nothing until its handshakes are complete
+    /// and its links are free; `ready` gives both times.
     pub(crate) fn push(
         &mut self,
         now: Time,
@@ -187,7 +187,7 @@ impl Streams {
         self.wires.flows.yield_to(now, link, bytes);
     }
 
-    /// Returns when [`Streams::run`] has something to do.
+    /// Returns the next time at which [`Streams::run`] has work.
     pub(crate) fn next(&mut self) -> Option<Time> {
         let timer = self.timers.first().map(|(time, _)| *time);
         timer
@@ -196,7 +196,7 @@ impl Streams {
             .min()
     }
 
-    /// Does everything that is due at `now`.
+    /// Processes everything that is due at `now`.
     pub(crate) fn run(&mut self, now: Time) {
         for id in self.wires.flows.complete(now) {
             let pair = stream::pair_of(id);
@@ -210,8 +210,7 @@ impl Streams {
         }
     }
 
-    /// Reports the bytes that have left of the messages that are leaving. Returns the senders
-    /// that have messages.
+    /// Reports the progress of partly transmitted messages. Returns the senders that have messages.
     pub(crate) fn measure(&mut self, now: Time) -> Vec<Peer> {
         let mut senders = Vec::new();
         for (pair, stream) in busy(&mut self.streams) {
@@ -287,8 +286,8 @@ impl Streams {
         Some(stream)
     }
 
-    /// Removes idle streams whenever the number of all has doubled. A timer for each would keep a
-    /// simulation from being idle.
+    /// Removes idle streams whenever the number of streams has doubled. A timer per stream would
+    /// keep the simulation from becoming idle.
     fn forget_idle(&mut self, now: Time) {
         if self.streams.len() >= 2 * self.kept {
             let idle = (self.by_sender.iter()).filter(|pair| self.streams[*pair].has_expired(now));

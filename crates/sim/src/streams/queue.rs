@@ -22,7 +22,7 @@ use crate::network::flow::Bottleneck;
 use crate::network::transport::{MIN_PACKETS, PACKET};
 use crate::world::Route;
 
-/// The least delay of a full buffer.
+/// The minimum delay of a full buffer.
 const SMALLEST_BUFFER: Duration = Duration::from_millis(50);
 
 /// The default is the queue of a link with spare capacity.
@@ -46,7 +46,7 @@ impl Queue {
         let in_flight = Duration::try_from_secs_f64(reno.max(GAIN * round_trip.as_secs_f64()));
         let most = in_flight.map_or(Duration::MAX, |it| it.saturating_sub(round_trip));
         let [shortest, longest] = delays(round_trip).map(|it| it.min(most));
-        // The buffer drops what is missing of the loss at which Reno keeps its share of the link.
+        // The buffer adds drops until the total loss is that at which Reno keeps its share.
         let round = round_trip.saturating_add(mean_delay(round_trip));
         let root = reno_packets(1.0) / (packets_a_second * round.as_secs_f64()).max(MIN_PACKETS);
         Self {

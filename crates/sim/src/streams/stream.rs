@@ -1,7 +1,7 @@
 //! [`Stream`]: the messages from one peer to another.
 //!
-//! A stream is sent in *segments*, each a flow. A segment ends at the next byte at which something
-//! happens: a message is complete, the send buffer has room for the rest of another, or the
+//! A stream is sent in *segments*, each a flow. A segment ends at the next byte that causes an
+//! event: a message is complete, the send buffer has room for the rest of another, or the
 //! congestion window is due to change. A block therefore takes a few events instead of 700 packets.
 
 use core::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct Stream {
     path: Path,
     /// The messages with bytes to send, each with the offset of its end.
     queue: VecDeque<(u64, Item)>,
-    /// How many of them are wholly in the send buffer.
+    /// The number of those messages that are entirely in the send buffer.
     buffered: usize,
     /// The messages that wait for their own or an earlier retransmission, and until when.
     lingering: VecDeque<(Time, Item)>,
@@ -36,15 +36,15 @@ pub(super) struct Stream {
     /// The offset at which slow start began.
     origin: u64,
     window: Window,
-    /// The queues of other streams that the latest segment met.
+    /// The queues that other streams caused on the path of the latest segment.
     ahead: Queue,
     /// The end of the handshakes, or their next attempt. Nothing is sent before.
     connected: Time,
-    /// The latest answer of its connection.
+    /// The latest handshake state of its connection.
     dial: Dial,
     /// The end of the packets that its links were serving when it began.
     links_free: Time,
-    /// When an outage began to hold up a message, unless the stream has resumed since.
+    /// The start of the current stall, if an outage is blocking a message.
     stalled: Option<Time>,
     /// When the first message of the queue began to leave, and when its progress was last reported.
     began: Time,
@@ -54,7 +54,7 @@ pub(super) struct Stream {
     pub(super) timer: Option<Time>,
 }
 
-/// The bytes of a stream that are a flow at the moment.
+/// The bytes of a stream that form its current flow.
 #[derive(Clone, Copy)]
 struct Segment {
     /// The offset at which it ends.
@@ -107,7 +107,7 @@ impl Stream {
         self.queue.push_back((start + item.bytes, item));
     }
 
-    /// Notes what the first message has to wait for.
+    /// Sets the handshake state that the first message waits for.
     pub(super) fn set_dial(&mut self, now: Time, dial: Dial) {
         if let Dial::Ready(at) | Dial::Retry(at) = dial {
             self.connected = self.connected.max(at);
@@ -136,7 +136,8 @@ impl Stream {
         }
     }
 
-    /// Does what is due, and returns when to be called again. The end of a segment needs no timer.
+    /// Processes what is due, and returns the time of the next timer. The end of a segment needs no
+    /// timer.
     ///
     /// # Errors
     /// The cause of an outage that has lasted until its timeout, or of a failed handshake.
@@ -153,7 +154,7 @@ impl Stream {
             let timer = Some(deadline.min(outage.until));
             return (now < deadline).then_some(timer).ok_or(outage.cause);
         }
-        // A peer that thaws acts at once. Otherwise the stall lasts until a probe gets through.
+        // A paused peer resumes at once. Other stalls last until a probe gets through.
         if let Some(since) = self.stalled.filter(|_| self.path.outage.is_none()) {
             let probe = (self.transport).resumption(since, now, self.path.route.round_trip);
             if now < probe {
@@ -263,7 +264,7 @@ impl Stream {
         }
     }
 
-    /// Applies the acknowledgements of a segment to the way back, and to the window.
+    /// Applies the acknowledgements of a segment to the return path and to the window.
     fn acknowledge(&mut self, now: Time, segment: Segment, wires: &mut Wires) {
         let is_small = segment.end - self.offset <= SMALL;
         let bytes = (segment.end - self.offset) as f64 * self.expansion();
@@ -287,7 +288,7 @@ impl Stream {
         }
     }
 
-    /// Returns when the next report is due.
+    /// Reports progress to the receiver if a report is due. Returns the time of the next one.
     fn report_progress(&mut self, now: Time, wires: &mut Wires) -> Option<Time> {
         let (end, item) = self.queue.front().filter(|(_, item)| item.bulk > 0)?;
         let packet = Duration::from_secs_f64(8.0 * PACKET as f64 / self.capacity());
@@ -375,7 +376,7 @@ impl Stream {
             .map(|outage| outage.cause)
     }
 
-    /// Returns whether the stream has been unused for so long that a new one would do the same.
+    /// Returns whether the stream has been idle for so long that it is equivalent to a new one.
     pub(super) fn has_expired(&self, now: Time) -> bool {
         self.is_empty() && now >= self.last_arrival + STREAM_IDLE
     }

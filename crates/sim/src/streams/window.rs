@@ -16,7 +16,7 @@ use crate::network::transport::{MIN_PACKETS, PAYLOAD};
 
 /// The round trips for which the node remembers its highest rate.
 pub(super) const ROUNDS: f64 = 6.0;
-/// What a loss leaves of the Reno window.
+/// The factor by which a loss multiplies the Reno window.
 pub(super) const BETA: f64 = 0.7;
 /// The model window, as a multiple of the bandwidth-delay product.
 pub(super) const GAIN: f64 = 1.1;
@@ -61,8 +61,8 @@ pub(super) struct Sample {
 impl Window {
     pub(super) const NEW: Self = Self::SlowStart { full_rounds: 0.0 };
 
-    /// Returns the mean window of the next [`ROUNDS`] if no link holds the stream back, or `None`
-    /// in slow start.
+    /// Returns the mean window of the next [`ROUNDS`] if no link limits the stream, or `None` in
+    /// slow start.
     pub(super) fn mean(self, rounds: Rounds) -> Option<f64> {
         let Self::Steady { model, reno } = self else {
             return None;

@@ -12,7 +12,7 @@ use crate::world::Route;
 /// A flow of at most these bytes fits into the smallest window, and causes no standing queue.
 pub(super) const SMALL: u64 = MIN_PACKETS as u64 * PACKET;
 
-/// What all streams share.
+/// The state that all streams share.
 #[derive(Clone)]
 pub(super) struct Wires {
     pub(super) seed: u64,
@@ -21,7 +21,7 @@ pub(super) struct Wires {
 }
 
 impl Wires {
-    /// Returns the queues that a packet meets on its way from one peer to another.
+    /// Returns the combined queues on the path from one peer to another.
     pub(super) fn queue(&self, (from, to): Pair, route: Route) -> Queue {
         let links = [(from, Direction::Up), (to, Direction::Down)].into_iter();
         let full = links.filter_map(|link| self.flows.bottleneck(link, SMALL));
@@ -30,8 +30,8 @@ impl Wires {
         })
     }
 
-    /// Takes the capacity for the acknowledgements of a flow's `bytes` from the full links on its
-    /// way back. As part of the flow itself, they would couple the rates of a whole swarm.
+    /// Charges the acknowledgements of a flow's `bytes` to the saturated links on its return path.
+    /// As part of the flow itself, they would couple the rates of a whole swarm.
     pub(super) fn acknowledge(&mut self, now: Time, (from, to): Pair, bytes: u64) {
         let bytes = (bytes as f64 / PACKET as f64 * ACKNOWLEDGEMENT) as u64;
         for link in [(to, Direction::Up), (from, Direction::Down)] {

@@ -1,10 +1,10 @@
 //! [`Flows`]: bulk transfers as flows with a rate, instead of packets.
 //!
-//! A block of a mebibyte is 700 packets, and a simulation of a swarm moves millions of blocks. What
-//! matters of them is when they arrive, and that follows from how the access links are shared: each
-//! flow has a rate at any time, and the rates change only when a flow begins or ends. So there are
-//! two events for each transfer instead of thousands. Long TCP flows come close to max-min
-//! fairness. The caller models queues, and expresses a congestion window as a limit on a flow.
+//! A 1 MiB block is 700 packets, and a simulated swarm moves millions of blocks. Only their arrival
+//! times matter, and those follow from how the access links are shared. Each flow has a rate, and
+//! rates change only when a flow begins or ends, so a transfer takes two events instead of
+//! thousands. Long TCP flows come close to max-min fairness. The caller models queues, and
+//! expresses a congestion window as a rate limit on a flow.
 //!
 //! ```text
 //!   rate
@@ -15,18 +15,17 @@
 //! ```
 //!
 //! A flow passes its sender's uplink and its receiver's downlink; the network between them is never
-//! the bottleneck. Rates are max-min fair (`share`), and computed anew for the flows that a change
-//! can reach: those connected with it by links that are full (`rates`). Changes at one instant are
-//! computed once. If all links of a swarm are full, a change costs time in proportion to all
-//! flows, 0.1 to 0.3 µs for each: ten thousand connected flows in 1 to 3 ms (`engine_cost`
-//! measures it).
+//! the bottleneck. Rates are max-min fair (`share`), and are recomputed only for the flows that are
+//! connected to a change through saturated links (`rates`). Changes at one instant are batched. If
+//! all links of a swarm are saturated, a change costs 0.1 to 0.3 µs per flow: 1 to 3 ms for ten
+//! thousand connected flows (measured by `engine_cost`).
 //!
 //! # Exactness
 //!
-//! Rates are floats, computed in an order that follows from what was asked before: two runs give
-//! the same bits. Completions are rounded up to the next nanosecond, so no link is ever faster than
-//! it is. Bytes are whole numbers: a flow that completes has delivered exactly what it was to, and
-//! one that is cancelled says how many.
+//! Rates are floats, computed in an order that depends only on the earlier calls, so two runs are
+//! bit-identical. Completion times are rounded up to the next nanosecond, so no link exceeds its
+//! rate. Byte counts are integers: a completed flow has delivered exactly its size, and a cancelled
+//! one reports how much it delivered.
 
 mod rates;
 mod share;
@@ -42,32 +41,32 @@ use peerglass_core::{Peer, Time};
 pub(crate) use table::Direction;
 use table::{LinkId, Table};
 
-/// A transfer that is to begin.
+/// The parameters of a new transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flow {
-    /// Names it to the caller. No two flows under way have the same.
+    /// The caller's identifier. It must be unique among active flows.
     pub id: u64,
-    /// Who sends.
+    /// The sender.
     pub from: Peer,
-    /// Who receives. A transfer of a peer to itself passes no link.
+    /// The receiver. A transfer from a peer to itself passes no link.
     pub to: Peer,
-    /// How much.
+    /// The size in bytes.
     pub bytes: u64,
-    /// The sender's uplink in bits a second, `None` without limit. All flows of the link get this
-    /// limit from now on.
+    /// The sender's uplink rate in bits per second, or `None` for no limit. It applies to all flows
+    /// of the link from now on.
     pub up: Option<u64>,
     /// The receiver's downlink, likewise.
     pub down: Option<u64>,
 }
 
-/// A link that is full, and limits large flows.
+/// A saturated link that limits large flows.
 #[derive(Clone, Copy)]
 pub(crate) struct Bottleneck {
-    /// The link's bits a second for each of them.
+    /// The link's rate per large flow, in bits per second.
     pub(crate) share: f64,
 }
 
-/// All transfers under way, and how they share the access links.
+/// All active transfers, and their shares of the access links.
 ///
 /// ```
 /// use peerglass_core::{Peer, Time};
@@ -84,37 +83,37 @@ pub(crate) struct Bottleneck {
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Flows {
-    /// Every change up to here is taken into account.
+    /// The time up to which all changes have been applied.
     now: Time,
     table: Table,
-    /// When each flow completes, by id and place, if nothing changes. Entries whose flow completes
-    /// at another time by now are void.
+    /// The expected completion time, id and table index of each flow. An entry is stale if its
+    /// flow's completion time has changed since.
     completions: BinaryHeap<Reverse<(Time, u64, u32)>>,
-    /// What has completed, in order, and was not asked for yet.
+    /// The ids of completed flows that the caller has not collected yet, in order.
     finished: Vec<u64>,
-    /// The places of links whose flows must be given rates before time goes on, and of flows that
-    /// may pass no limited link.
+    /// The indices of the links whose flows need new rates before time advances, and of changed
+    /// flows, which may pass no limited link.
     changed_links: Vec<u32>,
     changed_flows: Vec<u32>,
-    /// Counts the computations of rates.
+    /// The number of rate computations so far.
     computations: u64,
 }
 
 impl Flows {
-    /// None.
+    /// Creates an empty set of flows.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Begins a transfer. False, and nothing happens, if one of that id is under way.
+    /// Starts a transfer. Returns false, and starts nothing, if one with that id is active.
     ///
-    /// Time never goes back: a `now` before the last one that was given counts as that.
+    /// Time is monotonic: a `now` before the latest one given counts as the latest.
     pub fn start(&mut self, now: Time, flow: Flow) -> bool {
         self.start_limited(now, flow, None)
     }
 
-    /// Like [`Flows::start`], for a transfer that takes at most `limit` bits a second.
+    /// Like [`Flows::start`], for a transfer that is limited to `limit` bits per second.
     pub(crate) fn start_limited(&mut self, now: Time, flow: Flow, limit: Option<f64>) -> bool {
         self.advance(now);
         let Flow {
@@ -142,7 +141,7 @@ impl Flows {
         true
     }
 
-    /// When the next transfer completes, if nothing changes before. `None` if none will.
+    /// Returns when the next transfer completes if nothing changes, or `None` if none will.
     pub fn next_completion(&mut self) -> Option<Time> {
         if !self.finished.is_empty() {
             return Some(self.now);
@@ -151,15 +150,15 @@ impl Flows {
         self.next().map(|(time, _)| time)
     }
 
-    /// Which transfers have completed up to and including `now`, in the order in which they did,
-    /// each once.
+    /// Returns the ids of the transfers that completed up to and including `now`, in completion
+    /// order. Each is returned once.
     pub fn complete(&mut self, now: Time) -> Vec<u64> {
         self.run(now.max(self.now));
         core::mem::take(&mut self.finished)
     }
 
-    /// Ends a transfer before its time: one of its peers is gone, or it is no longer wanted. Gives
-    /// how many bytes have been delivered, or `None` if it is not under way.
+    /// Cancels a transfer, for example because one of its peers is down. Returns the number of
+    /// bytes delivered, or `None` if it is not active.
     pub fn cancel(&mut self, now: Time, id: u64) -> Option<u64> {
         self.advance(now);
         let delivered = self.delivered(self.now, id)?;
@@ -167,7 +166,7 @@ impl Flows {
         Some(delivered)
     }
 
-    /// Gives the access of `peer` other limits in bits a second, `None` for none, from now on.
+    /// Sets the link rates of `peer` from now on, in bits per second. `None` means no limit.
     pub fn set_access(&mut self, now: Time, peer: Peer, up: Option<u64>, down: Option<u64>) {
         self.advance(now);
         for (direction, rate) in [(Direction::Up, up), (Direction::Down, down)] {
@@ -195,8 +194,8 @@ impl Flows {
         self.forget_void();
     }
 
-    /// Returns whether a link was full when rates were last computed, with flows of more than
-    /// `bytes` among its own.
+    /// Returns the bottleneck at `link`, if it was saturated when rates were last computed and
+    /// carries a flow of more than `bytes`.
     pub(crate) fn bottleneck(&self, link: LinkId, bytes: u64) -> Option<Bottleneck> {
         let link = &self.table.links[self.table.link(link)? as usize];
         let rate = link.rate.filter(|_| link.was_full)?;
@@ -207,7 +206,7 @@ impl Flows {
         })
     }
 
-    /// The transfers that `peer` sends or receives, in the order of their ids.
+    /// Returns the sorted ids of the transfers that `peer` sends or receives.
     #[must_use]
     pub fn of(&self, peer: Peer) -> Vec<u64> {
         let links = [Direction::Up, Direction::Down]
@@ -221,43 +220,44 @@ impl Flows {
         ids
     }
 
-    /// The rate of a transfer in bits a second, infinite without any limit. `None` if it is not
-    /// under way.
+    /// Returns the rate of a transfer in bits per second, which is infinite without any limit, or
+    /// `None` if it is not active.
     pub fn rate(&mut self, id: u64) -> Option<f64> {
         self.settle();
         self.table.find(id).map(|place| self.table.flow(place).rate)
     }
 
-    /// How many bytes of a transfer have been delivered by `now`, if nothing changes before. `None`
-    /// if it is not under way.
+    /// Returns the bytes that a transfer has delivered by `now` if nothing changes, or `None` if it
+    /// is not active.
     #[must_use]
     pub fn delivered(&self, now: Time, id: u64) -> Option<u64> {
         let flow = self.table.flow(self.table.find(id)?);
-        // Cut off at the whole: rounding must not deliver what was not sent.
+        // Clamped to the flow's size: rounding must not deliver bytes that were not sent.
         Some(flow.bytes - ((flow.left(now) / 8.0).ceil() as u64).min(flow.bytes))
     }
 
-    /// How many transfers are under way.
+    /// Returns the number of active transfers.
     #[must_use]
     pub fn len(&self) -> usize {
         self.table.len()
     }
 
-    /// Whether none is under way.
+    /// Returns whether no transfer is active.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Lets time go on to `now`. At one and the same instant nothing is computed: more may change.
+    /// Advances the time to `now`. Within one instant nothing is computed, because more changes may
+    /// follow.
     fn advance(&mut self, now: Time) {
         if now > self.now {
             self.run(now);
         }
     }
 
-    /// Lets everything complete that does up to `now`, one instant after another: each completion
-    /// makes others faster.
+    /// Completes the flows that are due up to `now`, one instant at a time, because each completion
+    /// speeds up other flows.
     fn run(&mut self, now: Time) {
         self.settle();
         while let Some((time, _)) = self.next().filter(|(time, _)| *time <= now) {
@@ -266,8 +266,7 @@ impl Flows {
                 self.finished.push(self.table.flow(place).id);
                 self.remove(place);
             }
-            // At the last instant more may change: the rates are computed when somebody asks for
-            // them.
+            // More may change at the last instant, so its rates are computed on demand.
             if time < now {
                 self.settle();
             }
@@ -275,7 +274,7 @@ impl Flows {
         self.now = now;
     }
 
-    /// The next flow to complete and its place, once void entries are gone.
+    /// Discards stale entries, and returns the time and index of the next flow to complete.
     fn next(&mut self) -> Option<(Time, u32)> {
         while let Some(Reverse((time, id, place))) = self.completions.peek().copied() {
             let flow = self.table.flow(place);
@@ -293,7 +292,8 @@ impl Flows {
         self.table.remove(self.now, place);
     }
 
-    /// Nothing happens to a link that nothing passes: who starts a flow says what it has.
+    /// Sets the rate of a link. An unused link is ignored, because each new flow supplies its
+    /// rates.
     fn set_rate(&mut self, link: LinkId, rate: Option<u64>) {
         let Some(place) = self.table.link(link) else {
             return;
@@ -302,12 +302,12 @@ impl Flows {
         if link.rate != rate {
             link.rate = rate;
             link.is_full = rate.is_some();
-            // Those that lose their only limit are not found by way of limited links.
+            // A flow that loses its only limit cannot be found through the limited links.
             self.changed_flows.extend(&link.flows);
         }
     }
 
-    /// Throws void entries away when they are more than the others.
+    /// Removes stale entries once they outnumber the others.
     fn forget_void(&mut self) {
         if self.completions.len() > 64 + 2 * self.len() {
             let table = &self.table;

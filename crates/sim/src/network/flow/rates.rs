@@ -1,9 +1,9 @@
-//! Which flows a change can reach, and their new rates.
+//! Incremental rate computation: finds the flows that a change affects, and their new rates.
 //!
 //! A link with spare capacity limits no flow, so the rates are the same without it. They are
-//! therefore computed over the links that were full before. If that overloads another link, it
-//! joins them and the computation is repeated. Where a hundred peers fetch from twenty, a change
-//! then reaches the flows of one uplink instead of all 2,000.
+//! therefore computed over the links that were saturated before. If that overloads another link, it
+//! is added and the computation is repeated. When a hundred peers fetch from twenty, a change then
+//! affects the flows of one uplink instead of all 2,000.
 
 use core::mem::take;
 use std::cmp::Reverse;
@@ -13,11 +13,11 @@ use peerglass_core::Time;
 use super::Flows;
 use super::share::{Path, max_min};
 
-/// Rounding leaves the load of a full link closer to 1 than this.
+/// The tolerance for rounding errors in the load of a saturated link.
 const ROUNDING: f64 = 1e-9;
 
 impl Flows {
-    /// Computes the rates of all flows that the changes since the last time can reach.
+    /// Recomputes the rates of all flows that the pending changes can affect.
     pub(super) fn settle(&mut self) {
         while !self.changed_flows.is_empty() || !self.changed_links.is_empty() {
             let (flows, links) = self.component();
@@ -39,13 +39,13 @@ impl Flows {
         }
     }
 
-    /// Returns the places of the flows that the changes can reach through full links, and of those
-    /// links.
+    /// Returns the indices of the flows that the changes reach through saturated links, and of
+    /// those links.
     fn component(&mut self) -> (Vec<u32>, Vec<u32>) {
         self.computations += 1;
         let (table, computation) = (&mut self.table, self.computations);
         let (mut flows, mut open) = (take(&mut self.changed_flows), take(&mut self.changed_links));
-        // A flow that began and ended since has left its place, perhaps to another.
+        // A flow that has ended since has freed its index, which another may have reused.
         flows.retain(|place| table.find(table.flow(*place).id) == Some(*place));
         flows.sort_unstable();
         flows.dedup();

@@ -1,9 +1,9 @@
-//! [`max_min`]: how links are shared fairly.
+//! [`max_min`]: max-min fair sharing of links.
 //!
-//! Progressive filling (Bertsekas and Gallager: *Data Networks*, 2nd edition, 1992, section 6.5.2):
-//! the rates of all flows rise together from zero until a link is full. Its flows stop there, and
-//! the others go on rising, until every flow has stopped. What comes out is the one allocation in
-//! which no flow can get more without taking from one that has no more than itself.
+//! It uses progressive filling (Bertsekas and Gallager: *Data Networks*, 2nd edition, 1992, section
+//! 6.5.2). The rates of all flows rise together from zero until a link is full. Its flows stop
+//! there, and the others keep rising until every flow has stopped. The result is the unique
+//! allocation in which no flow can gain without taking from a flow that is no faster.
 //!
 //! ```text
 //!                    uplinks      flows     downlinks      the rates rise together, and stop
@@ -15,10 +15,10 @@
 //!                              ╰─ b to d ───╯
 //! ```
 //!
-//! The next link to fill up is the one with the least left for each of its flows that still rise.
-//! That share only grows while other links stop flows, so a heap with outdated entries gives the
-//! right link: an entry that has grown is put back. For `f` flows over `l` links that takes
-//! `O((f + l) log l)` steps in practice.
+//! The next link to fill up is the one with the least remaining capacity per rising flow. That
+//! share only grows as other links stop flows, so a heap with lazy updates finds the right link: an
+//! outdated entry is reinserted. For `f` flows over `l` links, that takes `O((f + l) log l)` steps
+//! in practice.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -27,16 +27,16 @@ use std::collections::BinaryHeap;
 /// they are limited. A limit of the flow itself is a third link that no other flow passes.
 pub(super) type Path = [Option<u32>; 3];
 
-/// The rate of each flow, in the unit of the capacities. A flow that passes no link has no limit:
-/// its rate is infinite.
+/// Returns the rate of each flow, in the unit of the capacities. A flow that passes no link has an
+/// infinite rate.
 ///
-/// The outcome depends on the order of neither links nor flows, except for the last bits of the
-/// floats; the same order gives the same bits.
+/// The order of links and flows affects only the last bits of the result. The same order gives the
+/// same bits.
 pub(super) fn max_min(capacities: &[f64], paths: &[Path]) -> Vec<f64> {
     let (mut links, passing) = fill(capacities, paths);
     let mut rates = vec![f64::INFINITY; paths.len()];
-    // Shares are never negative, so their bits are in the order of their values; equal ones go by
-    // the link.
+    // Shares are never negative, so their bit patterns sort like their values. The link index
+    // breaks ties.
     let entry = |link: &Filling, index: u32| Reverse((link.share().to_bits(), index));
     let mut heap: BinaryHeap<_> = (0..)
         .zip(&links)
@@ -53,7 +53,7 @@ pub(super) fn max_min(capacities: &[f64], paths: &[Path]) -> Vec<f64> {
             heap.push(entry(link, index));
             continue;
         }
-        // Rounding can make a share a hair smaller than the level that its flows have reached.
+        // Rounding can make a share slightly smaller than the level that its flows have reached.
         level = level.max(f64::from_bits(share));
         for flow in &passing[link.first..link.first + link.passing] {
             let flow = *flow as usize;
@@ -69,8 +69,8 @@ pub(super) fn max_min(capacities: &[f64], paths: &[Path]) -> Vec<f64> {
     rates
 }
 
-/// The links before anything rises, and the flows of each, one link's after another's: one list for
-/// all, because a list for each would cost more than all the rest.
+/// Returns the initial state of the links, and their flows, grouped by link in one vector. A vector
+/// per link would cost more than the rest of the computation.
 fn fill(capacities: &[f64], paths: &[Path]) -> (Vec<Filling>, Vec<u32>) {
     let mut links: Vec<Filling> = capacities
         .iter()
@@ -102,25 +102,25 @@ fn fill(capacities: &[f64], paths: &[Path]) -> (Vec<Filling>, Vec<u32>) {
     (links, passing)
 }
 
-/// A link while it fills up.
+/// The state of a link during progressive filling.
 struct Filling {
-    /// What stopped flows leave of it.
+    /// The capacity that stopped flows leave unused.
     left: f64,
-    /// How many of its flows still rise.
+    /// The number of its flows that are still rising.
     rising: u32,
-    /// Where its flows begin in the list of all.
+    /// The offset of its flows in the shared vector.
     first: usize,
-    /// How many flows it has.
+    /// The number of its flows.
     passing: usize,
 }
 
 impl Filling {
-    /// What each rising flow would get if the link filled up next.
+    /// Returns the rate that each rising flow would get if the link filled up next.
     fn share(&self) -> f64 {
         self.left / f64::from(self.rising)
     }
 
-    /// One of its flows stops at this rate.
+    /// Stops one of the link's flows at `rate`.
     fn stop(&mut self, rate: f64) {
         self.left = (self.left - rate).max(0.0);
         self.rising -= 1;
@@ -171,7 +171,7 @@ mod tests {
     }
 
     proptest! {
-        /// The two marks of a max-min fair allocation, which no other has (Bertsekas and Gallager,
+        /// The two properties that characterise a max-min fair allocation (Bertsekas and Gallager,
         /// section 6.5.2).
         #[test]
         fn every_flow_has_a_full_link_where_none_is_faster((capacities, paths) in network()) {
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn one_slow_flow_leaves_the_rest_of_a_link_to_the_others() {
-        // The textbook's line: a link of 1 shared by three, one of which can do 0.1 elsewhere.
+        // The textbook example: three flows share a link of 1, and one is limited to 0.1 elsewhere.
         let rates = max_min(
             &[1.0, 0.1],
             &[

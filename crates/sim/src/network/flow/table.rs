@@ -1,15 +1,15 @@
-//! [`Table`]: the flows under way and the links that they pass, each found from the other.
+//! [`Table`]: the active flows and their links, with references in both directions.
 //!
-//! Rates are computed for thousands of flows at each change, so neither search nor hash: flows and
-//! links sit in numbered places, freed places are taken again, and each knows the places of its
-//! others. Only what comes from outside, an id or a peer, is hashed.
+//! Each change recomputes the rates of thousands of flows, so that path avoids searching and
+//! hashing. Flows and links are stored in slabs, and refer to each other by index (`place`). Only
+//! external keys, an id or a peer, are hashed.
 
 use core::time::Duration;
 
 use peerglass_core::{Peer, Time};
 use rustc_hash::FxHashMap;
 
-/// A direction of a peer's access.
+/// A direction of a peer's access link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Direction {
     Up,
@@ -25,8 +25,8 @@ pub(super) struct Table {
     pub(super) links: Vec<Shared>,
     by_id: FxHashMap<u64, u32>,
     by_link: FxHashMap<LinkId, u32>,
-    /// When links that were full lost their last flow. One that gets another at that instant, as
-    /// between two segments of a stream, has kept its queue.
+    /// The time at which each saturated link lost its last flow. If it gets another at that
+    /// instant, as between two segments of a stream, it keeps its queue.
     full_until: FxHashMap<LinkId, Time>,
     free_flows: Vec<u32>,
     free_links: Vec<u32>,
@@ -36,33 +36,33 @@ pub(super) struct Table {
 #[derive(Clone, Debug)]
 pub(super) struct Shared {
     pub(super) id: LinkId,
-    /// Bits a second, if it is limited.
+    /// The rate in bits per second, if the link is limited.
     pub(super) rate: Option<u64>,
-    /// Whether it may be what limits a flow. Changes spread only through such links.
+    /// Whether the link may be a flow's bottleneck. Changes spread only through such links.
     pub(super) is_full: bool,
     /// Whether it was full when rates were last computed. Unlike `is_full`, this is never a guess.
     pub(super) was_full: bool,
-    /// The places of its flows, in no particular order. The place of a link without any is free.
+    /// The indices of its flows, in no particular order. A link without flows is a free slot.
     pub(super) flows: Vec<u32>,
     /// The last computation that reached it, and its index in that.
     pub(super) reached: (u64, u32),
 }
 
-/// A flow under way.
+/// An active flow.
 #[derive(Clone, Debug)]
 pub(super) struct Active {
     pub(super) id: u64,
     pub(super) bytes: u64,
-    /// The places of its links: none for a peer's transfer to itself.
+    /// The indices of its links. A transfer from a peer to itself has none.
     pub(super) path: [Option<u32>; 2],
-    /// Its own limit in bits a second, if it has one.
+    /// Its own rate limit in bits per second, if any.
     pub(super) limit: Option<f64>,
-    /// What was left at `since`.
+    /// The bits that remained at `since`.
     bits_left: f64,
-    /// Bits a second from `since` on.
+    /// The rate in bits per second from `since` on.
     pub(super) rate: f64,
     since: Time,
-    /// When it completes at this rate. The end of time for never, and for a free place.
+    /// The completion time at this rate. `Time::MAX` means never, or a free slot.
     pub(super) finish: Time,
     /// The last computation that reached it.
     pub(super) reached: u64,
@@ -73,7 +73,7 @@ impl Table {
         self.by_id.len()
     }
 
-    /// The place of a flow.
+    /// Returns the index of a flow.
     pub(super) fn find(&self, id: u64) -> Option<u32> {
         self.by_id.get(&id).copied()
     }
@@ -82,7 +82,7 @@ impl Table {
         &self.flows[place as usize]
     }
 
-    /// The place of a link, if anything passes it.
+    /// Returns the index of a link, if any flow uses it.
     pub(super) fn link(&self, id: LinkId) -> Option<u32> {
         self.by_link.get(&id).copied()
     }
@@ -94,7 +94,7 @@ impl Table {
         link.rate.map_or(0.0, |rate| used / rate as f64)
     }
 
-    /// Puts a flow that begins now over these links, without a rate. Gives its place.
+    /// Inserts a flow that starts now over `links`, with a rate of zero. Returns its index.
     pub(super) fn insert(
         &mut self,
         now: Time,
@@ -141,7 +141,7 @@ impl Table {
         })
     }
 
-    /// Takes a flow out, and the links that nothing passes any more.
+    /// Removes a flow, and the links that become unused.
     pub(super) fn remove(&mut self, now: Time, place: u32) {
         let flow = &mut self.flows[place as usize];
         flow.finish = Time::MAX;
@@ -163,7 +163,7 @@ impl Table {
     }
 }
 
-/// Puts something into a free place, or into a new one.
+/// Stores `value` in a free slot or a new one, and returns its index.
 fn place<T>(all: &mut Vec<T>, free: &mut Vec<u32>, value: T) -> u32 {
     match free.pop() {
         Some(place) => {
@@ -178,7 +178,7 @@ fn place<T>(all: &mut Vec<T>, free: &mut Vec<u32>, value: T) -> u32 {
 }
 
 impl Active {
-    /// How many bits are left at `now`.
+    /// Returns the bits that remain at `now`.
     pub(super) fn left(&self, now: Time) -> f64 {
         let elapsed = now.since(self.since);
         if elapsed.is_zero() {
@@ -194,12 +194,12 @@ impl Active {
         self.change(now, self.rate);
     }
 
-    /// From now on it has this rate.
+    /// Sets the rate from `now` on, and recomputes the completion time.
     pub(super) fn change(&mut self, now: Time, rate: f64) {
         self.bits_left = self.left(now);
         (self.rate, self.since) = (rate, now);
-        // A rate of zero gives infinity or, when nothing is left, no number at all: the casts make
-        // them the end of time and zero.
+        // A rate of zero gives infinity, or NaN if nothing is left. The cast turns these into the
+        // maximum time and zero.
         self.finish = now + Duration::from_nanos((self.bits_left / rate * 1e9).ceil() as u64);
     }
 }

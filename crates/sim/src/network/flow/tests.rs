@@ -17,7 +17,7 @@ fn flow(id: u64, from: u32, to: u32, bytes: u64, up: Option<u64>, down: Option<u
     }
 }
 
-/// Completes everything, and says what completed when.
+/// Completes all flows, and returns their completion times and ids.
 fn run_out(flows: &mut Flows) -> Vec<(Time, u64)> {
     let mut done = Vec::new();
     while let Some(time) = flows.next_completion() {
@@ -149,7 +149,7 @@ fn an_id_that_is_under_way_is_not_taken_twice() {
     assert!(flows.start(Time::from_secs(1), flow(1, 5, 6, 1, None, None)));
 }
 
-/// What can be asked of flows: begin one, cancel one, change a link, each after a while.
+/// An operation on the flows: start one, cancel one, or change a link.
 #[derive(Clone, Debug)]
 enum Ask {
     Start { from: u32, to: u32, bytes: u64 },
@@ -172,8 +172,8 @@ fn ask() -> impl Strategy<Value = Ask> {
     ]
 }
 
-/// Everything that came out of a history: completions with their times, and the bytes that
-/// cancelled flows had delivered.
+/// The result of a history: completions with their times, and the bytes that cancelled flows had
+/// delivered.
 #[derive(Debug, Default, PartialEq)]
 struct Outcome {
     completed: Vec<(Time, u64)>,
@@ -215,8 +215,7 @@ fn play(history: &[(u64, Ask)], mut look: impl FnMut(&mut Flows, &[usize])) -> O
     outcome
 }
 
-/// The marks of max-min fairness, on the flows of the whole world: the ones that were not computed
-/// anew must still have them.
+/// Checks max-min fairness for all flows, including those whose rates were not recomputed.
 fn assert_fair(flows: &mut Flows, classes: &[usize]) {
     flows.settle();
     let limit = |(peer, direction): LinkId| {
@@ -281,7 +280,7 @@ proptest! {
     fn every_byte_is_delivered_once_and_two_runs_are_equal(history in proptest::collection::vec((0u64..500_000, ask()), 1..60)) {
         let outcome = play(&history, |_, _| {});
         prop_assert_eq!(&outcome, &play(&history, |_, _| {}));
-        // Looking does not disturb.
+        // Queries do not change the outcome.
         prop_assert_eq!(&outcome, &play(&history, |flows, _| { flows.next_completion(); }));
         let mut ended: Vec<u64> = outcome.completed.iter().map(|(_, id)| *id).chain(outcome.cancelled.iter().map(|(id, _)| *id)).collect();
         ended.sort_unstable();
@@ -290,7 +289,8 @@ proptest! {
         prop_assert!(outcome.completed.is_sorted_by_key(|(time, _)| *time));
     }
 
-    /// A link with work is never idle: whatever comes when, the last flow ends when a queue would.
+    /// Links are work-conserving: for any arrivals, the last flow ends when a FIFO queue would
+    /// drain.
     #[test]
     fn a_link_carries_its_rate_while_anything_waits(starts in proptest::collection::vec((0u64..2_000_000, 1u64..1_000_000), 1..40)) {
         let (mut flows, mut now, mut idle_at) = (Flows::new(), Time::ZERO, 0.0f64);

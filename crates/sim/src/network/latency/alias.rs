@@ -1,11 +1,11 @@
 //! [`Alias`]: a weighted choice in constant time.
 //!
-//! Every one of `n` columns is a box of the same area that holds at most two things: its own and
-//! one alias. A number picks a column and a height in it, and so the thing (Walker: *An Efficient
-//! Method for Generating Discrete Random Variables with General Distributions*, ACM Transactions on
-//! Mathematical Software 3, 1977). The columns are filled as Vose describes (*A Linear Algorithm
-//! for Generating Random Numbers with a Given Distribution*, IEEE Transactions on Software
-//! Engineering 17, 1991), in whole numbers.
+//! Each of `n` equal-sized columns holds at most two outcomes: its own and one alias. A random
+//! number picks a column and a height in it, and so an outcome (Walker: *An Efficient Method for
+//! Generating Discrete Random Variables with General Distributions*, ACM Transactions on
+//! Mathematical Software 3, 1977). The columns are filled by Vose's method (*A Linear Algorithm for
+//! Generating Random Numbers with a Given Distribution*, IEEE Transactions on Software Engineering
+//! 17, 1991), in integer arithmetic.
 //!
 //! ```text
 //!   weights 6 3 2 1         ┌───┬───┬───┬───┐
@@ -19,13 +19,13 @@
 /// A weighted choice among `0..n`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Alias {
-    /// For each column: how much of it is its own, in parts of 2³², and whose the rest is.
+    /// For each column: the probability of its own outcome in units of 2⁻³², and its alias.
     columns: Box<[(u32, u32)]>,
 }
 
 impl Alias {
-    /// A choice by these weights. The weights must not all be zero, and their sum times their
-    /// number must fit into 64 bits.
+    /// Builds the table. The weights must not all be zero, and their sum times their number must
+    /// fit into 64 bits.
     pub(super) fn new(weights: &[u32]) -> Self {
         let (n, total) = (
             weights.len() as u64,
@@ -54,7 +54,7 @@ impl Alias {
         }
     }
 
-    /// The choice that 64 random bits make.
+    /// Maps 64 random bits to an outcome.
     #[inline]
     pub(super) fn choose(&self, bits: u64) -> usize {
         let column = (((bits >> 32) * self.columns.len() as u64) >> 32) as usize;

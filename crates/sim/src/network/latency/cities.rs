@@ -1,9 +1,8 @@
-//! [`CITIES`]: where people live, roughly.
+//! [`CITIES`]: an approximate distribution of the urban population of the world.
 //!
-//! Large urban areas of all continents, with the coordinates of their centres to a hundredth of a
-//! degree (about a kilometre) and how many live there to a few hundred thousand: figures that any
-//! atlas gives, rounded. They are weights, not statistics. Cities are left out where others nearby
-//! stand for them.
+//! The table lists large urban areas of all continents. Coordinates are rounded to a hundredth of a
+//! degree (about a kilometre), and populations to a few hundred thousand, as in any atlas. They are
+//! weights, not statistics. A city is omitted if a nearby one represents it.
 
 /// An urban area.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -14,7 +13,7 @@ pub struct City {
     pub latitude: f64,
     /// Degrees east of Greenwich; negative in the west.
     pub longitude: f64,
-    /// How many live there, in thousands.
+    /// The population, in thousands.
     pub population: u32,
 }
 

@@ -1,9 +1,8 @@
-//! [`Curve`]: latencies that were worked out beforehand.
+//! [`Curve`]: a precomputed quantile function of a latency distribution.
 //!
-//! A normal or log-normal latency is drawn by inversion: a uniform number is the place on the curve
-//! whose height is the latency. Each point takes two polynomials, a division and an exponential; so
-//! a simulation works some of them out at its start, and takes what lies between two of them from
-//! the straight line:
+//! A normal or log-normal latency is drawn by inverse transform sampling. Each exact quantile costs
+//! two polynomials, a division and an exponential, so a simulation precomputes some at its start
+//! and interpolates linearly between them:
 //!
 //! ```text
 //!   latency │                       ╱ exact
@@ -14,19 +13,19 @@
 //!             0  1/40               1
 //! ```
 //!
-//! A line is off by at most two ten-thousandths of the deviation (of the logarithm's, for
-//! log-normal latencies): 5 µs in 50 ms at sigma 0.5.
+//! The interpolation error is at most two ten-thousandths of the standard deviation (of the
+//! logarithm, for log-normal latencies): 5 µs in 50 ms at sigma 0.5.
 
 use peerglass_core::Rng;
 
 use super::Latency;
 
-/// Straight lines from p = 0 to 1.
+/// The number of linear segments from p = 0 to 1.
 const LINES: usize = 1024;
-/// So many at either end are too bent.
+/// The number of segments at each end that are too curved to interpolate, and are computed exactly.
 const BENT: usize = LINES / 40;
 
-/// The latencies of a normal or log-normal distribution by their probability.
+/// The quantiles of a normal or log-normal latency.
 #[derive(Clone, Debug)]
 pub(crate) struct Curve {
     /// In nanoseconds.
@@ -34,7 +33,7 @@ pub(crate) struct Curve {
 }
 
 impl Curve {
-    /// That of `latency`, if it is worth having one.
+    /// Returns the curve of `latency`, or `None` unless it is normal or log-normal.
     pub(crate) fn of(latency: &Latency) -> Option<Self> {
         let height = |i: usize| {
             latency
@@ -46,7 +45,7 @@ impl Curve {
         })
     }
 
-    /// A latency in nanoseconds.
+    /// Draws a latency in nanoseconds.
     #[inline]
     pub(crate) fn draw(&self, latency: &Latency, dice: &mut Rng) -> f64 {
         let p = dice.unit();

@@ -1,21 +1,20 @@
-//! [`Geographic`]: peers live in the cities of the world.
+//! [`Geographic`]: a latency model that places peers in the cities of the world.
 //!
 //! ```text
 //!   peer ── last mile ── city ═══════ great circle · stretch / 200,000 km/s ═══════ city ── last mile ── peer
 //! ```
 //!
-//! Light in glass covers 200,000 km a second, two thirds of its speed in vacuum. Cables do not
+//! Light in fibre covers 200,000 km per second, two thirds of its speed in vacuum. Cables do not
 //! follow great circles, and routers queue: a common rule of thumb for the Internet is 2.1 times
 //! the great circle (Bozkurt, Aqeel, Bhattacherjee, Chandrasekaran, Godfrey, Laughlin, Maggs and
-//! Singla: *Dissecting Latency in the Internet's Fiber Infrastructure*, arXiv 1811.10737, 2018). On
-//! top comes the last mile of both ends, log-normal and the same for all packets of a peer.
+//! Singla: *Dissecting Latency in the Internet's Fiber Infrastructure*, arXiv 1811.10737, 2018).
+//! Each end adds its last mile, which is log-normal and the same for all packets of a peer.
 //!
-//! Which city a peer lives in follows from (seed, peer) with the populations as weights, and so
-//! does its last mile. Both are looked up and not computed, because this happens for every packet:
-//! the ways between all cities stand in a table, cities are chosen in constant time (`alias`), and
-//! the last mile is one of 1,024 equally likely values, the centres of as many slices of the
-//! distribution. So the smallest latency is known exactly, and is not next to nothing as the end of
-//! an uncut distribution would be.
+//! A peer's city, weighted by population, and its last mile are derived from (seed, peer). They are
+//! needed for every packet, so both use tables: latencies between cities are precomputed, cities
+//! are chosen in constant time (`alias`), and the last mile is one of 1,024 equally likely
+//! quantiles. The minimum latency is therefore known exactly, and is not close to zero as in an
+//! untruncated distribution.
 
 use std::sync::Arc;
 
@@ -30,10 +29,10 @@ use crate::SetupError;
 use crate::network::check::{positive_delay, range};
 use crate::network::normal::quantile;
 
-/// What lies between a peer and the backbone of its city, log-normal.
+/// The log-normal latency between a peer and the backbone of its city.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LastMile {
-    /// Half of all peers have less.
+    /// The median one-way latency.
     pub median: Duration,
     /// The standard deviation of the natural logarithm.
     pub sigma: f64,
@@ -49,7 +48,7 @@ impl Default for LastMile {
     }
 }
 
-/// A world of cities. Clones share its tables.
+/// A latency model based on cities. Clones share its tables.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Geographic {
     tables: Arc<Tables>,
@@ -58,34 +57,33 @@ pub struct Geographic {
 #[derive(Debug, PartialEq)]
 struct Tables {
     choice: Alias,
-    /// From each city to each, in nanoseconds: 28 KB.
+    /// The latency between each pair of cities, in nanoseconds: 28 KB.
     ways: Box<[u32]>,
-    /// In rising order, in nanoseconds: 8 KB.
+    /// In ascending order, in nanoseconds: 8 KB.
     last_miles: Box<[u64]>,
 }
 
-/// Sets the dice of cities apart.
+/// Separates the RNG that assigns cities from the others.
 const CITY: u64 = 0x6369_7469_6573_2121;
 
-/// How many values a last mile can have.
+/// The number of distinct last-mile values.
 const SLICES: u32 = 1024;
 
 /// The mean radius of the Earth.
 const EARTH_KM: f64 = 6_371.009;
 
-/// How far light gets in glass in a nanosecond.
+/// The speed of light in fibre.
 const GLASS_KM_PER_NANO: f64 = 200_000e-9;
 
 impl Geographic {
-    /// The rule of thumb for the Internet: ways are 2.1 times as long as the great circle.
+    /// The rule of thumb for the Internet: paths are 2.1 times as long as the great circle.
     pub const STRETCH: f64 = 2.1;
 
-    /// A world whose ways are `stretch` times as long as the great circle (0 to 20), with these
-    /// last miles.
+    /// Creates a model whose paths are `stretch` (0 to 20) times as long as the great circle.
     ///
     /// # Errors
     ///
-    /// [`SetupError`] names the parameter that cannot be, and what it can be.
+    /// Returns a [`SetupError`] that names the invalid parameter and its allowed range.
     pub fn new(stretch: f64, last_mile: LastMile) -> Result<Self, SetupError> {
         range("path stretch", stretch, 0.0, 20.0)?;
         positive_delay("median of the last mile", last_mile.median)?;
@@ -112,13 +110,13 @@ impl Geographic {
         }
     }
 
-    /// The city of `peer` in the run of `seed`.
+    /// Returns the city of `peer` in the run with this `seed`.
     #[must_use]
     pub fn city(&self, seed: u64, peer: Peer) -> &'static City {
         &CITIES[self.home(seed, peer).0]
     }
 
-    /// The index of a peer's city, and its last mile in nanoseconds.
+    /// Returns the index of a peer's city, and its last mile in nanoseconds.
     #[inline]
     fn home(&self, seed: u64, peer: Peer) -> (usize, u64) {
         let mut dice = Rng::for_step(seed ^ CITY, peer, 0);
@@ -128,7 +126,7 @@ impl Geographic {
         )
     }
 
-    /// How long packets from `a` to `b` take, and back.
+    /// Returns the one-way latency between `a` and `b`, which is the same in both directions.
     #[must_use]
     pub fn between(&self, seed: u64, a: Peer, b: Peer) -> Duration {
         let ((a, a_mile), (b, b_mile)) = (self.home(seed, a), self.home(seed, b));
@@ -136,7 +134,7 @@ impl Geographic {
         Duration::from_nanos(way.saturating_add(a_mile).saturating_add(b_mile))
     }
 
-    /// Two neighbours with the shortest last miles.
+    /// Returns the minimum latency: that of two peers in one city with the shortest last miles.
     pub(super) fn min(&self) -> Duration {
         Duration::from_nanos(2 * self.tables.last_miles[0])
     }
@@ -148,8 +146,8 @@ impl Default for Geographic {
     }
 }
 
-/// The great-circle distance of two cities, by the haversine formula, which is exact for near
-/// points too.
+/// Returns the great-circle distance between two cities. It uses the haversine formula, which stays
+/// accurate for nearby points.
 #[must_use]
 pub fn distance_km(a: &City, b: &City) -> f64 {
     let half_chord = |degrees: f64| libm::pow(libm::sin(degrees.to_radians() / 2.0), 2.0);
@@ -196,7 +194,7 @@ mod tests {
         assert!(CITIES.iter().all(|city| city.latitude.abs() < 70.0
             && city.longitude.abs() <= 180.0
             && city.population > 0));
-        // No two so near that one of them is a slip.
+        // Two cities this close would suggest a typo in the coordinates.
         for (i, a) in CITIES.iter().enumerate() {
             assert!(
                 CITIES[..i].iter().all(|b| distance_km(a, b) > 25.0),

@@ -1,4 +1,4 @@
-//! [`Matrix`]: measured latencies, from a table of `n` by `n`.
+//! [`Matrix`]: measured latencies, from an `n` by `n` table.
 //!
 //! ```text
 //!   # milliseconds, one way          to 0   to 1   to 2
@@ -11,11 +11,10 @@
 //! and lines that start with `#` are skipped. Published measurements of the Internet come in this
 //! shape (King, Meridian, PlanetLab, WonderNetwork), often as round trips: halve those.
 //!
-//! There are mostly more peers than rows. Peer `i` belongs to row `i` modulo `n`, or to a row by
-//! dice. Two peers of one row are as far apart as the diagonal says; where it says zero, as
-//! published tables do because nobody measures the way to oneself, they are as far apart as the
-//! row's nearest other row: a zero would claim that they sit in one machine, and would take from
-//! the engine the time in which peers cannot affect one another.
+//! There are usually more peers than rows. Peer `i` is assigned to row `i` modulo `n`, or to a
+//! random row. The diagonal gives the latency between two peers of one row. Published tables have
+//! zeros there, which are replaced by the latency to the nearest other row: a zero would put the
+//! peers on one machine, and would remove the engine's lookahead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,92 +46,92 @@ struct Sparse {
     others: Latency,
 }
 
-/// Which row of a [`Matrix`] a peer belongs to.
+/// The rule that assigns peers to the rows of a [`Matrix`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rows {
-    /// Peer `i` to row `i` modulo `n`.
+    /// Peer `i` is assigned to row `i` modulo `n`.
     #[default]
     InTurn,
-    /// Each to one by dice from (seed, peer).
+    /// Each peer is assigned to a random row, derived from (seed, peer).
     ByDice,
 }
 
-/// Why a text is no matrix of latencies. Lines and columns count from 1.
+/// An error in the text of a latency matrix. Lines and columns count from 1.
 #[derive(Clone, Debug, PartialEq, Error)]
 pub enum MatrixError {
-    /// Something that is no number.
+    /// A cell is not a number.
     #[error(
         "line {line}, column {column}: `{found}` is not a number: give milliseconds from 0 to \
          {MOST_MS}, such as 12.5, separated by commas"
     )]
     NoNumber {
-        /// The line of the text.
+        /// The line number.
         line: usize,
-        /// The number in the line.
+        /// The column number.
         column: usize,
-        /// What stands there, at most 20 characters of it.
+        /// The cell's text, truncated to 20 characters.
         found: String,
     },
-    /// A number that is no latency.
+    /// A cell is outside the range of valid latencies.
     #[error(
         "line {line}, column {column}: {value} ms is not a valid latency: give milliseconds from \
          0 to {MOST_MS}"
     )]
     NoLatency {
-        /// The line of the text.
+        /// The line number.
         line: usize,
-        /// The number in the line.
+        /// The column number.
         column: usize,
-        /// What stands there.
+        /// The cell's value, in milliseconds.
         value: f64,
     },
-    /// A row of another length than the first.
+    /// A row differs in length from the first.
     #[error(
         "line {line} has {found} columns, the first row has {expected}: give every row as many \
          numbers as there are rows"
     )]
     Ragged {
-        /// The line of the text.
+        /// The line number.
         line: usize,
-        /// How many numbers it has.
+        /// The number of columns in this row.
         found: usize,
-        /// How many the first row has.
+        /// The number of columns in the first row.
         expected: usize,
     },
-    /// Not as many rows as columns.
+    /// The numbers of rows and columns differ.
     #[error("there are {rows} rows of {columns} columns: give as many rows as columns")]
     NotSquare {
-        /// How many rows there are.
+        /// The number of rows.
         rows: usize,
-        /// How many columns the first has.
+        /// The number of columns.
         columns: usize,
     },
-    /// More than fits.
+    /// A row has more than `MOST_ROWS` columns.
     #[error("line {line}, column {MOST_ROWS}: more columns follow: give at most {MOST_ROWS}")]
     TooLarge {
-        /// The line of the text.
+        /// The line number.
         line: usize,
     },
-    /// No row at all.
+    /// The text has no rows.
     #[error("there is no row: give at least one line of milliseconds, separated by commas")]
     Empty,
 }
 
-/// The longest latency that a matrix may hold: an hour.
+/// The maximum latency in a matrix, in milliseconds: one hour.
 pub const MOST_MS: f64 = 3_600_000.0;
 
-/// The most rows that a matrix may have: half a gigabyte.
+/// The maximum number of rows. A matrix of this size takes half a gigabyte.
 pub const MOST_ROWS: usize = 8_192;
 
-/// Sets the dice of rows apart.
+/// Separates the RNG that assigns rows from the others.
 const ROWS: u64 = 0x726f_7773_2121_2121;
 
 impl Matrix {
-    /// Reads a table, with peers in turn.
+    /// Parses a table. Peers are assigned to its rows round-robin.
     ///
     /// # Errors
     ///
-    /// [`MatrixError`] says where the text is wrong, and what may stand there.
+    /// Returns a [`MatrixError`] with the position of the error and the expected input.
     pub fn parse(text: &str) -> Result<Self, MatrixError> {
         let (mut cells, mut rows, mut columns) = (Vec::new(), 0, 0);
         for (line, text) in (1..).zip(text.lines()) {
@@ -193,19 +192,19 @@ impl Matrix {
         })
     }
 
-    /// The same table with peers assigned by this rule.
+    /// Sets the rule that assigns peers to rows.
     #[must_use]
     pub fn with_rows(self, rule: Rows) -> Self {
         Self { rule, ..self }
     }
 
-    /// How many rows there are.
+    /// Returns the number of rows.
     #[must_use]
     pub fn rows(&self) -> usize {
         self.rows
     }
 
-    /// The row of `peer` in the run of `seed`.
+    /// Returns the row of `peer` in the run with this `seed`.
     #[must_use]
     pub fn row(&self, seed: u64, peer: Peer) -> usize {
         match self.rule {
@@ -214,7 +213,7 @@ impl Matrix {
         }
     }
 
-    /// How long packets from `from` to `to` take. The way back may take another time.
+    /// Returns the latency from `from` to `to`. The reverse direction may differ.
     #[must_use]
     pub fn between(&self, seed: u64, from: Peer, to: Peer) -> Duration {
         Duration::from_nanos(self.cells[self.row(seed, from) * self.rows + self.row(seed, to)])
@@ -229,7 +228,7 @@ impl Matrix {
         own.unwrap_or_else(|| sparse.others.draw(seed, from, to, rng))
     }
 
-    /// The smallest of all cells.
+    /// Returns the minimum latency.
     pub(super) fn min(&self) -> Duration {
         Duration::from_nanos(self.min)
     }
@@ -261,7 +260,7 @@ fn read_row(line: usize, text: &str, cells: &mut Vec<u64>) -> Result<(), MatrixE
     Ok(())
 }
 
-/// Peers of one row are as far apart as the nearest other row, if nothing else is said.
+/// Replaces each zero on the diagonal with the latency to the nearest other row.
 fn fill_diagonal(cells: &mut [u64], rows: usize) {
     for (i, row) in cells.chunks_mut(rows).enumerate() {
         if row[i] == 0 {

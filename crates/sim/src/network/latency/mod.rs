@@ -1,18 +1,17 @@
-//! [`Latency`]: how long a packet is on its way, apart from the access links.
+//! [`Latency`]: a packet's one-way delay, excluding the access links.
 //!
-//! | kind | what it knows | for |
+//! | kind | input | use |
 //! |---|---|---|
-//! | constant, uniform, normal, log-normal | nothing of the two peers: drawn, for each packet or once for each pair ([`Spread`]) | theory, and quick looks |
-//! | [`Plane`] | a point of each peer | near and far, the triangle inequality |
-//! | [`Geographic`] | a city of each peer, the speed of light | the Internet, roughly |
-//! | [`Matrix`] | a measured table | a network that was measured |
+//! | constant, uniform, normal, log-normal | a distribution, sampled per packet or per pair ([`Spread`]) | theory, and quick experiments |
+//! | [`Plane`] | a point for each peer | proximity, with the triangle inequality |
+//! | [`Geographic`] | a city for each peer, and the speed of light | an approximation of the Internet |
+//! | [`Matrix`] | a table of measurements | a measured network |
 //!
-//! Measured round trips between hosts of the Internet are skewed to the right and close to
-//! log-normal: a median and a long tail. The median and the sigma of the logarithm are the two
-//! numbers that papers give. The mean is `median · exp(sigma² / 2)`.
+//! Measured round trips on the Internet are right-skewed and close to log-normal. Papers usually
+//! give the median and the sigma of the logarithm. The mean is `median · exp(sigma² / 2)`.
 //!
-//! Whatever the kind, [`Latency::min`] is a bound that no draw is ever below: within that time
-//! peers cannot affect one another, and the engine computes them side by side.
+//! For every kind, [`Latency::min`] is a lower bound on all samples. Peers cannot affect one
+//! another within that time, which lets the engine run them in parallel.
 
 mod alias;
 pub mod cities;
@@ -37,50 +36,50 @@ use crate::network::Packet;
 use crate::network::check::{delay, spread};
 use crate::network::normal::quantile;
 
-/// How long a packet is on its way.
+/// A model of the one-way delay between peers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Latency {
     /// Always the same.
     Constant(Duration),
     /// Uniform in `[from, to)`.
     Uniform {
-        /// The smallest.
+        /// The lower bound.
         from: Duration,
-        /// The largest.
+        /// The upper bound.
         to: Duration,
     },
     /// Normal, and never below `least`.
     Normal {
-        /// The mean of the distribution before it is cut off.
+        /// The mean of the distribution before it is clamped.
         mean: Duration,
         /// Its standard deviation.
         deviation: Duration,
-        /// No packet is faster.
+        /// The minimum latency.
         least: Duration,
     },
     /// Log-normal, and never below `least`.
     LogNormal {
-        /// Half of all are below it.
+        /// The median of the distribution before it is clamped.
         median: Duration,
-        /// The standard deviation of the natural logarithm: 0.3 is tame, 1.0 is wild.
+        /// The standard deviation of the natural logarithm: 0.3 is narrow, 1.0 is heavy-tailed.
         sigma: f64,
-        /// No packet is faster. Zero leaves the distribution as it is; a positive one also lets the
-        /// engine use windows.
+        /// The minimum latency. Zero leaves the distribution unchanged; a positive value gives the
+        /// engine a lookahead for parallel runs.
         least: Duration,
     },
-    /// As far as two points of a plane are apart.
+    /// Based on the distance between two points in a plane.
     Plane(Plane),
-    /// As far as two cities of the world are apart.
+    /// Based on the distance between two cities.
     Geographic(Geographic),
-    /// As a table says.
+    /// Looked up in a table.
     Matrix(Matrix),
 }
 
-/// Whether a latency is drawn anew for each packet. Where it follows from the places of the two
-/// peers, it is that of the pair either way.
+/// Selects whether a latency is sampled per packet or per pair of peers. Models based on the peers'
+/// positions are always per pair.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Spread {
-    /// For each packet: packets between two peers overtake each other.
+    /// Per packet, so packets between two peers can overtake each other.
     #[default]
     PerPacket,
     /// Once for each pair of peers, the same in both directions: packets between two peers keep
@@ -88,7 +87,7 @@ pub enum Spread {
     PerPair,
 }
 
-/// Sets the dice of pairs apart.
+/// Separates the RNG of per-pair latencies from the others.
 const PAIRS: u64 = 0x7061_6972_7321_2121;
 
 impl Latency {
@@ -120,12 +119,12 @@ impl Latency {
                 spread("sigma of the latency", *sigma)
             }
             Latency::Plane(plane) => plane.check(),
-            // These two are checked when they are made.
+            // These two are validated by their constructors.
             Latency::Geographic(_) | Latency::Matrix(_) => Ok(()),
         }
     }
 
-    /// The smallest latency of two different peers. No draw is below it.
+    /// Returns the minimum latency between two different peers. No sample is below it.
     #[must_use]
     pub fn min(&self) -> Duration {
         match self {
@@ -138,7 +137,8 @@ impl Latency {
         }
     }
 
-    /// The median. Where peers have places, an estimate by a thousand pairs: not for every packet.
+    /// Returns the median. Position-based models estimate it from a thousand pairs, which is too
+    /// slow to call per packet.
     #[must_use]
     pub fn typical(&self) -> Duration {
         match self {
@@ -162,8 +162,7 @@ impl Latency {
         *all.select_nth_unstable(PAIRS / 2).1
     }
 
-    /// Of a normal or log-normal latency, before it is cut off: how many nanoseconds it is below
-    /// with probability `p`.
+    /// Returns the `p`-quantile of a normal or log-normal latency in nanoseconds, before clamping.
     fn quantile(&self, p: f64) -> Option<f64> {
         match self {
             Latency::Normal {
@@ -177,8 +176,8 @@ impl Latency {
         }
     }
 
-    /// One latency from `from` to `to` in the run of `seed`. Where it follows from the places of
-    /// the two, the dice are not touched.
+    /// Samples a latency from `from` to `to` in the run with this `seed`. Position-based models do
+    /// not advance the RNG `dice`.
     #[must_use]
     #[inline]
     pub fn draw(&self, seed: u64, from: Peer, to: Peer, dice: &mut Rng) -> Duration {
@@ -221,8 +220,8 @@ impl Spread {
     }
 }
 
-/// The latency from `a` to `b` under [`Spread::PerPair`]: the same in both directions, except where
-/// a [`Matrix`] says otherwise.
+/// Returns the latency from `a` to `b` under [`Spread::PerPair`]. It is the same in both
+/// directions, except in an asymmetric [`Matrix`].
 #[must_use]
 pub fn of_pair(latency: &Latency, seed: u64, a: Peer, b: Peer) -> Duration {
     Spread::PerPair.draw(
@@ -238,14 +237,14 @@ pub fn of_pair(latency: &Latency, seed: u64, a: Peer, b: Peer) -> Duration {
     )
 }
 
-/// How many nanoseconds: in two exact parts, because turning 128 bits into a float takes longer
-/// than all the rest.
+/// Converts a duration to nanoseconds. Seconds and fraction are converted separately, because
+/// converting 128 bits to a float costs more than the rest of a sample.
 #[inline]
 pub(crate) fn in_nanos(duration: Duration) -> f64 {
     duration.as_secs() as f64 * 1e9 + f64::from(duration.subsec_nanos())
 }
 
-/// This many nanoseconds, cut off at zero and at 584 years.
+/// Converts nanoseconds to a duration, saturating at zero and at 584 years.
 #[inline]
 pub(crate) fn nanos(nanos: f64) -> Duration {
     Duration::from_nanos(nanos as u64)

@@ -1,22 +1,21 @@
-//! [`Plane`]: peers are points of a plane, and packets take as long as the points are apart.
+//! [`Plane`]: peers are points in a plane, and latency grows with their distance.
 //!
-//! The simplest world in which near and far mean something: whoever is near two peers finds them
-//! near each other, which independent draws for each pair do not give (they break the triangle
-//! inequality at will, and so flatter or punish protocols that look for near neighbours). Synthetic
-//! coordinates of real hosts are of this kind (Dabek, Cox, Kaashoek and Morris: *Vivaldi*, SIGCOMM
-//! 2004).
+//! This is the simplest model with proximity: two peers that are near a third are near each other.
+//! Independent samples per pair violate the triangle inequality, which biases results for protocols
+//! that prefer nearby neighbours. Synthetic coordinates of real hosts are of this kind (Dabek, Cox,
+//! Kaashoek and Morris: *Vivaldi*, SIGCOMM 2004).
 //!
 //! ```text
 //!   side ┌──────────────────┐
 //!        │  a               │      latency of a, b  =  base + |ab| · per_unit
 //!        │    ╲             │
-//!        │      ╲           │      two points by dice are 0.52 sides apart on average
+//!        │      ╲           │      two random points are 0.52 sides apart on average
 //!        │        b         │
 //!        └──────────────────┘
 //! ```
 //!
-//! Points by dice are computed from (seed, peer) whenever they are needed: that is faster than a
-//! table that a million peers do not have in the cache.
+//! Random points are recomputed from (seed, peer) on each use. With a million peers, that is faster
+//! than a table, which would miss the cache.
 
 use std::sync::Arc;
 
@@ -28,30 +27,30 @@ use super::{in_nanos, nanos};
 use crate::SetupError;
 use crate::network::check::{delay, range};
 
-/// A world of points in a plane.
+/// A latency model based on points in a plane.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plane {
-    /// What every packet takes, however near.
+    /// The latency at zero distance.
     pub base: Duration,
-    /// What it takes for each unit of distance on top.
+    /// The additional latency per unit of distance.
     pub per_unit: Duration,
-    /// Where peers are.
+    /// The positions of the peers.
     pub places: Places,
 }
 
-/// Where the peers of a [`Plane`] are.
+/// The positions of the peers of a [`Plane`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Places {
-    /// Anywhere in a square with this side, by dice from (seed, peer).
+    /// Uniformly random in a square with this side length, derived from (seed, peer).
     Square(f64),
-    /// In these places: peer `i` in the `i`-th, and from the beginning again when they are used up.
+    /// Explicit positions. Peer `i` gets entry `i` modulo the length of the list.
     Given(Arc<[(f64, f64)]>),
 }
 
-/// Sets the dice of places apart.
+/// Separates the RNG of positions from the others.
 const PLACES: u64 = 0x706c_6163_6573_2121;
 
-/// How far out a place may be.
+/// The maximum absolute value of a coordinate.
 const FARTHEST: f64 = 1e12;
 
 impl Plane {
@@ -68,7 +67,7 @@ impl Plane {
         }
     }
 
-    /// Where `peer` is in the run of `seed`.
+    /// Returns the position of `peer` in the run with this `seed`.
     #[must_use]
     pub fn place(&self, seed: u64, peer: Peer) -> (f64, f64) {
         match &self.places {
@@ -80,7 +79,7 @@ impl Plane {
         }
     }
 
-    /// How long packets from `a` to `b` take, and back.
+    /// Returns the one-way latency between `a` and `b`, which is the same in both directions.
     #[must_use]
     pub fn between(&self, seed: u64, a: Peer, b: Peer) -> Duration {
         let ((ax, ay), (bx, by)) = (self.place(seed, a), self.place(seed, b));

@@ -1,4 +1,4 @@
-//! What holds for every kind of latency.
+//! Properties of every latency model.
 
 use peerglass_core::{Peer, Rng};
 use proptest::prelude::*;
@@ -84,7 +84,7 @@ fn jitter() -> impl Strategy<Value = Jitter> {
 }
 
 proptest! {
-    /// What the parallel engine rests on: within the smallest latency, peers cannot affect one
+    /// The parallel engine relies on this: within the minimum latency, peers cannot affect one
     /// another.
     #[test]
     fn no_packet_is_ever_faster_than_the_smallest_latency(
@@ -114,8 +114,7 @@ proptest! {
         }
     }
 
-    /// Any two points of a plane, and any two cities: the way over a third is no shorter, apart
-    /// from what its ends cost.
+    /// A detour through a third point is never shorter, excluding the base latency.
     #[test]
     fn a_plane_keeps_the_triangle_inequality(plane in plane(), seed: u64, peers: [u32; 3]) {
         let [a, b, c] = peers.map(Peer);

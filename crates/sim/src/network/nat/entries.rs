@@ -1,8 +1,8 @@
-//! [`Entries`]: what a box keeps of each peer, with the time of the last packet, within a bound.
+//! [`Entries`]: a NAT's bounded table of per-peer state, with the time of each last packet.
 //!
-//! Nothing is done on time's passing. Entries are swept when there are twice as many as were live
-//! at the last sweep, so each is looked at about once for each time that one is put in, and memory
-//! follows what is live. If all are live and there are too many, the oldest eighth goes.
+//! There are no timers. Expired entries are swept when the table has doubled since the last sweep,
+//! so an insertion has amortised constant sweep cost and memory is proportional to the live
+//! entries. If too many are live, the oldest eighth is evicted.
 
 use std::collections::BTreeMap;
 
@@ -12,15 +12,15 @@ use peerglass_core::{Peer, Time};
 
 use super::Nat;
 
-/// A bounded map from peers to something, with the time when it was put.
+/// A bounded map from peers to values and their insertion times.
 #[derive(Clone, Debug)]
 pub(super) struct Entries<T> {
     map: BTreeMap<Peer, (T, Time)>,
-    /// How many there may be before the next sweep.
+    /// The size above which the next sweep runs.
     sweep_at: usize,
 }
 
-/// So few entries are never swept.
+/// Tables up to this size are never swept.
 const FEW: usize = 32;
 
 impl<T: Copy> Entries<T> {
@@ -35,7 +35,7 @@ impl<T: Copy> Entries<T> {
         self.map.get(&peer).copied()
     }
 
-    /// Puts or replaces. Entries older than `lifetime` may go.
+    /// Inserts or replaces an entry. Entries older than `lifetime` may be removed.
     pub(super) fn put(&mut self, peer: Peer, value: T, now: Time, lifetime: Duration) {
         self.map.insert(peer, (value, now));
         if self.map.len() > self.sweep_at {
@@ -55,7 +55,8 @@ impl<T: Copy> Entries<T> {
         self.sweep_at = (2 * self.map.len()).clamp(FEW, Nat::MOST);
     }
 
-    /// Of equally old ones the lower handles go: the order is total, so the outcome is one.
+    /// Evicts the `count` oldest entries. Lower handles go first on ties, so the result is
+    /// deterministic.
     fn drop_oldest(&mut self, count: usize) {
         let mut ages: Vec<(Time, Peer)> = self
             .map

@@ -1,29 +1,28 @@
-//! [`Nat`]: the box between a peer and the Internet that rewrites addresses and turns strangers
-//! away.
+//! [`Nat`]: a network address translator, which rewrites ports and blocks unsolicited inbound
+//! packets.
 //!
-//! Two behaviours tell the boxes apart: which port the peer's packets carry outside (mapping), and
-//! whose packets are let in (filtering). The names of RFC 3489, section 5, are the ones that people
-//! use; RFC 4787, sections 4.1 and 5, names the two behaviours:
+//! NATs differ in two behaviours: the external port of outbound packets (mapping), and which
+//! inbound packets they admit (filtering). The kinds have the common names of RFC 3489, section 5;
+//! RFC 4787, sections 4.1 and 5, defines the two behaviours:
 //!
-//! | kind | mapping | lets in, while a mapping is live |
+//! | kind | mapping | admits, while a mapping is live |
 //! |---|---|---|
-//! | open | no box | everybody |
-//! | full cone | endpoint-independent: one port for all | everybody |
-//! | restricted cone | endpoint-independent | whom it has sent to, from any port (address-dependent filtering) |
-//! | port-restricted cone | endpoint-independent | whom it has sent to, from the port it has sent to (address- and port-dependent filtering) |
-//! | symmetric | address- and port-dependent: a new port for each | as port-restricted, and only at the port for that one |
+//! | open | no NAT | any sender |
+//! | full cone | endpoint-independent: one port for all | any sender |
+//! | restricted cone | endpoint-independent | earlier destinations, from any port (address-dependent filtering) |
+//! | port-restricted cone | endpoint-independent | earlier destinations, from the port that was sent to (address- and port-dependent filtering) |
+//! | symmetric | address- and port-dependent: a new port for each destination | as port-restricted, and only at the port mapped for that destination |
 //!
-//! A mapping lives for a while after the last packet from inside; what comes in does not prolong it
-//! (RFC 4787, requirement 6, leaves that open).
+//! A mapping expires some time after the last outbound packet. Inbound packets do not refresh it
+//! (RFC 4787, requirement 6, allows either).
 //!
-//! # Ports without numbers to manage
+//! # Ports
 //!
-//! Peers are handles, so there are no addresses to learn: whoever knows a peer knows where its box
-//! is. What remains are ports. The port of an open peer and of a cone is well known with the peer
-//! (a rendezvous tells it; boxes mostly preserve it). A symmetric box takes a fresh one for each
-//! destination, and only who gets a packet from it sees which. A packet therefore carries two
-//! numbers, its [`Source`]: the port that it comes from and the port that it goes to. Everything
-//! else follows:
+//! Peers are handles, so there are no addresses to discover, and only ports are modelled. The port
+//! of an open peer or a cone NAT is well known (a rendezvous server reports it, and most NATs
+//! preserve it). A symmetric NAT allocates a new port for each destination, which only the receiver
+//! of such a packet learns. A packet therefore carries its source and destination ports, as a
+//! [`Source`]:
 //!
 //! ```text
 //!   a: port-restricted                    s: symmetric
@@ -40,11 +39,10 @@
 //!
 //! These are the well-known results of hole punching (Ford, Srisuresh and Kegel: *Peer-to-Peer
 //! Communication Across Network Address Translators*, USENIX 2005; RFC 5128): two peers that know
-//! of each other and send at the same time reach each other unless one is symmetric and the other
-//! symmetric or port-restricted. A test computes the matrix.
+//! of each other and send at the same time connect, unless one is symmetric and the other symmetric
+//! or port-restricted. A test computes the matrix.
 //!
-//! Each peer has a box of its own: there is no sharing, and no way of the box's inside to its
-//! outside and back (hairpinning).
+//! Each peer has its own NAT. Shared NATs and hairpinning are not modelled.
 
 mod entries;
 #[cfg(test)]
@@ -58,19 +56,19 @@ use crate::SetupError;
 use crate::network::check::positive_delay;
 use entries::Entries;
 
-/// How a box treats packets, from the most to the least open.
+/// The type of a NAT, ordered from the most to the least permissive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NatKind {
-    /// There is no box: everybody reaches the peer.
+    /// No NAT: any sender can reach the peer.
     #[default]
     Open,
     /// One port, open to all while any mapping is live.
     FullCone,
-    /// One port, open to whom the peer has sent to.
+    /// One port, open to the peers that this peer has sent to.
     RestrictedCone,
-    /// One port, open to whom the peer has sent to and there to the port it has sent to.
+    /// One port, open to the pairs of peer and port that this peer has sent to.
     PortRestrictedCone,
-    /// A port for each destination, open to that one alone.
+    /// One port per destination, open only to that destination.
     Symmetric,
 }
 
@@ -84,7 +82,7 @@ impl NatKind {
         NatKind::Symmetric,
     ];
 
-    /// The kind's name in scenarios and reports.
+    /// Returns the kind's name in scenarios and reports.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -97,18 +95,18 @@ impl NatKind {
     }
 }
 
-/// What the boxes on the way see of a packet: four bytes that travel with it.
+/// The ports of a packet, as NATs see them. The four bytes travel with the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// The port that the packet comes from.
+    /// The source port.
     from: u16,
-    /// The port that it goes to.
+    /// The destination port.
     to: u16,
 }
 
 impl Source {
-    /// A packet of a peer that keeps no [`Nat`] of its own because it is open: it comes from the
-    /// well-known port and, as the peer remembers nothing, goes to whatever port the receiver has
+    /// The ports of a packet from an open peer that has no [`Nat`]. It comes from the well-known
+    /// port. The peer keeps no state, so the packet matches whichever port the receiver has mapped
     /// for it.
     pub const PUBLIC: Source = Source {
         from: WELL_KNOWN,
@@ -116,13 +114,13 @@ impl Source {
     };
 }
 
-/// The port of open peers and cones.
+/// The port of open peers and cone NATs.
 const WELL_KNOWN: u16 = 1;
 
-/// Stands for the right port, whichever it is.
+/// A wildcard that matches any destination port.
 const ANY: u16 = 0;
 
-/// A box: the state that it keeps of its peer's packets.
+/// The state of one peer's NAT.
 ///
 /// ```
 /// use core::time::Duration;
@@ -140,35 +138,35 @@ const ANY: u16 = 0;
 pub struct Nat {
     kind: NatKind,
     timeout: Duration,
-    /// The last port that a symmetric box took.
+    /// The last port that a symmetric NAT allocated.
     last_port: u16,
-    /// When the peer last sent anything.
+    /// The time of the last outbound packet.
     last_sent: Option<Time>,
-    /// To whom the peer sends: kept where filtering or mapping asks for it.
+    /// The mappings by destination, if this kind needs them for filtering or port allocation.
     mappings: Entries<Mapping>,
-    /// The ports of symmetric peers that this one has heard from.
+    /// The ports of the symmetric peers from which packets were admitted.
     heard: Entries<u16>,
 }
 
-/// What the box keeps of a destination.
+/// The mapping for one destination.
 #[derive(Clone, Copy, Debug)]
 struct Mapping {
-    /// The peer's port towards it.
+    /// The local external port.
     own: u16,
-    /// Its port that the peer sends to.
+    /// The remote port.
     theirs: u16,
 }
 
 impl Nat {
-    /// How long a mapping lives after the last packet from inside, unless another is given: the
-    /// least that RFC 4787 allows (requirement 5).
+    /// The default lifetime of a mapping after the last outbound packet: the minimum that RFC 4787
+    /// allows (requirement 5).
     pub const TIMEOUT: Duration = Duration::from_secs(120);
 
-    /// How many destinations a box keeps, and of how many symmetric peers it remembers the port.
-    /// When there are more, the oldest go.
+    /// The maximum number of mappings, and of remembered ports of symmetric peers. Beyond it, the
+    /// oldest are evicted.
     pub const MOST: usize = 4096;
 
-    /// A box of this kind, whose mappings live for `timeout` after the last packet from inside.
+    /// Creates a NAT whose mappings expire `timeout` after the last outbound packet.
     #[must_use]
     pub fn new(kind: NatKind, timeout: Duration) -> Self {
         Self {
@@ -181,23 +179,23 @@ impl Nat {
         }
     }
 
-    /// Whether a timeout is one: not zero, and at most a year.
+    /// Checks that a mapping timeout is positive and at most a year.
     ///
     /// # Errors
     ///
-    /// [`SetupError`] says what is allowed.
+    /// Returns a [`SetupError`] that states the allowed range.
     pub fn check_timeout(timeout: Duration) -> Result<(), SetupError> {
         positive_delay("timeout of NAT mappings", timeout)
     }
 
-    /// How it treats packets.
+    /// Returns the type of this NAT.
     #[must_use]
     pub fn kind(&self) -> NatKind {
         self.kind
     }
 
-    /// The peer sends to `to`: opens or prolongs the mapping. Gives what the packet carries for the
-    /// receiver's box.
+    /// Handles an outbound packet: creates or refreshes the mapping for `to`. Returns the ports
+    /// that the receiver's NAT will see.
     pub fn outbound(&mut self, to: Peer, now: Time) -> Source {
         self.last_sent = Some(now);
         let theirs = self.heard.get(to).map_or(WELL_KNOWN, |(port, _)| port);
@@ -222,13 +220,13 @@ impl Nat {
         }
     }
 
-    /// A packet from `from` comes to the box, carrying `source`. True if it is let in; the peer
-    /// then knows the sender's port.
+    /// Handles an inbound packet with the ports `source`. Returns true if it is admitted, in which
+    /// case the peer learns the sender's port.
     pub fn inbound(&mut self, from: Peer, source: Source, now: Time) -> bool {
         let admitted = self.admits(from, source, now);
         if admitted && source.from != WELL_KNOWN {
-            // Whoever is not symmetric is at the well-known port, and need not be remembered. A
-            // port is tried for as long as it is remembered: its box forgets when it likes.
+            // Only symmetric senders need an entry; all others use the well-known port. The entry
+            // never expires, because this side cannot know when the remote mapping does.
             self.heard.put(from, source.from, now, Duration::MAX);
         }
         admitted
@@ -250,7 +248,7 @@ impl Nat {
         }
     }
 
-    /// The mapping towards `peer`, unless it has expired.
+    /// Returns the mapping for `peer`, unless it has expired.
     fn live(&self, peer: Peer, now: Time) -> Option<Mapping> {
         self.mappings
             .get(peer)
@@ -258,14 +256,14 @@ impl Nat {
             .map(|(mapping, _)| mapping)
     }
 
-    /// The next port, past the two that mean something. They come round again after 65,534
+    /// Allocates the next port, skipping the two reserved values. Ports wrap around after 65,534
     /// mappings, as real ones do.
     fn fresh_port(&mut self) -> u16 {
         self.last_port = self.last_port.checked_add(1).unwrap_or(WELL_KNOWN + 1);
         self.last_port
     }
 
-    /// How many entries it keeps, live or not yet swept.
+    /// Returns the number of entries, including expired ones that have not been swept.
     #[must_use]
     pub fn entries(&self) -> usize {
         self.mappings.len() + self.heard.len()

@@ -13,7 +13,7 @@ fn ms(ms: u64) -> Time {
     Time::from_millis(ms)
 }
 
-/// Two peers and their boxes, 50 ms apart.
+/// Two peers and their NATs, 50 ms apart.
 struct Two {
     a: Nat,
     b: Nat,
@@ -27,7 +27,7 @@ impl Two {
         }
     }
 
-    /// Both send at the same time. Whether the packet came through to a, and to b.
+    /// Both peers send at the same time. Returns whether a packet reached a, and b.
     fn both_send(&mut self, at: u64) -> (bool, bool) {
         let (from_a, from_b) = (self.a.outbound(B, ms(at)), self.b.outbound(A, ms(at)));
         (
@@ -87,7 +87,7 @@ fn two_rounds_suffice_for_every_pair_that_can_meet() {
     }
 }
 
-/// Without simultaneous sending: whom can a stranger reach, and who can answer?
+/// Without simultaneous sending, an unsolicited packet reaches only open peers.
 #[test]
 fn a_first_packet_reaches_open_peers_only_and_its_answer_reaches_everybody() {
     for client in NatKind::ALL {
@@ -127,8 +127,8 @@ fn an_open_peer_without_a_box_is_answered_like_one_with_a_box() {
     }
 }
 
-/// Both register at a public server, which tells each of the other: the port that the server sees
-/// of a symmetric box is not the one for others.
+/// Both peers register at a public server, which introduces them. The port that the server sees of
+/// a symmetric NAT is not valid for other peers.
 #[test]
 fn registering_at_a_rendezvous_opens_the_box_to_the_server_alone_except_for_full_cones() {
     for kind in NatKind::ALL {
@@ -148,8 +148,8 @@ fn registering_at_a_rendezvous_opens_the_box_to_the_server_alone_except_for_full
     }
 }
 
-/// An open peer has a rendezvous ask the other to call: connection reversal (RFC 5128, section
-/// 3.2).
+/// Connection reversal (RFC 5128, section 3.2): an open peer asks the other, through a rendezvous
+/// server, to connect to it.
 #[test]
 fn connection_reversal_reaches_a_peer_behind_any_box_from_an_open_one() {
     for kind in NatKind::ALL {
@@ -278,7 +278,7 @@ fn memory_follows_what_is_live() {
     }
 }
 
-/// Any history, and the rule of each kind said once more, from a full log of what was sent.
+/// Compares each kind with a reference model over a full log of sent packets, for random histories.
 #[test]
 fn cones_admit_what_the_log_of_sent_packets_says() {
     for kind in [
