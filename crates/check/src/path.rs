@@ -88,9 +88,9 @@ pub struct Detail {
     /// For a message, whether it is the peer's own, returned because `from` is unreachable. The
     /// peer handled it with [`System::unreachable`].
     pub is_unreachable: bool,
-    /// For a lost message, whether it is lost because its sender has crashed permanently
-    /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)) or was streaming it. That is
-    /// part of the crash, and does not count as a separate fault.
+    /// For a lost message, whether it is lost because its sender has crashed, either permanently
+    /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)) or while streaming it. That
+    /// is part of the crash, and does not count as a separate fault.
     pub is_cut_off: bool,
     /// For a lost message, whether a partition dropped it. That is not a separate fault either.
     pub is_partitioned: bool,

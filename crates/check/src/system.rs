@@ -7,7 +7,7 @@ use core::time::Duration;
 use crate::gap::Gaps;
 
 /// A small set of peers and their handlers. Every handler must be a pure function of its arguments:
-/// the checker calls it once and caches the result.
+/// the checker calls it once for each distinct input and caches the result.
 pub trait System {
     /// The protocol state of one peer.
     type State: Clone + Eq + Hash + Debug;
@@ -17,7 +17,7 @@ pub trait System {
     type Timer: Clone + Eq + Hash + Debug;
     /// An event that a peer emits to its application.
     type Told: Clone + Eq + Hash + Debug;
-    /// A handler's error, which ends the search immediately.
+    /// The error of a handler or an invariant, which ends the search immediately.
     type Error;
 
     /// Returns the number of peers.
@@ -26,9 +26,9 @@ pub trait System {
     /// Returns the number of requests ("asks") that the application of `peer` makes, in sequence.
     fn asks(&self, peer: usize) -> usize;
 
-    /// Returns whether handlers read the clock. The clock is then part of the state, and advances
-    /// only when a timer fires, to its deadline. The search reports
-    /// [`Gap::Clock`](crate::Gap::Clock).
+    /// Returns whether handlers read the clock. If so, the clock is part of the state, and advances
+    /// only when a timer fires, to that timer's deadline. Other timings are not explored, so the
+    /// search reports [`Gap::Clock`](crate::Gap::Clock).
     fn reads_clock(&self) -> bool {
         false
     }
@@ -44,8 +44,8 @@ pub trait System {
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, Self::Error>;
 
-    /// Does the same as [`System::handle`], and records in `gaps` why possible outcomes are
-    /// missing. The search calls this method.
+    /// Does the same as [`System::handle`], and records the reason in `gaps` if the result omits
+    /// possible outcomes. The search calls this method.
     fn handle_with_gaps(
         &self,
         peer: usize,
@@ -79,8 +79,8 @@ pub trait System {
         false
     }
 
-    /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that
-    /// the sender of a message to a crashed peer is notified, and that it is not.
+    /// Returns whether peers react to [`System::unreachable`]. If so, the search explores two cases
+    /// for each message to a crashed peer: its sender is notified, or it is not.
     fn handles_unreachable(&self) -> bool {
         false
     }
@@ -138,9 +138,9 @@ pub trait System {
     #[doc(hidden)]
     fn forget(&self) {}
 
-    /// Returns whether equal states compare as equal. Otherwise a state stands for the events that
-    /// led to it, and only the random search applies. It then calls no handler just to see what
-    /// would happen.
+    /// Returns whether states can be compared by value. Otherwise a state is identified by the
+    /// events that led to it. Only the random search then applies, and it calls no handler
+    /// speculatively.
     #[doc(hidden)]
     fn has_comparable_states(&self) -> bool {
         true
@@ -171,7 +171,7 @@ pub trait System {
         format!("{timer:?}")
     }
 
-    /// Returns the part of `state` that survives a crash.
+    /// Returns the part of `state` that survives a crash, or `None` if nothing does.
     fn survivor(
         &self,
         peer: usize,

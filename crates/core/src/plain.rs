@@ -52,7 +52,7 @@ impl<T: Display> Display for Plain<T> {
     }
 }
 
-/// A writer that escapes terminal control characters.
+/// A writer that escapes the characters that a terminal would interpret.
 struct Escaping<'a, 'b> {
     out: &'a mut fmt::Formatter<'b>,
     lines: bool,

@@ -72,7 +72,8 @@ pub struct Kad {
     pub(crate) published: Option<Box<Published>>,
 }
 
-/// The due times of the pending timers that cover request, soft and operation timeouts.
+/// The due times of the pending timers for all timeouts: request timeouts, the soft timeouts of
+/// lookups, and operation deadlines.
 ///
 /// A new timer is set only if no pending one fires by then, so there are rarely more than three.
 /// Timers cannot be cancelled, so a new one does not supersede the others: each is handled when it

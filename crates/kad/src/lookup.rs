@@ -2,8 +2,8 @@
 //!
 //! This is the core of Kademlia (Maymounkov and Mazières, 2002, section 2.3). No peer knows the
 //! whole network, but each knows many peers close to itself and a few far away, so a queried peer
-//! can name peers closer to the key. A lookup repeats this, with alpha queries in flight, until no
-//! closer peer is found:
+//! can name peers closer to the key. A lookup repeats this, with up to `alpha` queries in flight,
+//! until no closer peer is found:
 //!
 //! ```text
 //!   shortlist, sorted by distance to the key        next()            on_answer / on_failure
@@ -16,22 +16,24 @@
 //! ```
 //!
 //! * The lookup has *converged* when the `beta` closest reachable candidates have all answered; no
-//!   closer peer is then expected. With `beta = k` this is the classic rule. Amino uses 3 and then
-//!   queries the rest of the k closest (the *follow-up*), whose responses add no candidates, so
-//!   that k peers have been contacted in the end.
+//!   closer peer is then expected. With `beta = k` this is the classic rule. Amino, the public IPFS
+//!   DHT, uses 3 and then queries the rest of the k closest (the *follow-up*), whose responses add
+//!   no candidates, so that k peers have been contacted in the end.
 //! * A candidate that does not answer within the soft timeout `patience` is *slow*: it frees its
 //!   slot and is not waited for, but a late response still counts.
-//! * Starvation is success: in a network smaller than k, the lookup ends when every known candidate
-//!   has answered or is silent. If *most* are silent, however, they may be late rather than dead,
-//!   and may know all other peers. The lookup then waits until their requests fail, unless it has
-//!   already found its target.
+//! * Running out of candidates (*starvation*) is not an error: in a network of fewer than k peers,
+//!   the lookup ends when every candidate has answered, has failed or is slow. If more are slow
+//!   than have answered, however, the slow ones may be alive, and may be the only route to the rest
+//!   of the network. The lookup then waits until they answer or their requests fail, unless it has
+//!   already found the value or provider sought.
 //!
 //! This module neither sends nor waits: the caller asks [`Lookup::next`] what to do and feeds in
 //! the results. The rules above can therefore be property-tested against generated hostile
 //! responses (`lookup/tests.rs`).
 //!
-//! Distances are truncated to their first 64 bits. That orders all keys except those that share as
-//! many bits, which takes 2^64 tries to arrange; such a pair is ordered by handle.
+//! Distances are truncated to their first 64 bits. That orders all keys except those with the same
+//! first 64 bits, and matching a given key takes about 2^64 tries. Ties are broken by the `Peer`
+//! handle.
 //!
 //! Only the queried candidates and the k closest of the others are kept sorted (`lookup/near.rs`).
 //! More distant ones wait in an unsorted reserve until failures leave fewer than k closer ones. A
@@ -95,7 +97,7 @@ pub enum State {
 }
 
 impl State {
-    /// Returns the state's name in records.
+    /// Returns the state's name in recorded steps.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -181,7 +183,7 @@ struct Outlook {
     unasked: Option<usize>,
     /// `true` if a response is pending from a candidate closer than `unasked`.
     awaited: bool,
-    /// The number of candidates closer than `unasked`, or of all (at most k) if it is `None`.
+    /// The number of those k candidates that are closer than `unasked`, or all if it is `None`.
     reachable: usize,
 }
 

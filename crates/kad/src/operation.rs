@@ -88,7 +88,7 @@ pub(crate) struct Running {
 }
 
 impl Job {
-    /// Returns the job's name in records.
+    /// Returns the job's name in recorded steps.
     pub(crate) const fn name(&self) -> &'static str {
         match self {
             Job::Find => "find node",

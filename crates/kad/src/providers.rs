@@ -12,7 +12,7 @@
 //!      └────────────────── fetches the content ──────────────┘
 //! ```
 //!
-//! The number of keys, of providers per key and of keys per provider are bounded. Like a full
+//! The numbers of keys, of providers per key and of keys per provider are bounded. Like a full
 //! bucket, a full provider list rejects new entries, so fresh identities cannot displace a provider
 //! that keeps renewing its record. At the limit on keys, the key farthest from this peer is evicted
 //! for a closer one.

@@ -304,9 +304,9 @@ impl Kad {
     /// Records that `key` was published to `replicas` peers, and schedules its next publication.
     ///
     /// A record with fewer than k/2 replicas is under-replicated (*thin*), as when the first peer
-    /// of a network publishes before others have joined. It is republished with exponential
-    /// backoff, so that new peers receive it too. A network that stays small costs one sweep every
-    /// [`Config::republish_retry`].
+    /// of a network publishes before others have joined. It is republished soon, and then with
+    /// exponential backoff, so that new peers receive it too. A network that stays small costs one
+    /// sweep every [`Config::republish_retry`].
     ///
     /// [`Config::republish_retry`]: crate::Config::republish_retry
     pub(crate) fn was_published(&mut self, key: Key, replicas: usize, cx: &mut Cx<'_, Self>) {

@@ -108,8 +108,9 @@ impl Kad {
         }
     }
 
-    /// Seeds the lookup of `running` with the closest contacts. Adds the bootstrap peers if the
-    /// operation is a join or no contact responds.
+    /// Seeds the lookup of `running` with the closest contacts. Adds the peers that a join or a
+    /// sweep already has and, except in a join, the entry peers (see `rejoin`) if no contact
+    /// responds.
     pub(crate) fn seed(&mut self, running: &mut Running, cx: &mut Cx<'_, Self>) {
         let (config, acquaintances, me) = (cx.config(), cx.acquaintances(), cx.me());
         let shape = running.search.shape();

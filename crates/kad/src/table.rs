@@ -62,7 +62,8 @@ use contacts::Contacts;
 use sketch::{SKETCHED, Sketch, first, places};
 use spares::Spare;
 
-/// The number of buckets closest to the owner that must be complete, and so have no spread limit.
+/// The number of buckets closest to the owner that must be complete, and are therefore exempt from
+/// `Config::per_sixteenth`.
 const NEAR: usize = 5;
 
 /// The routing table of one peer. As in [`Kad`](crate::Kad), the fields that every message needs
@@ -214,8 +215,8 @@ impl Table {
         self.contacts.heap_bytes() + ends + self.spares.capacity() * size_of::<Spare>()
     }
 
-    /// Prefetches the contacts closest to `key` (its first 64 bits), from the bucket before its
-    /// own.
+    /// Prefetches the contacts closest to `key` (its first 64 bits), starting at the bucket before
+    /// the key's.
     pub(crate) fn prefetch_towards(&self, key: u64) {
         // Most requests go to peers near the key, which answer from their last buckets, so start
         // one bucket earlier.

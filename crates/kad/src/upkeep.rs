@@ -26,9 +26,9 @@
 //!
 //! A network that is partitioned while its peers join becomes two networks, with full tables and no
 //! contacts in common. After the partition heals, no lookup crosses between them. Only the peers
-//! whose bootstrap peers were on the other side know of it. At each refresh, a peer therefore
-//! queries those of its bootstrap peers that are not contacts for its own closest peers (a
-//! *knock*), and probes the unknown peers in the response.
+//! whose bootstrap peers are on the other side know any peer there. At each refresh, a peer
+//! therefore sends a *knock*, a FIND_NODE for its own key, to each bootstrap peer that is not a
+//! contact. It then probes the unknown peers in the response.
 //!
 //! ```text
 //!   one half   ● ● ● ● ── knock ──▶ ○ ○ ○ ○   the other

@@ -130,7 +130,7 @@ impl Corpus {
         }
     }
 
-    /// Adds an entry for each new pair of the run with these `cues`.
+    /// Adds an entry for each prefix of `cues`, the current run, that reached a new pair.
     pub(super) fn keep(&mut self, cues: &[Cue], rng: &mut Rng) {
         for (pair, stage, length, weight) in self.found.drain(..) {
             let entries = self.stages.entry(stage).or_default();

@@ -166,7 +166,7 @@ struct Fit<'r> {
     skipped: Vec<usize>,
     /// Set if a message or a timer is new, or has a different text.
     differs: bool,
-    /// Set if a message is at a different position.
+    /// Set if a message has moved to a later position among those that its cue sends.
     has_shifted: bool,
     has_new_kind: bool,
     has_choice: bool,

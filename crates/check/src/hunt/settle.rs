@@ -21,8 +21,8 @@ use crate::row::Key;
 use crate::script::{Act, Cue};
 use crate::system::System;
 
-/// An invariant must stay violated for `FIRINGS` timer firings per peer, and for `LONGEST` times
-/// the longest pending timer.
+/// A run that repeats no state fails once an invariant has stayed violated for `FIRINGS` timer
+/// firings per peer, and for `LONGEST` times the longest pending timer.
 const FIRINGS: u32 = 100;
 const LONGEST: u32 = 10;
 /// The timer firings per peer for which an invariant must hold before a run ends without becoming

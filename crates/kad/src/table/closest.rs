@@ -124,7 +124,7 @@ impl Table {
     }
 }
 
-/// Sorts the few peers that a sketch cannot order by their full keys, closest first.
+/// Sorts peers by their full keys, closest first. Only the few that a sketch cannot order need it.
 #[inline]
 fn by_whole_keys(
     peers: impl Iterator<Item = Peer>,

@@ -27,7 +27,7 @@ const BITS: usize = 6;
 /// The size of a sketch in 32-bit words.
 pub(super) const WORDS: usize = BITS + 2;
 
-/// The index of one bucket. Sets of contacts are bit masks, with one bit per position.
+/// The bit-sliced keys of one bucket. Sets of contacts are bit masks, with one bit per position.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sketch {
     /// The contacts that have not failed since they were last seen.

@@ -2,7 +2,7 @@
 //!
 //! libp2p opens a stream for each request, and the response returns on it. Its messages therefore
 //! carry neither a request id nor a flag that distinguishes requests from responses. When all
-//! messages share one stream, they need both. Two extra fields hold them, which libp2p's own
+//! messages share one stream, they need both. These go in two extra fields, which libp2p's own
 //! decoders skip:
 //!
 //! ```text
