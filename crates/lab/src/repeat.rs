@@ -9,9 +9,9 @@
 //! ```
 //!
 //! A repetition gives the same records as [`Scenario::start`] without invariants, however it is
-//! sliced and copied. One that continues a first run gives the same records under other numbers,
-//! except for the state that peers show. This is the interface of `peerglass-runner`, and is not
-//! stable.
+//! sliced and copied. One that continues a first run gives the same records with different
+//! record numbers, except for the state that peers show. This is the interface of
+//! `peerglass-runner`, and is not stable.
 
 use std::cell::RefCell;
 use std::rc::Rc;

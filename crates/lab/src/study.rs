@@ -1,9 +1,9 @@
-//! [`Study`]: the interface through which the lab sets up, runs and measures a protocol.
+//! [`Study`]: the interface through which this crate sets up, runs and measures a protocol.
 //!
-//! Two traits connect a protocol to the lab. [`Subject`](crate::subject::Subject) is the small one
-//! that a protocol's author implements. `Study` is the full one, for protocols that have their own
-//! local application, workload planning and invariants (*laws*). File sharing implements it
-//! directly ([`crate::files`]). `Plain` implements it for any subject.
+//! Two traits adapt a protocol to scenario files. [`Subject`](crate::subject::Subject) is the small
+//! one that a protocol's author implements. `Study` is the full one, for protocols that have their
+//! own local application (*host*), workload planning and invariants (*laws*). File sharing
+//! implements it directly ([`crate::files`]). The wrapper `Plain` implements it for any `Subject`.
 //!
 //! ```text
 //!   Swim: Subject ──▶ Plain<Swim> ─┐
@@ -52,9 +52,10 @@ pub trait Study: Sized + Send + Sync + 'static {
             Event: Send,
         > + Send
         + 'static;
-    /// The local application, which runs beside the protocol at each peer.
+    /// The local application at each peer, which receives the protocol's events.
     type Host: Host<Self::Protocol> + Send + 'static;
-    /// The record of the planned operations, from which hosts, invariants and metrics are built.
+    /// The operations that the workloads schedule, such as fetches and lookups. They are kept to
+    /// set up hosts, check invariants and compute metrics.
     type Orders: Send;
 
     /// The protocol's name in scenario files.
@@ -63,13 +64,13 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// True for file sharing, the default protocol of a scenario.
     const SHARES_FILES: bool = false;
 
-    /// True if the protocol accepts the file-sharing workloads.
+    /// True if the protocol accepts the file-sharing workloads, such as `publish` and `fetch`.
     const HAS_FILE_WORKLOADS: bool = Self::SHARES_FILES;
 
     /// The protocol's model checker, if it has one.
     const SEARCH: Option<Searcher> = None;
 
-    /// Parses the protocol's own table of a scenario file.
+    /// Checks that the protocol's TOML table in a scenario file, such as `[swim]`, deserializes.
     ///
     /// # Errors
     /// Returns the error in the table, with its position.
@@ -81,7 +82,7 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// Returns the first validation error.
     fn check(scenario: &Scenario) -> Result<(), ScenarioError>;
 
-    /// Returns whether the protocol makes no use of `feature` in `scenario`.
+    /// Returns whether the setting `feature` has no effect on the protocol in `scenario`.
     fn ignores(_scenario: &Scenario, _feature: Feature) -> bool {
         false
     }
@@ -91,10 +92,10 @@ pub trait Study: Sized + Send + Sync + 'static {
         Self::SHARES_FILES
     }
 
-    /// Creates the study for runs of `scenario`, and loads the content that it shares.
+    /// Creates the study for runs of `scenario`, and loads any files that its peers share.
     ///
     /// # Errors
-    /// Fails if the content cannot be read.
+    /// Fails if those files cannot be read.
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError>;
 
     /// Returns whether a study prepared for one scenario can be reused for the other.
@@ -105,12 +106,12 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// Returns the configuration that all peers share.
     fn config(&self, scenario: &Scenario) -> ConfigOf<Self>;
 
-    /// Returns the functions that copy a run, or `None` if runs cannot be copied.
+    /// Returns the functions that snapshot a run, or `None` if its state cannot be cloned.
     fn checkpoints() -> Option<Checkpoints<Self::Protocol, Self::Host>> {
         None
     }
 
-    /// Returns whether peers may send bulk data, which needs streams.
+    /// Returns whether peers may send bulk data, for which the network must simulate streams.
     fn sends_bulk(&self) -> bool {
         false
     }
@@ -128,10 +129,11 @@ pub trait Study: Sized + Send + Sync + 'static {
         &[]
     }
 
-    /// Prepares a run of `scenario` on real peers.
+    /// Prepares a run of `scenario` on real peers instead of in the simulator.
     ///
     /// # Errors
-    /// Fails if the scenario can only be simulated, or the protocol needs its own driver.
+    /// Fails if the scenario can only be simulated, or if the protocol needs its own I/O driver,
+    /// which is the default.
     fn live(self, _scenario: Scenario, _seed: u64) -> Result<Box<dyn Live>, LiveError> {
         Err(LiveError::OwnDriver(Self::NAME))
     }
@@ -151,7 +153,7 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(RunError::Order { number: 1, why })
     }
 
-    /// Plans the workloads: appends their commands to `commands`, and returns the record of them.
+    /// Schedules the workloads: appends their commands to `commands`, and returns their operations.
     ///
     /// # Errors
     /// Fails if the plan is too large to hold in memory.
@@ -161,7 +163,8 @@ pub trait Study: Sized + Send + Sync + 'static {
         commands: &mut Commands<CommandOf<Self>>,
     ) -> Result<Self::Orders, PlanError>;
 
-    /// Plans the scenario's last workload and adds it to `orders`, which already holds the others.
+    /// Schedules the scenario's last workload, which was added during the run. `orders` already
+    /// holds the operations of the others.
     ///
     /// # Errors
     /// Fails if the plan is too large to hold in memory.
@@ -172,8 +175,8 @@ pub trait Study: Sized + Send + Sync + 'static {
         orders: &mut Self::Orders,
     ) -> Result<(), PlanError>;
 
-    /// Adds a file-sharing request to the orders, prepares the peer's host for it, and returns the
-    /// tag of its command.
+    /// Schedules a file-sharing request that a caller makes during the run, and prepares the peer's
+    /// host for it. Returns the tag that identifies the request in `answer`.
     ///
     /// # Errors
     /// Fails if the protocol accepts no requests, or this one is invalid.
@@ -188,12 +191,12 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(InjectError::Invalid(why.to_owned()))
     }
 
-    /// Returns the answer to the file-sharing command with `tag`, once `host` has received it.
+    /// Returns the result of the file-sharing command with `tag`, or `None` while it is pending.
     fn answer(_orders: &Self::Orders, _host: &Self::Host, _tag: Tag) -> Option<Answered> {
         None
     }
 
-    /// Returns the DHT key of the named content, so that attackers can be placed near it.
+    /// Returns the DHT key of the named `[[content]]`, so that Sybil peers can choose IDs near it.
     fn place(&self, _scenario: &Scenario, _name: &str) -> Option<Key> {
         None
     }
@@ -224,7 +227,7 @@ pub trait Study: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Creates the checkers of the protocol's wanted invariants, for a run with the given plan.
+    /// Creates a checker for each of the protocol's own invariants that `wanted` selects.
     fn laws(
         &self,
         _wanted: &Laws,
@@ -242,7 +245,7 @@ pub trait Study: Sized + Send + Sync + 'static {
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings;
 }
 
-/// The schedule of a run, and the study's record of its operations.
+/// The schedule of a run (joins, commands and faults), and the operations of its workloads.
 type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
 
 /// Plans a run of `scenario`, for the simulator or for real peers.

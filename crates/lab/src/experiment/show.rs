@@ -307,7 +307,7 @@ impl fmt::Display for Against {
     }
 }
 
-/// The ratio of its bounds from which an interval is too wide to show.
+/// An interval of ratios is too wide to show if its bounds differ by this factor or more.
 const VAGUE: f64 = 1000.0;
 
 /// Formats a value with about three digits, which exceeds the precision of any experiment.

@@ -497,8 +497,8 @@ fn write_unfinished(f: &mut fmt::Formatter<'_>, under_way: usize) -> fmt::Result
     }
 }
 
-/// Writes the durations of the completed fetches. These exclude pending fetches, so a lower bound
-/// on the mean follows if there are any.
+/// Writes the durations of the completed fetches. Pending fetches are excluded and tend to take
+/// longer, so if there are any, it also writes a lower bound on the overall mean.
 fn write_times(
     f: &mut fmt::Formatter<'_>,
     whole: Option<&Quantiles>,

@@ -117,7 +117,7 @@ impl Shrinker<'_> {
             !self.watcher.is_over()
         }) {
             Ok(trial) => trial,
-            // A candidate that cannot be set up has merely lost too much.
+            // A setup error only means that too much was removed, so reject the candidate.
             Err(HuntError::Run { .. }) => return Ok(false),
             Err(error) => return Err(error),
         };
@@ -181,7 +181,7 @@ impl Shrinker<'_> {
         Ok(None)
     }
 
-    /// Accepts simpler candidates until none of them fails any more.
+    /// Accepts simpler candidates for as long as one of them still violates the invariant.
     fn simplify(&mut self, candidates: fn(&Scenario) -> Vec<Scenario>) -> Result<(), HuntError> {
         let mut again = true;
         while again && !self.is_spent() {

@@ -58,8 +58,8 @@ pub(crate) const GENERAL: [&str; 3] = ["conservation", "silence", "panic"];
 
 /// The number of periodic state checks in a run, besides the one at its end.
 const LOOKS: u32 = 20;
-/// The duration that marks a course sandbox. Such a run never reaches a twentieth of it, so it
-/// needs its own check interval.
+/// The duration that marks an open-ended run (a *sandbox* in the teaching course). Such a run would
+/// never reach the first of the `LOOKS` checks, so it has its own interval.
 const ENDLESS: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// The interval between the state checks of a sandbox.
 const ENDLESS_LOOKS: Duration = Duration::from_millis(250);

@@ -158,8 +158,8 @@ fn half_malicious(seconds: u32, workload: &str, fault: &str) -> Scenario {
 
 #[test]
 fn who_comes_in_through_late_peers_only_finds_values_all_the_same() {
-    // Regression: a lookup whose three contacts had timed out ended before they answered, and so
-    // did every later lookup.
+    // Regression: a lookup whose three contacts had exceeded the soft timeout ended before they
+    // answered, and so did every later lookup.
     let workload =
         "kind = \"publish\"\npopularity = { exponent = 0.0, items = 1, size = \"1 KiB\" }";
     let late =

@@ -171,7 +171,7 @@ impl<S: Subject> Stage<S> {
     ///
     /// # Errors
     ///
-    /// Returns the reason if the event is impossible. No peer has changed then.
+    /// Returns the reason if the event is impossible. In that case, no peer has changed.
     pub(crate) fn take(&mut self, turn: &Turn) -> Result<(), String> {
         let me = turn.peer;
         let Some(actor) = self.actors.get(me as usize) else {

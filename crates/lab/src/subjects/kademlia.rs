@@ -224,7 +224,7 @@ impl Kademlia {
 }
 
 /// The codec for Kademlia's messages. Each reply identifies its request, because real peers of this
-/// protocol use one stream for each direction.
+/// protocol send all messages on one stream per direction.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Wire;
 
