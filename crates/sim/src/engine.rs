@@ -1,4 +1,4 @@
-//! [`Simulation`]: the state of a run, and the event loop's single step.
+//! [`Simulation`]: the state of a run, and the event loop that advances it one event at a time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,14 +26,15 @@ pub struct Start<P: Protocol, R> {
     pub network: Network,
     /// The wire format of messages: a codec, or only their sizes.
     pub frames: Frames<P::Message>,
-    /// The destination of the run's records.
+    /// The recorder that receives the run's trace.
     pub recorder: R,
 }
 
 /// A running simulation of peers with protocol `P` and local applications `H`.
 pub struct Simulation<P: Protocol, H, R> {
     pub(crate) world: World<P>,
-    /// One shard, unless the run has used several threads. The count is a power of two.
+    /// The peers and their pending events, partitioned for parallel runs. The number of shards is a
+    /// power of two, and is one unless the run uses several threads.
     pub(crate) shards: Vec<Shard<P, H>>,
     pub(crate) log: Journal<R>,
     /// Scheduled actions on the run as a whole, sorted by time. Most are added in that order.
@@ -41,8 +42,10 @@ pub struct Simulation<P: Protocol, H, R> {
     /// The time of the first action in `agenda`, cached because every step reads it.
     pub(crate) horizon: Time,
     pub(crate) now: Time,
-    /// The number of caller requests. It orders the events whose source is the run itself.
+    /// The number of inputs and actions that the caller has scheduled. It serves as a sequence
+    /// number, which keeps simultaneous inputs to a peer in the caller's order.
     pub(crate) asked: u64,
+    /// The number of link rule ids assigned so far.
     pub(crate) rules: u32,
 }
 
@@ -110,7 +113,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.step_until(Time::MAX)
     }
 
-    /// Processes the next event, unless it is later than `limit`.
+    /// Processes the next event, unless it is later than `limit`. Returns whether it did.
     #[inline]
     pub(crate) fn step_until(&mut self, limit: Time) -> bool {
         let at = if self.shards.len() == 1 {
@@ -122,7 +125,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let shard = &mut self.shards[at];
         let (mut agenda, mut flows, mut before) = (None, None, Some(limit));
         if is_due || shard.bulk.is_some() {
-            // Within an instant, scheduled actions come first, then streams, then queued events.
+            // Within an instant, scheduled actions come first, then the events of bulk streams,
+            // then those in the queue.
             agenda = is_due.then_some(self.horizon);
             flows = shard
                 .bulk
@@ -305,6 +309,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         );
     }
 
+    /// Schedules an action at `time` or now, whichever is later, after any others at that instant.
     pub(crate) fn put_on_agenda(&mut self, time: Time, act: Act<P, H, R>) {
         self.asked += 1;
         let time = time.max(self.now);

@@ -14,9 +14,10 @@
 //! Events are totally ordered and each peer has its own RNG, so thread scheduling cannot affect the
 //! result. A window starts at the earliest pending event, so idle time costs nothing.
 //!
-//! A recorded run uses one thread unless it has a `Sieve`, because a record's number is its
-//! position in the global order. So does a run whose lookahead is zero, or whose network has
-//! streams, which couple all peers. The result is identical in every case.
+//! A recorded run uses one thread, because a record's number is its position in the global order.
+//! The exception is a run with a `Sieve`, a filter for the records that threads collect. A run also
+//! uses one thread if its lookahead is zero, or if its network has streams, which couple all peers.
+//! The result is identical in every case.
 
 use core::time::Duration;
 use std::any::Any;

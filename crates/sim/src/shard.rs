@@ -109,7 +109,7 @@ pub(crate) enum Input<P: Protocol, H> {
 pub(crate) struct Parcel<P: Protocol> {
     pub(crate) message: P::Message,
     pub(crate) bytes: u32,
-    /// The source address that the receiver's NAT sees.
+    /// The ports that the receiver's NAT sees.
     pub(crate) source: Source,
     pub(crate) leg: Leg,
 }

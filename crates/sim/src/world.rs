@@ -202,7 +202,7 @@ impl<P: Protocol> World<P> {
 
     /// Returns whether the fast path is possible: no taps, FIFO links, rate limits, streams,
     /// handshakes or impairment. Only loss and latency then apply to a message, unless a link rule
-    /// matches it or its sender or receiver has a fault.
+    /// matches it or its sender or receiver has a fault or a NAT.
     pub(crate) fn is_plain(&self) -> bool {
         let is_wide = |access: &Access| access.up.rate.is_none() && access.down.rate.is_none();
         let Network {

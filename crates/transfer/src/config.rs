@@ -1,8 +1,12 @@
 //! [`Config`]: all bounds and timeouts of block exchange.
 //!
-//! The defaults follow the Go implementation where other peers would notice a difference (Bitswap
-//! reference, section 2). They differ elsewhere: in the window, and in timeouts that account for
-//! the bytes in flight.
+//! A *fetch* downloads one DAG from its *sources*, and a *client* is a peer that downloads from us.
+//! A *want* is a Bitswap request: a want-block asks for a block, and a want-have asks whether the
+//! peer has it. A source's *window* limits its outstanding want-blocks.
+//!
+//! The defaults follow the Go implementation (boxo) where other peers would notice a difference
+//! (Bitswap reference, section 2). They differ elsewhere: in the window, and in timeouts that
+//! account for the bytes in flight.
 
 use core::time::Duration;
 
@@ -16,11 +20,11 @@ pub struct Config {
     pub wants: usize,
     /// The maximum number of pending store lookups per fetch.
     pub lookups: usize,
-    /// The maximum number of sources per fetch. A new source can only replace a lost source or a
-    /// neighbour.
+    /// The maximum number of sources per fetch. At the limit, a new source can only replace a lost
+    /// one, or a connected peer that is not known to have any block.
     pub sources: usize,
     /// The number of known but unvisited links at which a fetch stops looking ahead to further
-    /// inner blocks.
+    /// inner (non-leaf) blocks.
     pub links_ahead: usize,
     /// The maximum number of links in one block.
     pub links: usize,
@@ -36,7 +40,7 @@ pub struct Config {
     /// The maximum number of outstanding want-blocks per source, for blocks small enough that
     /// `window_bytes` allows it.
     pub window_small: u32,
-    /// The limit on outstanding bytes per source up to which the window may grow past `window`.
+    /// The window grows past `window` only while its blocks total at most this many bytes.
     pub window_bytes: u64,
     /// The target queueing delay of a want at a source. The window grows below it and shrinks above
     /// it. It should be long enough to keep the pipe full when either side pauses, and short enough
@@ -45,7 +49,7 @@ pub struct Config {
     /// The maximum number of outstanding want-haves per source.
     pub probes: usize,
     /// The number of sources that get a want-have for the root of a fetch, besides the one that
-    /// gets the want-block. All of them respond to it with the block if the root is small.
+    /// gets the want-block. If the root is small, each of them responds with the block.
     pub root_probes: usize,
 
     /// The response timeout for a source whose latency is unknown.
@@ -59,7 +63,7 @@ pub struct Config {
     pub answer_max: Duration,
     /// The rate assumed for an unmeasured source, in bytes per second.
     pub rate_assumed: u64,
-    /// The block size assumed until a source's blocks are measured, in bytes.
+    /// The block size assumed for an unmeasured source, in bytes.
     pub size_assumed: u32,
 
     /// The number of consecutive DONT_HAVEs after which a source is dropped from a fetch.
@@ -71,12 +75,12 @@ pub struct Config {
     /// block arrives as an unsolicited one, because its hash differs.
     pub strikes: u32,
     /// The number of unsolicited blocks after which a peer that is not a source is reported. It is
-    /// higher than `strikes`, because the blocks may answer the wants of an earlier run.
+    /// higher than `strikes`, because the blocks may answer wants that were sent before a restart.
     pub unasked: u32,
     /// The maximum number of times that one want moves to a faster source.
     pub moves: u8,
-    /// The minimum time that moving a want to a faster source must save. It is also the minimum
-    /// delay after which a want counts as overdue.
+    /// The minimum time that moving a want to a faster source must save. A block must also miss its
+    /// estimated arrival by at least this much before it counts as overdue.
     pub move_gain: Duration,
 
     /// The time without progress after which a fetch searches for sources and retries the known
@@ -99,12 +103,13 @@ pub struct Config {
     pub serve_lookups: usize,
     /// The maximum size in bytes of a block that is sent in response to a want-have.
     pub small_block: u32,
-    /// The target size in bytes of a message that batches small blocks and presences.
+    /// The target size in bytes of a message that batches small blocks, HAVEs and DONT_HAVEs.
     pub message_target: usize,
     /// The maximum time that a partly filled message waits for pending lookups that may add to it.
     pub coalesce: Duration,
-    /// The limit on unwritten bytes of blocks per client. Further blocks stay queued here, where
-    /// cancels and priorities still apply to them.
+    /// The limit per client on block bytes that the driver (the I/O layer) has been given but has
+    /// not written yet. Further blocks stay in the protocol's queue, where cancels and priorities
+    /// still apply to them.
     ///
     /// Use `None` if the driver does not report its writes
     /// ([`Command::Written`](crate::Command::Written)); only the clients' windows limit sending
@@ -113,7 +118,7 @@ pub struct Config {
     /// rises to the bytes that it accepted in the last 100 ms, up to 4 MiB.
     pub outstanding_bytes: Option<u64>,
 
-    /// The maximum number of peers in the ledger.
+    /// The maximum number of peers in the ledger, which counts the blocks exchanged with each.
     pub ledger: usize,
     /// The maximum number of banned peers that are remembered.
     pub banned: usize,

@@ -36,8 +36,8 @@
 //!
 //! Fetches that take the [rarest blocks first](Transfer::rarest_first) announce all missing blocks
 //! to their sources. An uploader with several such clients *offers* each in turn the block that it
-//! has uploaded least often and that most of them lack. It paces the offers so that they just fill
-//! its uplink. A client requests a block when it is offered.
+//! has uploaded least often and that the largest number of them lack. It paces the offers so that
+//! they just fill its uplink. A client requests a block when it is offered.
 //!
 //! # Bans
 //!

@@ -6,8 +6,8 @@
 //!
 //! The driver answers lookups one by one, and each result may add a want or a block to a message. A
 //! partly filled message is therefore held while lookups are pending, until the last one completes,
-//! the message is full, or [`Config::coalesce`] expires. This resembles Nagle's algorithm (RFC
-//! 896), but waits only for the local store, which takes microseconds.
+//! the message is full, or [`Config::coalesce`] expires. Nagle's algorithm (RFC 896) is similar,
+//! but this waits only for the local store, which takes microseconds.
 //!
 //! ```text
 //!   WANT a b c d ─▶ Lookup a..d ─▶ Local a │ Local b │ Local c │ Local d ─▶ one BLOCK a b c d

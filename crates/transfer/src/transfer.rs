@@ -121,8 +121,8 @@ impl Transfer {
         }
     }
 
-    /// Looks up all blocks that clients wait for again. Call this after adding blocks to the store,
-    /// because clients do not repeat their wants.
+    /// Repeats the lookup of every block that a client waits for. Call this after adding blocks to
+    /// the store, because clients do not repeat their wants.
     pub fn look_again(&mut self, cx: &mut Cx<'_, Self>) {
         self.server.look_again();
         self.finish(cx);

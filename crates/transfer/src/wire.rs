@@ -74,7 +74,8 @@ impl Version {
 }
 
 /// Rewrites a message for a peer that only supports `version`. Before 1.2, want-haves become
-/// want-blocks and presences are dropped, because no response means DONT_HAVE there.
+/// want-blocks and presences are dropped, because those versions do not respond if a block is
+/// missing.
 #[must_use]
 pub fn downgrade(mut message: Message, version: Version) -> Message {
     if version < Version::V1_2 {

@@ -107,7 +107,8 @@ impl<P: Protocol, H> View<'_, P, H> {
     }
 
     /// Returns whether `peer` is up and honest, is not behind a NAT, and has never had a clock
-    /// fault. A fault-free fork (`View::calm`) repairs none of these.
+    /// fault. Crashes, Byzantine behaviour, NATs and clock faults persist in a fault-free fork
+    /// (`View::calm`).
     #[must_use]
     pub fn is_sound(&self, peer: Peer) -> bool {
         let ails = |slot: &Slot<P, H>| {

@@ -14,8 +14,8 @@ pub fn normal_quantile(p: f64) -> f64 {
     symmetric(p, |x| 0.5 * libm::erfc(x / core::f64::consts::SQRT_2))
 }
 
-/// Returns the `p`-quantile of Student's t with `freedom` degrees of freedom: 3.2498 for 0.995 and
-/// 9.
+/// Returns the `p`-quantile of Student's t with `freedom` degrees of freedom: 3.2498 for `p` =
+/// 0.995 and 9 degrees.
 ///
 /// Infinite at 0 and 1.
 #[must_use]

@@ -84,8 +84,8 @@ impl Client {
         known.then(|| self.wants.ready())
     }
 
-    /// Returns the sources that may have a block: those assumed to have all blocks that need not
-    /// offer it first, and those that sent HAVE. Sources that failed are excluded. Sources that
+    /// Returns the sources that may have a block: those that sent HAVE, and those assumed to have
+    /// all blocks, unless they must offer it first. Sources that failed are excluded. Sources that
     /// timed out on this block are included only if there are no others.
     pub(super) fn candidates(
         &self,

@@ -185,7 +185,7 @@ impl Client {
         sessions.flat_map(Session::members)
     }
 
-    /// Cancels a leaf that is in transfer at the other members.
+    /// Removes a leaf from the other members' wantlists, because it is being received.
     pub(super) fn unpost(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
         let want = self.wants.get(&cid);
         let Some(want) = want.filter(|it| it.is_offered && it.told.len() > 1) else {

@@ -33,7 +33,7 @@ use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 /// The maximum number of blocks in a slot. A fetch looks only 512 blocks ahead, and if all of those
 /// are on offer, the seeder can only repeat them.
 const BLOCKS_PER_SLOT: usize = 32;
-/// A block that most members want goes to fast members for this number of uploads.
+/// A block that most members want goes to fast members until it was uploaded this many times.
 const FIRST_UPLOADS: u32 = 3;
 
 impl Server {

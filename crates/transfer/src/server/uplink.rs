@@ -135,7 +135,8 @@ impl Uplink {
         }
         let (alone, on_link) = (span(SLOT, it.single_rate), span(SLOT, it.rate));
         let speed = single_rate as f64 / it.single_rate as f64;
-        // A distant receiver needs several round trips to reach its rate, which is underestimated.
+        // A distant receiver takes several round trips to reach its full rate, so the sample is too
+        // low.
         let far = round_trips.div_duration_f64(round_trips + on_link);
         it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + far;
         if self.is_seeder && it.rate as f64 > OVERLAP * it.single_rate as f64 {

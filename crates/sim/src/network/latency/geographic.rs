@@ -12,9 +12,9 @@
 //!
 //! A peer's city, weighted by population, and its last mile are derived from (seed, peer). They are
 //! needed for every packet, so both use tables: latencies between cities are precomputed, cities
-//! are chosen in constant time (`alias`), and the last mile is one of 1,024 equally likely
-//! quantiles. The minimum latency is therefore known exactly, and is not close to zero as in an
-//! untruncated distribution.
+//! are chosen in constant time (`alias`), and the last mile is one of 1,024 equally likely values,
+//! the centres of as many slices of the distribution. The minimum latency is therefore known
+//! exactly, and is not close to zero as in an untruncated distribution.
 
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ const SLICES: u32 = 1024;
 /// The mean radius of the Earth.
 const EARTH_KM: f64 = 6_371.009;
 
-/// The speed of light in fibre.
+/// The speed of light in fibre, in kilometres per nanosecond.
 const GLASS_KM_PER_NANO: f64 = 200_000e-9;
 
 impl Geographic {
