@@ -1,5 +1,5 @@
-//! Parcels that are arriving in parts. Anybody can send parts, so what they may hold is bounded: in
-//! all, and for each sender.
+//! Reassembly of fragmented parcels. Fragments are unauthenticated, so their memory is bounded,
+//! both in total and per path.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
@@ -12,44 +12,44 @@ use crate::keys::Public;
 use crate::parcel::{Id, Refusal};
 use crate::paths::Path;
 
-/// What all parcels that are not whole may hold together.
+/// The maximum total size of incomplete parcels, in bytes.
 const ROOM: usize = 16 << 20;
-/// What those of one sender may hold.
+/// The maximum size of the incomplete parcels from one path, in bytes.
 pub(crate) const EACH: usize = 2 << 20;
 /// The maximum number of incomplete parcels, however short their parts are.
 const PARCELS: usize = ROOM / UNIT;
 /// A parcel that has not grown for this long is abandoned.
 const ABANDONED: Duration = Duration::from_secs(24 * 3600);
-/// Parcels that are remembered after they were put together.
+/// The number of reassembled parcels that are remembered.
 const DONE: usize = 256;
 
-/// What has come of a parcel.
+/// The received units of an incomplete parcel.
 #[derive(Clone, Debug, Default)]
 struct Partial {
     units: BTreeMap<u32, Bytes>,
     bytes: usize,
-    /// When a part came last, counted in parts.
+    /// The value of `Arriving::parts` at the latest fragment, for LRU eviction.
     touched: u64,
 }
 
 /// The acknowledgements for a parcel, each with its refusal if it is one.
 pub(crate) type Acks = Vec<(Id, Option<Refusal>)>;
 
-/// From whom a parcel was, and what was acknowledged of it.
+/// A parcel's sender, and the acknowledgements sent for it.
 type Acknowledged = (Public, Acks);
 
-/// What comes of a part.
+/// The result of adding a fragment.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Came {
-    /// It was the last that was missing.
+    /// The parcel is complete.
     Whole(Bytes),
-    /// Others are missing: one bit for each unit that is there.
+    /// The parcel is incomplete. Holds a bitmap of the received units.
     Units(Vec<u8>),
-    /// It is no part of anything.
+    /// The fragment is invalid.
     Nonsense,
 }
 
-/// Parcels that are not whole yet.
+/// The reassembly buffer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arriving {
     parcels: BTreeMap<(Path, u64), Partial>,
@@ -59,12 +59,12 @@ pub(crate) struct Arriving {
     swept: (Time, u64),
     /// The number of parcels that were dropped for lack of room, and are not reported yet.
     pub(crate) evicted: usize,
-    /// Those that were put together last: from whom, and what was acknowledged.
+    /// The most recently completed parcels, with their senders and acknowledgements.
     done: VecDeque<((Path, u64), Acknowledged)>,
 }
 
 impl Arriving {
-    /// A parcel was opened and this is acknowledged.
+    /// Remembers the acknowledgements of a completed parcel.
     pub(crate) fn finish(&mut self, from: Path, parcel: u64, who: Public, acks: Acks) {
         self.done.push_back(((from, parcel), (who, acks)));
         if self.done.len() > DONE {
@@ -72,13 +72,13 @@ impl Arriving {
         }
     }
 
-    /// What was acknowledged of a parcel that was put together before: its sender has not heard.
+    /// Returns the acknowledgements of a completed parcel, to repeat if its sender retransmits.
     pub(crate) fn finished(&self, from: Path, parcel: u64) -> Option<&Acknowledged> {
         let mut done = self.done.iter();
         done.find_map(|(key, what)| (*key == (from, parcel)).then_some(what))
     }
 
-    /// Takes the units of `parcel`, `whole` bytes long, that begin with `unit`.
+    /// Adds a fragment that starts at `unit`. `whole` is the parcel's length in bytes.
     pub(crate) fn add(
         &mut self,
         from: Path,
@@ -135,7 +135,7 @@ impl Arriving {
         }
     }
 
-    /// Shows everybody whose parcels are arriving.
+    /// Visits the peers of the incomplete and the recently completed parcels.
     pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.parcels.keys().for_each(|(path, _)| visit(path.peer));
         self.done.iter().for_each(|((path, _), _)| visit(path.peer));
@@ -147,7 +147,7 @@ impl Arriving {
         Some(partial)
     }
 
-    /// Forgets what has not grown for the longest time.
+    /// Evicts the least recently updated parcels until the limits hold.
     fn make_room(&mut self, from: Path) {
         let theirs = |this: &Self| -> usize {
             let all = this.parcels.range((from, 0)..=(from, u64::MAX));
@@ -176,7 +176,7 @@ impl Arriving {
     }
 }
 
-/// Whoever changes the length of a parcel on the way sends one that cannot be put together.
+/// Concatenates the units. Fails if the fragments disagreed about the parcel's length.
 fn join(partial: &Partial, whole: usize) -> Came {
     let mut bytes = Vec::with_capacity(partial.bytes);
     for (at, unit) in (0..).zip(&partial.units) {

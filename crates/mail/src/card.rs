@@ -22,19 +22,19 @@ use thiserror::Error;
 
 use crate::keys::{Public, Secret};
 
-/// What every card begins with as text.
+/// The prefix of a card's text form.
 pub const PREFIX: &str = "pgc1";
-/// The longest name, in bytes.
+/// The maximum length of a name, in bytes.
 pub const LONGEST_NAME: usize = 64;
-/// Hints on a card at most.
+/// The maximum number of addresses on a card.
 pub const MOST_HINTS: usize = 4;
-/// The longest address in a hint.
+/// The maximum length of an address, in bytes.
 const LONGEST_ADDRESS: usize = 200;
-/// The longest card: it fits into one frame with room to spare.
+/// The maximum size of a card in bytes. It fits into one frame with room to spare.
 const LONGEST: usize = 900;
-/// What the signature, and the lengths of all, take at most.
+/// The maximum size of the signature and the field headers, in bytes.
 const AROUND: usize = 80;
-/// What a signature covers begins with this, so that it means nothing elsewhere.
+/// The domain-separation prefix of the signed bytes.
 const DOMAIN: &[u8] = b"mail-card-v1\0";
 
 /// An address at which a peer may be reachable, in its transport's notation.
@@ -57,13 +57,13 @@ pub struct Card {
     pub name: String,
     /// The addresses at which the peer may be reachable.
     pub hints: Vec<Hint>,
-    /// What is sealed for them is sealed for this key.
+    /// The public key for which messages to this peer are encrypted.
     pub(crate) sealing: [u8; 32],
-    /// Of two cards, the one with the higher number counts.
+    /// The card's version (*edition*). A higher number supersedes a lower one.
     pub(crate) number: u64,
     /// Whether it is its owner's card for private carriers.
     pub(crate) is_private: bool,
-    /// As it was signed, with the signature.
+    /// The signed encoding, including the signature.
     raw: Bytes,
 }
 
@@ -98,7 +98,7 @@ impl Card {
         Self::sign_as(false, secret, edition, name, hints)
     }
 
-    /// Writes and signs a card. What is too long for one is left out.
+    /// Encodes and signs a card. Truncates the name, and omits addresses that do not fit.
     pub(crate) fn sign_as(
         is_private: bool,
         secret: &Secret,
@@ -145,8 +145,8 @@ impl Card {
         }
     }
 
-    /// Orders a peer's cards. The greatest stands for the peer: the newest, and of one edition the
-    /// plain card, unless only the private one has an address.
+    /// Returns a sort key for a peer's cards. The greatest is preferred: the newest, and within an
+    /// edition the plain card, unless only the private one has an address.
     pub(crate) fn precedence(&self) -> (u64, bool, bool) {
         (self.number, !self.hints.is_empty(), !self.is_private)
     }

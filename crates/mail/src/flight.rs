@@ -1,8 +1,8 @@
-//! [`Flight`]: a sealed parcel on its way, until it is acknowledged.
+//! [`Flight`]: the transmission state of an encrypted parcel, until it is acknowledged.
 //!
-//! Most parcels are one frame. A longer one goes in rounds, as the congestion window of its path
-//! allows, and the last frame of each asks which units have arrived. Those that a later one has
-//! overtaken are sent again after the others.
+//! Most parcels fit into one frame. A longer one is sent in rounds, as the congestion window of its
+//! path allows, and the last frame of each round requests a `GOT`. Units that a later unit has
+//! overtaken count as lost, and are retransmitted after the others.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -14,19 +14,19 @@ use crate::frame::{Frame, UNIT};
 use crate::headers::{Lane, Priority};
 use crate::paths::Path;
 
-/// Bodies of this size and more let words pass.
+/// Bodies of at least this size use a separate lane, so that short messages can overtake them.
 pub(crate) const LARGE: usize = 16 << 10;
-/// The most units that leave before anything is known about a path.
+/// The maximum number of units sent before anything is known about a path.
 pub(crate) const FIRST: usize = 32;
-/// This many frames ask if no later round can make up for a lost answer.
+/// The number of frames that request a `GOT` if no later round can make up for a lost one.
 pub(crate) const ASKING: usize = 3;
-/// The least cost of a frame in a window. The buffer of a socket also limits their number.
+/// The minimum cost of a frame in a window. Socket buffers also limit the number of frames.
 pub(crate) const MIN_COST: usize = UNIT / 2;
 
-/// How long the end of a round may come after what stood before it.
+/// The minimum wait for the rest of a round after a `GOT`, before a probe is sent.
 const GRACE: Duration = Duration::from_millis(10);
 
-/// What is on its way.
+/// The contents of a flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum What {
     /// The message with this number in the outbox.
@@ -35,13 +35,13 @@ pub(crate) enum What {
     Live,
 }
 
-/// What a path's carrier and rate allow.
+/// The limits that follow from a path's transport and rate.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     /// Maximum number of units in a frame, and in the first round.
     pub(crate) frame: usize,
     pub(crate) round: usize,
-    /// How much later an acknowledgement may come, because frames take time. Zero without a rate.
+    /// The extra acknowledgement delay due to transmission time. Zero without a known rate.
     pub(crate) slack: Duration,
 }
 
@@ -55,7 +55,7 @@ impl Limits {
     }
 }
 
-/// A sealed parcel that is on its way.
+/// An encrypted parcel in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Flight {
     pub(crate) what: What,
@@ -65,48 +65,48 @@ pub(crate) struct Flight {
     /// Whether it takes private paths only.
     pub(crate) is_private: bool,
     sealed: Bytes,
-    /// Its number on the wire.
+    /// The parcel's number on the wire.
     pub(crate) parcel: u64,
-    /// The units that are unconfirmed, in the order of sending. The first `outstanding` have left.
+    /// The unacknowledged units, in sending order. The first `outstanding` have been sent.
     missing: VecDeque<u32>,
     outstanding: usize,
-    /// The first unit that has never left.
+    /// The first unit that has never been sent.
     fresh: u32,
-    /// The path of its next round, and whether the receiver has answered by that.
+    /// The path of the next round, and whether the receiver has responded on it.
     pub(crate) path: Option<Path>,
     is_answered: bool,
-    /// The total of that path's window after its last round. The lowest is next.
+    /// The window's total of sent bytes after this flight's last round. The lowest goes next.
     pub(crate) turn: u64,
-    /// When its last round left.
+    /// The time when the last round was sent.
     left: Time,
     /// When the round's last frame left the queue of its carrier.
     pub(crate) sent: Time,
-    /// How many of its frames wait in such a queue. Its timers stand still meanwhile.
+    /// The number of its frames in the pacer's queue. Its timers are paused meanwhile.
     queued: usize,
-    /// Whether [`Self::hedge`] is to be set when they have left.
+    /// Whether to set [`Self::hedge`] once those frames have left the queue.
     is_hedge_paused: bool,
     /// [`Limits::slack`] of the last round.
     pub(crate) slack: Duration,
-    /// When it is probed, because the answer to its last round is overdue.
+    /// The time to send a probe, if the last round is still unanswered.
     pub(crate) again: Option<Time>,
-    /// By which paths it went since then.
+    /// The paths used in the current attempt.
     pub(crate) paths: Vec<Path>,
-    /// When another path is tried as well.
+    /// The time to send a hedged copy on a second path.
     pub(crate) hedge: Option<Time>,
-    /// When it counts as lost.
+    /// The retransmission deadline.
     pub(crate) due: Time,
-    /// Whether it was sent once only, so that its acknowledgement tells the round trip.
+    /// Whether it was sent only once, so that its acknowledgement is a valid RTT sample.
     pub(crate) is_first: bool,
 }
 
-/// The frames that leave together.
+/// A burst of frames that are sent together.
 #[derive(Debug)]
 pub(crate) struct Round {
     pub(crate) frames: Vec<Frame>,
-    /// The bytes of the parcel in them, and what they count in a window.
+    /// The parcel bytes in the frames, and their cost in the congestion window.
     pub(crate) bytes: usize,
     pub(crate) cost: usize,
-    /// The last unit, and whether it leaves for the first time.
+    /// The last unit, and whether this is its first transmission.
     pub(crate) last: u32,
     pub(crate) is_new: bool,
     /// Whether one frame holds the whole parcel.
@@ -114,7 +114,7 @@ pub(crate) struct Round {
 }
 
 impl Round {
-    /// Has the last `count` frames ask which units have arrived.
+    /// Makes the last `count` frames request a `GOT`.
     pub(crate) fn ask(&mut self, count: usize) {
         for frame in self.frames.iter_mut().rev().take(count) {
             if let Frame::Part { asks, .. } = frame {
@@ -181,12 +181,12 @@ impl Flight {
         self.outstanding == 0
     }
 
-    /// Begins to send all units that are not confirmed, by `path`.
+    /// Starts sending all unacknowledged units on `path`.
     pub(crate) fn restart(&mut self, path: Path) {
         (self.path, self.is_answered) = (Some(path), false);
         (self.outstanding, self.again) = (0, None);
         if self.missing.is_empty() {
-            // All came, and nobody acknowledges it: the receiver had no room to put it together.
+            // All units arrived, but no acknowledgement: the receiver had no room for the parcel.
             self.missing = (0..self.len().div_ceil(UNIT) as u32).collect();
         }
     }
@@ -199,7 +199,7 @@ impl Flight {
         }
     }
 
-    /// Returns the next round, of at most `units` units. None of its frames asks yet.
+    /// Returns the next round, of at most `units` units. No frame requests a `GOT` yet.
     pub(crate) fn round(&mut self, units: usize, limits: Limits, now: Time) -> Round {
         let mut runs: Vec<(u32, usize)> = Vec::new();
         for unit in self.missing.range(self.outstanding..).take(units) {
@@ -242,14 +242,14 @@ impl Flight {
         round
     }
 
-    /// Returns whether an answer by `path` counts. The receiver reassembles each path apart, so
-    /// only the first that answers does.
+    /// Returns whether a `GOT` on `path` counts. The receiver reassembles each path separately, so
+    /// only the first path that responds does.
     pub(crate) fn hears(&self, path: Path) -> bool {
         !self.is_answered || self.path == Some(path)
     }
 
-    /// Learns which units have arrived by `from`, whose round trip is `rtt`. Returns how many bytes
-    /// are new, and the time since the last round. `None`: none is.
+    /// Handles a `GOT` from the path `from`, whose RTT is `rtt`. Returns the newly acknowledged
+    /// bytes and the time since the last round, or `None` if nothing is new.
     pub(crate) fn got(
         &mut self,
         from: Path,
@@ -276,7 +276,7 @@ impl Flight {
         } else {
             self.slack
         };
-        // One that rests has no path to go on by, until its turn comes again.
+        // A suspended flight has no path to probe until it is scheduled again.
         self.again = (!self.rests()).then(|| now + rest.max(rtt * 2).max(GRACE));
         if self.missing.is_empty() && self.what == What::Live && !self.rests() {
             // The receiver may have restarted, so a complete copy has to state its age.
@@ -293,7 +293,7 @@ impl Flight {
         self.is_hedge_paused |= self.hedge.take().is_some();
     }
 
-    /// Notes that such a frame has left. Returns whether that has started the timers.
+    /// Notes that a queued frame was sent. Returns whether that restarted the timers.
     pub(crate) fn resume(&mut self, now: Time, timeout: Duration, hedge: Duration) -> bool {
         self.dequeue();
         if self.is_queued() || self.rests() {
@@ -306,7 +306,7 @@ impl Flight {
         true
     }
 
-    /// Notes that such a frame waits no longer.
+    /// Notes that a frame is no longer queued.
     pub(crate) fn dequeue(&mut self) {
         self.queued = self.queued.saturating_sub(1);
     }
@@ -315,19 +315,20 @@ impl Flight {
         self.queued > 0
     }
 
-    /// Counts its last round as lost. It waits until its receiver answers and the window has room.
+    /// Counts the last round as lost, and suspends the flight (it *rests*) until the receiver
+    /// responds and the window has room.
     pub(crate) fn rest(&mut self) {
         self.is_first = false;
         self.paths.clear();
         (self.hedge, self.again, self.due) = (None, None, Time::MAX);
     }
 
-    /// Returns whether it waits to be sent again.
+    /// Returns whether the flight is suspended, waiting for retransmission.
     pub(crate) fn rests(&self) -> bool {
         self.due == Time::MAX
     }
 
-    /// When something is next to be done about it.
+    /// Returns the flight's next deadline.
     pub(crate) fn next(&self) -> Time {
         if self.is_queued() {
             return self.hedge.unwrap_or(Time::MAX);

@@ -21,65 +21,65 @@ use peerglass_core::{Describe, Fields};
 
 use crate::card::Card;
 
-/// Parcels are cut into pieces of so many bytes.
+/// The size in bytes of the units into which parcels are split.
 pub const UNIT: usize = 1024;
-/// Every carrier takes frames of so many bytes.
+/// The frame size in bytes that every transport must accept.
 pub const SMALLEST_FRAME: usize = 1200;
-/// What a frame has around the bytes of a parcel at most.
+/// The maximum overhead of a `PART` frame, in bytes.
 const AROUND: usize = 48;
 
-/// How many units fit into a frame of so many bytes.
+/// Returns the number of units that fit into a frame of this size, at least one.
 pub(crate) const fn units(frame: usize) -> usize {
     let units = frame.saturating_sub(AROUND) / UNIT;
     if units == 0 { 1 } else { units }
 }
 
-/// A frame, and the carrier that it travels on.
+/// A frame and its transport.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// The number of the carrier ([`Config::carriers`](crate::Config::carriers)).
+    /// The transport's index in [`Config::carriers`](crate::Config::carriers).
     pub carrier: u8,
-    /// What is said.
+    /// The frame.
     pub frame: Frame,
 }
 
-/// What one peer says to another.
+/// The unit of transmission between two peers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Frame {
-    /// Who is here.
+    /// A presence announcement.
     Here {
-        /// Their card.
+        /// The sender's card.
         card: Box<Card>,
-        /// Whether they want to hear who else is.
+        /// Whether the sender asks receivers to respond with their cards.
         asks: bool,
-        /// The first bytes of a key that something was sealed for, which they have not or no
-        /// longer.
+        /// The prefix of a sealing key that the sender does not have. Set in response to a parcel
+        /// that was encrypted for that key.
         unknown: Option<[u8; 4]>,
     },
-    /// A part of a parcel.
+    /// A fragment of a parcel.
     Part {
-        /// The parcel's number, drawn by its sender.
+        /// The parcel's number, which its sender picks at random.
         parcel: u64,
-        /// How long the parcel is.
+        /// The parcel's total length in bytes.
         whole: u32,
-        /// Its first unit in this frame.
+        /// The index of the first unit in this frame.
         unit: u32,
-        /// The bytes from there on.
+        /// The parcel's bytes, starting at that unit.
         bytes: Bytes,
-        /// Whether the sender waits to hear what has come.
+        /// Whether the sender requests a `GOT`.
         asks: bool,
     },
-    /// What has come of a parcel.
+    /// A selective acknowledgement of a parcel's units.
     Got {
         /// The parcel's number.
         parcel: u64,
-        /// One bit for each unit, the lowest first.
+        /// A bitmap of the received units, least significant bit first.
         units: Vec<u8>,
     },
 }
 
 impl Frame {
-    /// The frame as bytes.
+    /// Encodes the frame.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
@@ -133,11 +133,11 @@ impl Frame {
         }
     }
 
-    /// Reads a frame. `body` is what a stranger sent.
+    /// Decodes a frame from untrusted bytes.
     ///
     /// # Errors
     ///
-    /// What is wrong with the bytes.
+    /// Fails if the frame is malformed, is of an unknown type, or contains an invalid card.
     pub fn decode(body: &[u8]) -> Result<Self, WireError> {
         Self::read(body, Bytes::copy_from_slice)
     }
@@ -191,8 +191,8 @@ impl Frame {
     }
 }
 
-/// Returns a part of `whole`. It is copied unless it is long and nearly all of that: a slice keeps
-/// the whole in memory, and limits count only the part.
+/// Returns `part`, a subslice of `whole`, as `Bytes`. Copies it unless it is long and covers nearly
+/// all of `whole`: a slice keeps the whole buffer alive, but limits count only the part.
 pub(crate) fn keep(whole: &Bytes, part: &[u8]) -> Bytes {
     if part.len() >= 16 * UNIT && whole.len() - part.len() <= UNIT {
         whole.slice_ref(part)
@@ -246,9 +246,9 @@ impl Describe for Message {
     }
 }
 
-/// The codec of [`Message`], for the simulator and for nodes that carry all of it: the frame, and
-/// the number of its carrier where that is not the first. A driver that has carriers sends the
-/// frame alone ([`Frame::encode`]).
+/// The codec of [`Message`], for the simulator and for nodes that send whole messages. It encodes
+/// the frame, and the transport number unless that is zero. A driver with its own transports sends
+/// only the frame ([`Frame::encode`]).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wire;
 

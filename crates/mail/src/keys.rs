@@ -1,16 +1,16 @@
-//! Who somebody is, and what is sealed for them.
+//! Identity keys and encryption keys.
 //!
-//! Two kinds of keys do two jobs:
+//! A peer has two kinds of keys:
 //!
-//! | key | form | lives | does |
+//! | key | type | lifetime | purpose |
 //! |---|---|---|---|
-//! | identity | Ed25519 | for ever | is the person: signs cards, proves who sealed something |
-//! | sealing | X25519 | a week, and as long after as a letter may live | what others seal for; its loss opens nothing older |
+//! | identity | Ed25519 | permanent | identifies the peer, signs cards, authenticates parcels |
+//! | sealing | X25519 | a week, plus the longest message lifetime | senders encrypt for it; a leak exposes no older key's traffic |
 //!
-//! A letter is encrypted for the newest sealing key that its sender knows. A key is deleted at a
+//! A message is encrypted for the newest sealing key that its sender knows. A key is deleted at a
 //! fixed age, whether or not the peer ran in between. After that, recorded traffic cannot be
-//! decrypted, not even with the stolen device. A sender who still uses the key gets the newest
-//! card.
+//! decrypted even with the stolen device (forward secrecy). A sender that still uses the key is
+//! sent the newest card.
 
 use core::fmt;
 use core::time::Duration;
@@ -57,14 +57,14 @@ impl Public {
         HEXLOWER.encode(&hash[..16])
     }
 
-    /// The key in the form that shared secrets are made with. `None` for keys that anybody could
-    /// have the secret of.
+    /// Converts the key to X25519, for key agreement. Returns `None` for an invalid or weak
+    /// (low-order) key.
     pub(crate) fn agreement(&self) -> Option<[u8; 32]> {
         let key = VerifyingKey::from_bytes(&self.0).ok()?;
         (!key.is_weak()).then(|| key.to_montgomery().to_bytes())
     }
 
-    /// Whether this key has signed these bytes.
+    /// Returns whether `signature` is this key's signature of `bytes`.
     pub(crate) fn has_signed(&self, bytes: &[u8], signature: &[u8]) -> bool {
         let check = || {
             let key = VerifyingKey::from_bytes(&self.0).ok()?;
@@ -80,8 +80,8 @@ impl Public {
     }
 }
 
-/// Returns what a signature covers. No label contains the NUL that ends it, so bytes that are
-/// signed under one label are never those of another.
+/// Returns the bytes to sign: the label, a NUL, and `bytes`. Labels contain no NUL, so inputs with
+/// different labels never collide.
 fn labelled(domain: &str, bytes: &[u8]) -> Vec<u8> {
     debug_assert!(!domain.contains('\0'));
     [domain.as_bytes(), b"\0", bytes].concat()
@@ -99,11 +99,11 @@ impl fmt::Debug for Public {
     }
 }
 
-/// One's own identity.
+/// This peer's secret identity key.
 #[derive(Clone)]
 pub(crate) struct Secret {
     key: SigningKey,
-    /// The pre-shared key without which nothing that this peer seals or opens can be read.
+    /// The group's pre-shared key, which is mixed into every handshake.
     pub(crate) psk: Option<[u8; 32]>,
 }
 
@@ -137,16 +137,16 @@ impl Secret {
         self.sign(&labelled(domain, bytes))
     }
 
-    /// The other half of [`Public::agreement`].
+    /// Returns the X25519 secret that matches [`Public::agreement`].
     pub(crate) fn agreement(&self) -> [u8; 32] {
         self.key.to_scalar_bytes()
     }
 }
 
-/// Makes secrets. What it gave cannot be found out from what it is now.
+/// A generator of secrets. Earlier outputs cannot be recovered from its current state.
 ///
-/// The dice of handlers have 64 bits and are no source of keys. They only see to it that a copy of
-/// this pool, restored from a backup, does not give the same secrets a second time.
+/// The handlers' RNG has only 64 bits of entropy, too few for keys. It is mixed in only so that a
+/// pool restored from a backup does not repeat its outputs.
 #[derive(Clone)]
 pub(crate) struct Pool([u8; 32]);
 
@@ -169,7 +169,7 @@ impl Pool {
     }
 }
 
-/// A key that others seal for.
+/// An X25519 key pair that other peers encrypt for.
 #[derive(Clone)]
 pub(crate) struct SealingKey {
     pub(crate) number: u64,
@@ -209,14 +209,14 @@ impl SealingKey {
     }
 }
 
-/// All keys that something may still be sealed for. There is always one.
+/// The sealing keys that have not expired. Never empty.
 #[derive(Clone)]
 pub(crate) struct Ring(BTreeMap<u64, SealingKey>);
 
 impl Ring {
     pub(crate) const ROW: &'static str = "sealing";
 
-    /// The first key of somebody new.
+    /// Creates the key ring of a new peer, with one key.
     pub(crate) fn new(secret: [u8; 32], now: Time) -> Self {
         Self([(1, SealingKey::new(1, secret, now))].into())
     }
@@ -227,19 +227,19 @@ impl Ring {
         (!keys.is_empty()).then_some(Self(keys))
     }
 
-    /// The one that is on the card.
+    /// Returns the current key, which the card advertises.
     pub(crate) fn newest(&self) -> &SealingKey {
         let (_, newest) = self.0.last_key_value().expect("a ring is never empty");
         newest
     }
 
-    /// Those that the first bytes of something sealed may mean.
+    /// Returns the keys that start with `hint`, newest first.
     pub(crate) fn hinted(&self, hint: [u8; 4]) -> impl Iterator<Item = &SealingKey> {
         let keys = self.0.values().rev();
         keys.filter(move |key| key.public.starts_with(&hint))
     }
 
-    /// Whether it is time for a new key.
+    /// Returns whether the current key is due for rotation.
     pub(crate) fn is_worn(&self, now: Time, rotation: Duration) -> bool {
         now >= self.newest().born + rotation
     }
@@ -270,15 +270,15 @@ impl Ring {
         gone
     }
 
-    /// Since when everything that can be opened was sealed: copies of what expired before cannot
-    /// come to life again.
+    /// Returns the creation time of the oldest key. Messages that expired before then can no longer
+    /// be decrypted, and so cannot be replayed.
     pub(crate) fn since(&self) -> Time {
         let oldest = self.0.values().map(|key| key.born).min();
         oldest.unwrap_or(Time::ZERO)
     }
 }
 
-// Secrets are not shown.
+// `Debug` output omits secrets.
 impl fmt::Debug for Pool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Pool")

@@ -1,7 +1,7 @@
-//! [`Mail`]: the delivery layer, put together from parts that keep their own state.
+//! [`Mail`]: the delivery layer, composed of parts that each keep their own state.
 //!
-//! What is `pub(crate)` here and in the submodules is the interface for the layers above, and
-//! [`Upcalls`] is the only way back to them. All else is visible to delivery alone.
+//! The `pub(crate)` items here and in the submodules are the interface for the upper layers, and
+//! [`Upcalls`] is the only way to notify those. Everything else is private to delivery.
 
 pub(crate) mod admission;
 pub(crate) mod charging;
@@ -62,12 +62,12 @@ use crate::talk::{self, Command, Config, Event, State, Timer, Unsent};
 
 /// The version of the saved state. A state without one has not recorded the ids of requests.
 const VERSION: (&str, [u8; 1]) = ("version", [1]);
-/// How often it is looked for keys that are worn, at least.
+/// The maximum interval between checks for key rotation.
 const UPKEEP: Duration = Duration::from_secs(3600);
-/// After a restart people are looked for within this time, and not all at once.
+/// After a restart, the searches for contacts are spread over this interval.
 const SPREAD: Duration = Duration::from_secs(5);
 
-/// One person's messages. See the [crate documentation](crate).
+/// One user's messaging endpoint. See the [crate documentation](crate).
 #[derive(Clone, Debug)]
 pub struct Mail {
     pub(crate) identity: Identity,
@@ -89,9 +89,9 @@ pub struct Mail {
     /// The receiver and the path of each batch that waits for a `GOT`, by its parcel number.
     batches: BTreeMap<u64, (Public, Path)>,
     requests: Requests,
-    /// How many items found no room, by their kind.
+    /// The number of items that exceeded a limit, by kind.
     overflows: BTreeMap<&'static str, u64>,
-    /// When the next upkeep is due.
+    /// The timer for message expiry and key rotation.
     upkeep: Alarm,
     /// The ids of the copies for this peer's own subscriptions.
     local_ids: Sequence,
@@ -126,13 +126,13 @@ impl Mail {
         }
     }
 
-    /// Whether a message of somebody came here, and is on disk or was accepted.
+    /// Returns whether this message was received: it is in the inbox, or was accepted.
     #[must_use]
     pub fn has(&self, from: Public, id: Id) -> bool {
         self.inbox.has(from, id)
     }
 
-    /// How many messages have not arrived yet.
+    /// Returns the number of outgoing messages that have not reached a final state.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.outbox.open()
@@ -166,13 +166,13 @@ impl Mail {
     }
 
     /// Tells the peer that the clock was just set forward by `step`, although no time has passed.
-    /// Waiting messages keep the rest of their lives. A driver that cannot tell such a correction
+    /// Queued messages keep their remaining lifetimes. A driver that cannot tell such a correction
     /// from a suspended machine does not call this, and the step counts as elapsed time.
     pub fn clock_stepped(&mut self, step: Duration, cx: &mut Cx<'_, Self>) {
         self.skip_time(step, cx);
     }
 
-    /// Does the same, and returns by how much saved dates have to move.
+    /// Implements `clock_stepped`, and returns the offset to add to saved dates.
     pub(crate) fn skip_time(&mut self, step: Duration, cx: &mut Cx<'_, Self>) -> Duration {
         self.ledger.skip(step);
         let before = self.calendar.read(cx.now() - step);
@@ -190,7 +190,7 @@ impl Mail {
         self.calendar.read(cx.now())
     }
 
-    /// Counts and logs an item that has found no room. `docs/limits.md` lists the kinds.
+    /// Counts and logs an item that exceeded a limit. `docs/limits.md` lists the kinds.
     pub(crate) fn note_overflow(&mut self, item: &'static str, cx: &mut Cx<'_, impl Protocol>) {
         self.note_overflows(item, 1, cx);
     }
@@ -266,7 +266,7 @@ impl Mail {
         }
     }
 
-    /// Ends what has had its time, and sees to the keys.
+    /// Expires messages, rotates the keys, and drops old message ids.
     fn keep_up(&mut self, cx: &mut Cx<'_, Self>) {
         let now = self.date(cx);
         cx.save(Calendar::ROW, self.calendar.save());
@@ -287,7 +287,7 @@ impl Mail {
         self.watch_ends(cx);
     }
 
-    /// Sees to it that what has had its time is ended then.
+    /// Sets the maintenance timer for the next expiry of a message or key.
     fn watch_ends(&mut self, cx: &mut Cx<'_, Self>) {
         let (now, date) = (cx.now(), self.date(cx));
         let key_end = self.identity.ring().next_end(cx.config().key_life());
@@ -296,8 +296,8 @@ impl Mail {
         self.upkeep.set(next, Timer::Upkeep, cx);
     }
 
-    /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a
-    /// finished message with the same id.
+    /// Adds a message to the outbox and to its receiver's queue, and saves it. Replaces a finished
+    /// message with the same id.
     fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
         let (to, lane) = (draft.to, draft.lane());
         if let Some(finished) = self.outbox.find(to, draft.id) {
@@ -312,21 +312,21 @@ impl Mail {
         self.watch_ends(cx);
     }
 
-    /// Removes a message that is over from the outbox and from the disk.
+    /// Removes a finished message from the outbox and from the disk.
     fn forget_draft(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         if self.outbox.forget(number).is_some() {
             cx.unsave((Outbox::ROW, number));
         }
     }
 
-    /// Deletes the shared bodies whose copies are all over.
+    /// Deletes the shared bodies whose copies are all finished.
     pub(crate) fn drop_unused_bodies(&mut self, cx: &mut Cx<'_, Self>) {
         for row in self.outbox.bodies.take_unused() {
             cx.unsave((Bodies::ROW, row));
         }
     }
 
-    /// The application has something to say.
+    /// Queues a message from the application, or refuses it.
     fn say(
         &mut self,
         tag: u64,
@@ -338,7 +338,7 @@ impl Mail {
         self.say_as(None, tag, to, draft, headers, cx);
     }
 
-    /// Does the same, with an id that the caller has taken from the receiver's sequence.
+    /// Like `say`, with an optional id that the caller has taken from the receiver's sequence.
     fn say_as(
         &mut self,
         drawn: Option<Id>,
@@ -423,7 +423,8 @@ impl Mail {
         }
     }
 
-    /// Whether there is room for a message, and a way that it may take.
+    /// Checks that the receiver is a contact, the message is within the limits, and a suitable
+    /// transport is configured.
     fn check(&self, to: Public, draft: &talk::Draft, config: &Config) -> Result<(), Unsent> {
         let person = self.people.get(to).ok_or(Unsent::NoContact)?;
         let (length, limit) = (draft.length(), config.max_message());
@@ -468,7 +469,7 @@ impl Mail {
         self.upcalls.emit(event, id, headers, cx);
     }
 
-    /// Tells the contacts who are near that this peer is closing.
+    /// Tells the contacts that are online that this peer is shutting down.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         for who in self.near(cx) {
             // An acknowledgement that came later would be a new sign of life.
@@ -540,7 +541,7 @@ impl Mail {
         Some(mail)
     }
 
-    /// After a restart, what has not arrived is in line again.
+    /// Requeues the undelivered messages after a restart, and schedules a search for each contact.
     fn line_up(&mut self, cx: &mut Cx<'_, Self>) {
         for (number, draft) in self.outbox.waiting() {
             if let Some(person) = self.people.get_mut(draft.to) {

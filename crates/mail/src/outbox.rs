@@ -1,4 +1,4 @@
-//! Messages that were said, until they have arrived: on disk from the beginning.
+//! The outbox: outgoing messages, which stay on disk until they are delivered.
 //!
 //! ```text
 //!             ┌──────── no answer ────────┐
@@ -10,9 +10,9 @@
 //!          cancelled, expired, refused: a late ack still makes it delivered
 //! ```
 //!
-//! What is over leaves its id behind for a while: so that a late acknowledgement finds it, and the
-//! same key makes no second message. A delivered message without a key needs neither, and leaves
-//! nothing.
+//! A message is *open* until it reaches a final state. Its id is then kept for a while, to match a
+//! late acknowledgement and to deduplicate by idempotency key. A delivered message without a key
+//! needs neither, and is removed at once.
 
 mod bodies;
 
@@ -31,7 +31,7 @@ use crate::paging::{Backlog, Body, Place};
 use crate::parcel::{Id, Kind, Refusal};
 use crate::talk::State;
 
-/// How long after its life a message is remembered.
+/// The time for which a finished message is remembered after its expiry.
 const AFTERLIFE: Duration = Duration::from_secs(24 * 3600);
 
 /// The kind of a saved copy whose body is shared. Earlier versions know no such kind, so they leave
@@ -47,7 +47,7 @@ pub(crate) type Turn = (Lane, u64);
 /// See [`Draft::about`].
 type About = (Public, Option<Id>);
 
-/// A message that was said.
+/// An outgoing message.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Draft {
     pub(crate) id: Id,
@@ -58,40 +58,40 @@ pub(crate) struct Draft {
     pub(crate) until: Time,
     pub(crate) is_private: bool,
     pub(crate) state: State,
-    /// For letters that a friend is to hold: for whom, and which message is in it. For those that
-    /// are forwarded: from whom.
+    /// For `Kind::Hold`, the final recipient and the id of the inner message. For `Kind::Forward`,
+    /// the original sender.
     pub(crate) about: Option<About>,
     pub(crate) headers: Headers,
-    /// See [`crate::parcel::Order`]. Zero: it has none.
+    /// See [`crate::parcel::Order`]. Zero if the message has no position.
     pub(crate) position: u64,
     /// Whether it is kept after its delivery, because its id may be looked up again.
     pub(crate) is_remembered: bool,
     /// The hash of its idempotency key, if that is not its id. It is found under both.
     pub(crate) alias: Option<Id>,
-    /// Its place in the order in which messages have finished. Zero: it has none.
+    /// The message's rank in the order of finishing, or zero if it has none.
     pub(crate) finish_order: u64,
 }
 
-/// All messages that were said, by their numbers.
+/// The outgoing messages, by number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
     drafts: BTreeMap<u64, Draft>,
     ids: BTreeMap<(Id, Public), u64>,
-    /// The letters that have a [`Draft::about`]: that, their receivers and their numbers.
+    /// An index of the letters with a [`Draft::about`], by that value, receiver and number.
     relayed: BTreeSet<(About, Public, u64)>,
-    /// When something is to be done about which: its life is over, or its afterlife.
+    /// The next deadline of each message: its expiry or, once it is finished, its removal.
     ends: BTreeSet<(Time, u64)>,
     next: u64,
     /// The highest [`Draft::finish_order`].
     last_finished: u64,
-    /// Messages that are not over, and their bytes.
+    /// The number of open messages, and their total size in bytes.
     open: usize,
     bytes: usize,
     /// The number of those that this peer's application has sent or published.
     own: usize,
-    /// Of those, bytes that are held for others.
+    /// The bytes of the open messages that are forwarded for other peers.
     held: usize,
-    /// The same bytes by receiver.
+    /// The bytes of all open messages, by receiver.
     each: BTreeMap<Public, usize>,
     pub(crate) bodies: Bodies,
 }
@@ -106,7 +106,7 @@ impl Outbox {
             ..Self::default()
         };
         backlog.scan(Self::ROW, |number, row| {
-            // What a later version wrote stays on disk, and waits for that version.
+            // A row from a later version stays on disk, so its number must not be reused.
             outbox.next = number + 1;
             if let Ok(draft) = Draft::restore(row, &contents) {
                 outbox.last_finished = outbox.last_finished.max(draft.finish_order);
@@ -135,7 +135,7 @@ impl Outbox {
         self.get(self.find(to, id)?)
     }
 
-    /// Returns whether this message exists and is not over.
+    /// Returns whether this message exists and is open.
     pub(crate) fn is_open(&self, to: Public, id: Id) -> bool {
         let draft = self.find(to, id).and_then(|number| self.get(number));
         draft.is_some_and(|draft| !draft.state.is_final())
@@ -169,7 +169,7 @@ impl Outbox {
         self.own
     }
 
-    /// Returns the number of messages that are over and still remembered.
+    /// Returns the number of finished messages that are still remembered.
     pub(crate) fn finished(&self) -> usize {
         self.drafts.len() - self.open
     }
@@ -190,7 +190,7 @@ impl Outbox {
         self.drafts.iter().map(|(number, draft)| (*number, draft))
     }
 
-    /// Those that are not over.
+    /// Returns the open messages.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = (u64, &Draft)> {
         self.iter().filter(|(_, draft)| !draft.state.is_final())
     }
@@ -200,7 +200,7 @@ impl Outbox {
         (self.waiting()).map(|(number, draft)| (&draft.body, draft.place(number)))
     }
 
-    /// Adds a message, and gives its number and what is to be saved.
+    /// Adds a message, and returns its number and the row to save.
     pub(crate) fn add(&mut self, draft: Draft) -> (u64, Vec<u8>) {
         let (number, row) = (self.next, draft.save());
         self.next += 1;
@@ -253,12 +253,12 @@ impl Outbox {
         }
     }
 
-    /// A message has come further. Gives what is to be saved, if that has to survive; `None` if it
-    /// is no news.
+    /// Moves a message to `state`. Returns `None` if nothing changes, and otherwise the row to save
+    /// if the new state is persistent.
     pub(crate) fn advance(&mut self, number: u64, state: State) -> Option<Option<Vec<u8>>> {
         let draft = self.drafts.get_mut(&number)?;
         let before = draft.state;
-        // A missing acknowledgement proves nothing, so one that comes late counts.
+        // A missing acknowledgement proves nothing, so a late one overrides any final state.
         let is_late = state == State::Delivered && before != State::Delivered;
         let is_held = matches!(before, State::Held { .. }) && !state.is_final();
         if before == state || is_held || before.is_final() && !is_late {
@@ -280,8 +280,8 @@ impl Outbox {
         Some(if is_kept { row() } else { None })
     }
 
-    /// Gives one of this peer's own messages another receiver, and returns what is to be saved. What
-    /// is held for others was sealed by them, and cannot be.
+    /// Changes the receiver of one of this peer's own messages, and returns the row to save.
+    /// Forwarded parcels cannot be readdressed, because their senders encrypted them.
     pub(crate) fn readdress(&mut self, number: u64, to: Public, position: u64) -> Option<Vec<u8>> {
         self.get(number)
             .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
@@ -296,7 +296,7 @@ impl Outbox {
         Some(row)
     }
 
-    /// Moves the end of every message by `delay`, and returns the rows to save.
+    /// Postpones the expiry of every message by `delay`, and returns the rows to save.
     pub(crate) fn postpone(&mut self, delay: Duration) -> Vec<(u64, Vec<u8>)> {
         let mut rows = Vec::new();
         for number in self.drafts.keys().copied().collect::<Vec<_>>() {
@@ -309,7 +309,7 @@ impl Outbox {
         rows
     }
 
-    /// When something is next to be done.
+    /// Returns the time of the next expiry or removal.
     pub(crate) fn next_end(&self) -> Option<Time> {
         self.ends.first().map(|(end, _)| *end)
     }
@@ -319,14 +319,15 @@ impl Outbox {
         self.ends.last().map(|(end, _)| *end)
     }
 
-    /// The first message whose life is over, and whether its afterlife is.
+    /// Returns the first message whose deadline has passed, and whether it is due for removal
+    /// rather than expiry.
     pub(crate) fn ended(&self, now: Time) -> Option<(u64, bool)> {
         let (_, number) = self.ends.first().filter(|(end, _)| *end <= now)?;
         let draft = self.drafts.get(number)?;
         Some((*number, draft.state.is_final()))
     }
 
-    /// Forgets a message altogether.
+    /// Removes a message and its index entries.
     pub(crate) fn forget(&mut self, number: u64) -> Option<Draft> {
         let draft = self.drafts.remove(&number)?;
         for id in draft.ids() {

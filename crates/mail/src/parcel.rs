@@ -1,7 +1,7 @@
-//! What stands in a parcel, once it is opened.
+//! The plaintext of a parcel, the encrypted envelope that peers exchange.
 //!
-//! A parcel is a list of things that one person has for another: letters and requests, and the
-//! acknowledgements of theirs. Times are told as what is left of them, because no two clocks agree.
+//! A parcel is a list of items from one peer to another: messages (*letters*), requests and
+//! acknowledgements. Times are sent as durations, because the peers' clocks are not synchronized.
 
 mod wire;
 
@@ -29,7 +29,7 @@ impl Id {
         Self(id)
     }
 
-    /// The id that follows from a name that the caller gives: the same for the same name.
+    /// Derives an id by hashing the parts of `name`.
     pub(crate) fn of(name: &[&[u8]]) -> Self {
         let mut all = Vec::new();
         name.iter()
@@ -78,8 +78,8 @@ impl fmt::Debug for Id {
 pub(crate) struct Sequence([Option<Id>; 2]);
 
 impl Sequence {
-    /// Returns the next id. Private items count apart, so that the ids of plain ones do not show
-    /// that private ones were sent in between.
+    /// Returns the next id. Private items have a separate counter, so that the ids of plain items
+    /// do not reveal that private ones were sent in between.
     pub(crate) fn next(&mut self, is_private: bool, rng: &mut Rng) -> Id {
         let last = &mut self.0[usize::from(is_private)];
         let next = last.map(|id| Id(id.number().wrapping_add(1).to_le_bytes()));
@@ -87,19 +87,19 @@ impl Sequence {
     }
 }
 
-/// Why a receiver does not take something. Nothing changes by sending it again.
+/// The reason why a receiver refused a message. Retransmission does not help.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// It is longer than they take.
+    /// The message exceeds the receiver's size limit.
     #[error("the message exceeds the peer's size limit")]
     TooLong,
-    /// They are to hold it for somebody whom they do not know, or for nobody of ours.
+    /// The relay does not store and forward messages between this sender and this recipient.
     #[error("the peer does not store and forward messages for that recipient")]
     Stranger,
-    /// They hold as much for others as they will.
+    /// The relay's store-and-forward quota is full.
     #[error("the peer's store-and-forward quota is full")]
     Full,
-    /// It is for a key that they have no longer.
+    /// The message is encrypted for a key that the recipient no longer has.
     #[error("the recipient no longer has the key to decrypt the message")]
     Unreadable,
 }
@@ -114,19 +114,19 @@ impl Refusal {
 
     pub(crate) fn numbered(number: u64) -> Option<Self> {
         let at = usize::try_from(number.checked_sub(1)?).ok()?;
-        // A reason that a later version gives is a reason.
+        // An unknown code from a later version is still a refusal.
         Some(Self::ALL.get(at).copied().unwrap_or(Self::Unreadable))
     }
 }
 
-/// What a letter is for.
+/// The role of a letter in store and forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// For the application.
+    /// A message for the receiver's application.
     Own,
-    /// For somebody else: the receiver shall hold the body, which is sealed, until they come.
+    /// A request to store the body, an encrypted parcel, and forward it to a third peer.
     Hold,
-    /// From somebody else, who is not there: the body is a parcel of theirs.
+    /// A forwarded message. The body is an encrypted parcel from a third peer.
     Forward,
 }
 
@@ -161,7 +161,7 @@ pub(crate) enum Channel {
 }
 
 impl Channel {
-    /// `None`: a layer of a later version.
+    /// Returns the channel with this number, or `None` for one of a later version.
     pub(crate) fn numbered(number: u64) -> Option<Self> {
         let all = [
             Self::Services,
@@ -175,7 +175,7 @@ impl Channel {
     }
 }
 
-/// Where a message stands among those of its sender.
+/// A message's position in its sender's order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Order {
     /// Higher for a later message, and never zero.
@@ -184,49 +184,49 @@ pub(crate) struct Order {
     pub(crate) wait: Duration,
 }
 
-/// One thing in a parcel.
+/// An item in a parcel.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Item {
-    /// Something to be kept on disk before it is acknowledged.
+    /// A message, which the receiver saves before acknowledging it.
     Letter {
         id: Id,
         kind: Kind,
-        /// Its life from now on.
+        /// The remaining lifetime.
         left: Duration,
-        /// The letter that was said before this one, if that may still be under way.
+        /// The preceding message, if it may still be undelivered.
         after: Option<Id>,
         /// `None` from versions up to 0.1.1, and if the letter is not for the application.
         order: Option<Order>,
-        /// For whom it is to be held.
+        /// The final recipient of a `Kind::Hold` letter.
         to: Option<Public>,
         topic: String,
         body: Bytes,
         headers: Headers,
     },
-    /// A letter is on the receiver's disk, or refused; a request has come, or its answer.
+    /// Acknowledges a request, a response or a saved letter, or refuses a letter.
     Ack { id: Id, refused: Option<Refusal> },
     /// A request.
     Ask {
         id: Id,
         topic: String,
         body: Bytes,
-        /// How long its sender still waits.
+        /// The time until the caller's deadline.
         left: Duration,
-        /// How long ago it was first sent.
+        /// The time since the first transmission.
         since: Duration,
-        /// Whether it does no harm if it runs twice.
+        /// Whether the request is idempotent.
         is_repeatable: bool,
         headers: Headers,
     },
     /// The answer to a request.
     Answer {
         id: Id,
-        /// The request's.
+        /// The request's id.
         to: Id,
         answer: Result<Bytes, Failure>,
         headers: Headers,
     },
-    /// Something for everybody who is there.
+    /// A broadcast to all contacts that are online.
     Cast {
         id: Id,
         topic: String,
@@ -235,7 +235,7 @@ pub(crate) enum Item {
     },
     /// The card of a third peer, from a friend who holds parcels for it.
     Card(Card),
-    /// A forwarded letter has come, but cannot be taken yet.
+    /// A forwarded letter has arrived, but cannot be accepted yet.
     Later { id: Id },
     /// The sender has not added the receiver, and does not keep its card.
     NoContact,
@@ -251,7 +251,7 @@ pub(crate) enum Item {
     Want { length: usize },
     /// The inbox has room for bodies that are together shorter than this.
     Room { bytes: usize },
-    /// Something for a layer above.
+    /// A control item for an upper layer.
     Control { channel: Channel, body: Bytes },
 }
 
@@ -285,16 +285,16 @@ impl Item {
     }
 }
 
-/// Why there is no answer to a request that came.
+/// The reason why a received request has no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// The application says so.
+    /// The receiver refused the request, for this reason.
     Refused(String),
-    /// It may have run before, and the answer is lost.
+    /// The request may have run before, and its response is lost.
     Restarted,
 }
 
-/// What one person has for another.
+/// The decrypted contents of a parcel.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Parcel {
     /// The sender's card, if the receiver may not have it.

@@ -1,18 +1,18 @@
-//! Paths to one person, measured, and the choice between them.
+//! Path measurement and selection for one contact.
 //!
-//! Everybody has paths of their own: that the LAN is good for the person beside me says nothing of
-//! the one abroad. For each message:
+//! Paths are measured per contact: a LAN that works well for a nearby peer says nothing about a
+//! remote one. A path is selected for each message in four steps:
 //!
-//! 1. **Filter.** What is marked private goes by private carriers only. A path that has failed three
-//!    times in a row rests, for 15 seconds at first.
-//! 2. **Tier.** Direct before relayed; a better tier is taken at once. Or, if that is wanted, the first
-//!    carrier of a list before the second.
-//! 3. **Time.** Within a tier, the path that should take the least: the bytes by the measured rate,
-//!    and the round trip, as often as it takes by the measured loss.
-//! 4. **Stay.** Nothing changes for less than a quarter and 20 ms, seen three times, and not twice
-//!    in 20 seconds.
+//! 1. **Filter.** Private messages use only private transports. A path that fails three times in a
+//!    row is suspended (it *rests*), initially for 15 seconds.
+//! 2. **Tier.** Direct paths come before relayed ones, and a better tier is used at once. With
+//!    `Config::is_ordered`, the order of the transports comes first.
+//! 3. **Time.** Within a tier, the lowest expected delivery time wins: size / rate + RTT / success
+//!    ratio.
+//! 4. **Hysteresis.** A switch needs a gain of over 25 % and 20 ms, three times in a row, and at
+//!    least 20 seconds since the last switch.
 //!
-//! Every change is a step in the records, with what it was decided by.
+//! Every switch is recorded as a step, with the measurements behind it.
 
 use core::time::Duration;
 
@@ -22,23 +22,23 @@ use crate::talk::Config;
 
 /// The carrier number of routes.
 pub(crate) const ROUTE: u8 = u8::MAX;
-/// Paths to one person at most.
+/// The maximum number of paths per contact.
 const MOST: usize = 12;
-/// What a new measurement counts in a moving average.
+/// The weight of a new sample in the exponential moving averages.
 const NEW: f64 = 0.3;
-/// So many failures in a row, and a path rests.
+/// The number of consecutive failures after which a path is suspended.
 const FAILURES: u32 = 3;
 const FIRST_REST: Duration = Duration::from_secs(15);
 const LONGEST_REST: Duration = Duration::from_secs(600);
-/// No change of carrier within this time after the last, unless the old one is gone.
+/// The minimum interval between a switch and the next switch to a faster path.
 const STAY: Duration = Duration::from_secs(20);
-/// Another path has to be better so often before it is taken.
+/// The number of consecutive selections in which another path must be faster before it is used.
 const SEEN_BETTER: u8 = 3;
 
-/// A way to reach somebody: an address at a carrier.
+/// A path to a peer: a transport and an address on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Path {
-    /// The number of the carrier.
+    /// The transport's number.
     pub carrier: u8,
     /// The handle of the address.
     pub peer: Peer,
@@ -49,21 +49,21 @@ pub(crate) const fn is_route(carrier: u8) -> bool {
     carrier == ROUTE
 }
 
-/// What was measured of a path.
+/// A path and its measurements.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Measured {
-    /// Which.
+    /// The path.
     pub path: Path,
-    /// When something last came by it.
+    /// The time when the contact was last heard on this path.
     pub heard: Option<Time>,
-    /// How long an answer takes. `None`: there was none yet.
+    /// The smoothed round-trip time. `None` before the first sample.
     pub rtt: Option<Duration>,
-    /// Which part of what is sent is answered.
+    /// The smoothed fraction of transmissions that were acknowledged.
     pub success: f64,
-    /// Bytes a second. `None`: there was nothing large enough.
+    /// The smoothed rate in bytes per second. `None` until a transfer is large enough to measure.
     pub rate: Option<f64>,
     failures: u32,
-    /// It is not used before.
+    /// The end of the path's suspension.
     rests_until: Time,
     rest: Duration,
     /// Whether its link has closed or the contact has said goodbye, since it was last heard.
@@ -93,7 +93,7 @@ impl Measured {
         self.is_gone || self.rests_until > now
     }
 
-    /// How long a message of so many bytes should take, in seconds.
+    /// Returns the expected delivery time of a message of this size, in seconds.
     fn expected(&self, bytes: usize, config: &Config) -> f64 {
         let typical = config
             .carrier(self.path.carrier)
@@ -104,18 +104,18 @@ impl Measured {
     }
 }
 
-/// What a message asks of its path.
+/// A message's constraints on path selection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Wish {
     pub(crate) bytes: usize,
     pub(crate) is_private: bool,
-    /// Not this one.
+    /// A path to exclude.
     pub(crate) except: Option<Path>,
-    /// Nor the paths whose bit is set, in the order of [`Paths::iter`].
+    /// A bitmask of further paths to exclude, in the order of [`Paths::iter`].
     pub(crate) barred: u64,
 }
 
-/// A change of the path that is used, for the records.
+/// A switch of the selected path, for tracing.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Change {
     pub(crate) to: Measured,
@@ -123,7 +123,7 @@ pub(crate) struct Change {
     pub(crate) why: &'static str,
 }
 
-/// All known paths to one person.
+/// The known paths to one contact.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Paths {
     known: Vec<Measured>,
@@ -141,7 +141,7 @@ impl Paths {
         self.known.iter_mut().find(|known| known.path == path)
     }
 
-    /// Somebody may be there. Whoever was never heard gives way.
+    /// Adds a candidate path. If the table is full, evicts the least recently heard path.
     pub(crate) fn learn(&mut self, path: Path) {
         if self.get(path).is_some() {
             return;
@@ -160,7 +160,7 @@ impl Paths {
         self.known.retain(|known| known.path != path);
     }
 
-    /// Somebody seems to be there.
+    /// Records an unauthenticated sign of life on a path.
     pub(crate) fn seen(&mut self, path: Path, now: Time) {
         self.learn(path);
         if let Some(known) = self.get(path) {
@@ -169,7 +169,8 @@ impl Paths {
         }
     }
 
-    /// Something came by this path that nobody else can have sent, or it is the only sign of life.
+    /// Records an authenticated parcel, or the only available sign of life, and ends any suspension
+    /// of the path.
     pub(crate) fn heard(&mut self, path: Path, now: Time) {
         self.learn(path);
         if let Some(known) = self.get(path) {
@@ -180,9 +181,9 @@ impl Paths {
         }
     }
 
-    /// Notes that a parcel which is no replay has come by this path. The first one replaces the
-    /// contact's other addresses at that carrier until they are heard again: a connection that has
-    /// died with its machine looks open for a minute.
+    /// Records a parcel on this path that is not a replay. The first one closes the contact's other
+    /// addresses on that transport until they are heard again, because the connection to a crashed
+    /// machine looks open for a minute.
     pub(crate) fn prove(&mut self, path: Path) {
         let is_new =
             (self.get(path)).is_some_and(|it| !core::mem::replace(&mut it.is_proven, true));
@@ -204,7 +205,7 @@ impl Paths {
         self.chosen
     }
 
-    /// What was sent by this path was answered; after how long, if that is clear.
+    /// Records an acknowledgement, with its RTT sample if that is unambiguous.
     pub(crate) fn answered(&mut self, path: Path, rtt: Option<Duration>) {
         let Some(known) = self.get(path) else { return };
         known.success += NEW * (1.0 - known.success);
@@ -223,12 +224,12 @@ impl Paths {
         }
     }
 
-    /// Returns that estimate, on which all timeouts are based.
+    /// Returns the smoothed RTT, on which all timeouts are based.
     pub(crate) fn rtt(&self, path: Path) -> Option<Duration> {
         self.known.iter().find(|known| known.path == path)?.rtt
     }
 
-    /// So many bytes came through in this time.
+    /// Adds a sample to the path's smoothed rate.
     pub(crate) fn carried(&mut self, path: Path, bytes: usize, took: Duration) {
         if let Some(known) = self.get(path) {
             let new = bytes as f64 / took.as_secs_f64().max(1e-6);
@@ -236,7 +237,7 @@ impl Paths {
         }
     }
 
-    /// What was sent by this path was not answered in time.
+    /// Records a timeout. Repeated timeouts suspend the path, with exponential backoff.
     pub(crate) fn failed(&mut self, path: Path, now: Time) {
         let Some(known) = self.get(path) else { return };
         known.success -= NEW * known.success;
@@ -255,7 +256,7 @@ impl Paths {
         }
     }
 
-    /// The carrier says that nobody is there.
+    /// Closes and suspends a path that its transport reports as unreachable.
     pub(crate) fn lost(&mut self, path: Path, now: Time) {
         if let Some(known) = self.get(path) {
             known.failures = FAILURES;
@@ -264,7 +265,7 @@ impl Paths {
         self.failed(path, now);
     }
 
-    /// Closes the paths other than routes that were last heard at a time that `is_old`.
+    /// Closes the paths, except routes, whose last sign of life satisfies `is_old`.
     pub(crate) fn close_direct(&mut self, is_old: impl Fn(Time) -> bool) {
         for known in self
             .known
@@ -280,8 +281,8 @@ impl Paths {
         self.known.iter_mut().for_each(|known| known.is_gone = true);
     }
 
-    /// Notes that a silent contact is back on a private path. Its plain paths have had no answer,
-    /// and must not carry what its return sets off.
+    /// Closes the plain paths when a silent contact returns on a private one. They were
+    /// unresponsive, and must not carry the traffic that the return triggers.
     pub(crate) fn close_plain(&mut self, config: &Config) {
         let plain = self
             .known
@@ -290,15 +291,15 @@ impl Paths {
         plain.for_each(|known| known.is_gone = true);
     }
 
-    /// Whether what is private can go now.
+    /// Returns whether a private path is usable now.
     pub(crate) fn has_private(&self, now: Time, config: &Config) -> bool {
         self.known.iter().any(|known| {
             config.is_private(known.path) && known.heard.is_some() && known.rests_until <= now
         })
     }
 
-    /// The path for a message, and whether that is another than before. Paths that rest are taken
-    /// if there is no other.
+    /// Selects the path for a message, and returns the switch if there is one. Suspended paths are
+    /// a last resort.
     pub(crate) fn choose(
         &mut self,
         wish: Wish,
@@ -387,7 +388,7 @@ impl Paths {
         }
     }
 
-    /// How long to wait before another path is tried as well.
+    /// Returns the delay before a hedged transmission on a second path.
     pub(crate) fn hedge(&self, path: Path, config: &Config) -> Duration {
         match self.rtt(path) {
             Some(rtt) => (rtt * 2).max(Duration::from_millis(250)),

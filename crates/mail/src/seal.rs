@@ -1,4 +1,4 @@
-//! Sealing: only the receiver can read it, and knows who sealed it.
+//! Sealing: authenticated public-key encryption from one sender to one receiver.
 //!
 //! The pattern is X of the Noise protocol framework (revision 34, section 7.4), one way, with the
 //! receiver's sealing key as its static key:
@@ -8,25 +8,25 @@
 //!   4 bytes   e, es, s, ss, the sender's identity key   8        in pieces of up to 32 KiB
 //! ```
 //!
-//! The header is the same for everything that one sender seals for one receiver in a while, and
-//! stands in front of each: so whatever is lost, doubled, or comes in another order, each can be
-//! opened by itself, and no handshake can fail. A receiver that remembers the header computes no
-//! shared secret twice.
+//! A sender reuses one header (the handshake message) for a whole session, and prepends it to every
+//! ciphertext. Each ciphertext can therefore be decrypted alone, despite loss, duplication or
+//! reordering, and there is no handshake that could fail. The receiver caches headers, so that it
+//! computes each shared secret once.
 //!
-//! What keeps a pair from ever using one key and nonce for two texts: the ephemeral key is new
-//! whenever a sender starts, and nonces only count up.
+//! No key and nonce are used twice: the ephemeral key is new whenever a sender starts, and nonces
+//! only increase.
 //!
 //! Pieces have consecutive nonces, so a text without its first pieces would decrypt too, under a
 //! later nonce. To rule that out, each text starts at a multiple of 2²⁰, and its sender says so by
 //! setting the nonce's highest bit. Senders of version 0.1.0 count from zero without gaps.
 //!
-//! What is not sent in frames, such as a file, is sealed under a label of its own as the Noise
-//! prologue, and opens under no other.
+//! Data that is not sent in frames, such as a file, uses its own label as the Noise prologue, and
+//! does not decrypt under any other.
 //!
 //! In a [group](crate::group) the pattern is Xpsk1 (section 9.4), whose header has the same size.
 //!
 //! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves
-//! the ids of messages and requests. And whoever has the receiver's sealing key can forge parcels
+//! the ids of messages and requests. An attacker with the receiver's sealing key can forge parcels
 //! to it from any sender (key-compromise impersonation), until that key expires.
 
 use core::fmt;
@@ -45,9 +45,9 @@ const HINT: usize = 4;
 const HEADER: usize = 32 + 48 + 48;
 const NONCE: usize = 8;
 const TAG: usize = 16;
-/// The text of one piece. The last one is shorter, so it is noticed when it is cut off.
+/// The plaintext size of a full piece. The last piece is always shorter, so truncation is detected.
 const PIECE: usize = 32 << 10;
-/// Headers that are remembered.
+/// The maximum number of cached sessions.
 const REMEMBERED: usize = 512;
 /// The first nonce of a sender, and the distance between the first nonces of two texts.
 const FIRST_NONCE: u64 = 1 << 63;
@@ -57,12 +57,12 @@ const NO_LABEL: &str = "";
 
 type Header = [u8; HEADER];
 
-/// How many bytes a sealed text of this length has.
+/// Returns the ciphertext length for a plaintext of `text` bytes.
 pub(crate) const fn sealed_len(text: usize) -> usize {
     HINT + HEADER + NONCE + text + (text / PIECE + 1) * TAG
 }
 
-/// Returns whether `sealed` names this sealing key as the one that opens it.
+/// Returns whether the key hint of `sealed` matches this sealing key.
 pub(crate) fn is_sealed_for(sealed: &[u8], key: &[u8; 32]) -> bool {
     sealed.starts_with(&key[..HINT])
 }
@@ -82,7 +82,7 @@ fn builder<'a>(
     }
 }
 
-/// Seals one text under a label. `seed` is as for [`Sealer::new`].
+/// Encrypts one plaintext under a label. `seed` is as for [`Sealer::new`].
 pub(crate) fn seal_in(
     label: &str,
     secret: &Secret,
@@ -93,7 +93,7 @@ pub(crate) fn seal_in(
     Sealer::labelled(label, secret, to, seed)?.seal(text)
 }
 
-/// Opens what [`seal_in`] has sealed under the same label.
+/// Decrypts the output of [`seal_in`], given the same label.
 pub(crate) fn open_in(
     label: &str,
     secret: &Secret,
@@ -107,7 +107,7 @@ pub(crate) fn open_in(
     introduce(label, secret, ring, hint, header)?.read(ring, pieces)
 }
 
-/// Seals what one sender has for one receiver.
+/// The sending side of a session with one receiver.
 #[derive(Clone)]
 pub(crate) struct Sealer {
     /// The receiver's sealing key.
@@ -118,7 +118,8 @@ pub(crate) struct Sealer {
 }
 
 impl Sealer {
-    /// `seed` has to be fit for a key, and new. `None` if `to` is no key that anybody can have.
+    /// Starts a session. `seed` must be fresh and cryptographically random. Returns `None` if the
+    /// handshake rejects `to`.
     pub(crate) fn new(secret: &Secret, to: [u8; 32], seed: [u8; 32]) -> Option<Self> {
         Self::labelled(NO_LABEL, secret, to, seed)
     }
@@ -141,7 +142,7 @@ impl Sealer {
         })
     }
 
-    /// Seals a text. `None` when the cipher refuses, which it has no reason to.
+    /// Encrypts a plaintext. Returns `None` only if the cipher fails or the nonces run out.
     pub(crate) fn seal(&mut self, text: &[u8]) -> Option<Vec<u8>> {
         let mut sealed = Vec::with_capacity(sealed_len(text.len()));
         sealed.extend_from_slice(&self.to[..HINT]);
@@ -162,28 +163,28 @@ impl Sealer {
     }
 }
 
-/// What was opened.
+/// A decrypted plaintext and its origin.
 pub(crate) struct Opened {
-    /// Who sealed it.
+    /// The authenticated sender.
     pub(crate) from: Public,
-    /// What it says.
+    /// The plaintext.
     pub(crate) text: Vec<u8>,
-    /// Whether it was sealed for the newest key.
+    /// Whether it was encrypted for the current key.
     pub(crate) is_newest: bool,
-    /// Whether its nonce is above all that are remembered of its header, which no replay's is.
+    /// Whether its nonce exceeds all earlier ones of the cached session. A replay's does not.
     pub(crate) is_fresh: bool,
 }
 
-/// Why something cannot be opened.
+/// The reason why decryption failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unopened {
-    /// It is for a key that this peer has not, or has no longer.
+    /// This peer has no key with this prefix. The key may have expired.
     Key([u8; 4]),
-    /// It is damaged, or forged.
+    /// The ciphertext is corrupt or forged.
     Wrong,
 }
 
-/// Somebody who seals for this peer, by header.
+/// The receiving side of a session, identified by its header.
 #[derive(Clone)]
 struct Known {
     from: Public,
@@ -222,16 +223,16 @@ impl Known {
     }
 }
 
-/// Opens what was sealed for this peer.
+/// Decrypts incoming parcels, and caches their sessions.
 #[derive(Clone, Default)]
 pub(crate) struct Opener {
     known: BTreeMap<Header, Known>,
-    /// The same, the first to be forgotten first.
+    /// The keys of `known`, in eviction order.
     order: VecDeque<Header>,
 }
 
 impl Opener {
-    /// Opens a text. Headers of those that `remember` names are remembered.
+    /// Decrypts a ciphertext. Caches a new session if `remember` returns true for its sender.
     pub(crate) fn open(
         &mut self,
         secret: &Secret,
@@ -261,7 +262,7 @@ impl Opener {
         }
     }
 
-    /// Forgets who sealed for keys that are gone.
+    /// Drops the sessions that use these deleted keys.
     pub(crate) fn forget(&mut self, keys: &[u64]) {
         self.known.retain(|_, known| !keys.contains(&known.key));
         self.order.retain(|header| self.known.contains_key(header));
@@ -275,7 +276,7 @@ fn split(sealed: &[u8]) -> Result<([u8; HINT], &Header, &[u8]), Unopened> {
     Ok((*hint, header, rest))
 }
 
-/// Learns from a header who seals.
+/// Processes the handshake in `header`, and returns the session with its authenticated sender.
 fn introduce(
     label: &str,
     secret: &Secret,
@@ -292,7 +293,7 @@ fn introduce(
             let length = noise.read_message(header, &mut identity).ok()?;
             let identity: [u8; 32] = identity[..length].try_into().ok()?;
             let from = Public::from_bytes(identity);
-            // The handshake proves the key in one form; the identity is the same in the other.
+            // The handshake authenticates an X25519 key. The claimed identity must convert to it.
             let proved = noise.get_remote_static()?.try_into().ok();
             let is_theirs = proved.is_some() && from.agreement() == proved;
             let state = Arc::new(noise.into_stateless_transport_mode().ok()?);

@@ -1,4 +1,4 @@
-//! What a peer is told and what it tells: parameters, commands, events, timers.
+//! The inputs and outputs of the delivery layer: configuration, commands, events and timers.
 
 use core::fmt;
 use core::time::Duration;
@@ -141,7 +141,7 @@ impl Config {
         self.rotation.saturating_add(self.longest_life)
     }
 
-    /// Of two carriers, the one with the lower rank is taken, however fast the other is.
+    /// Returns a transport's rank. The lower rank is preferred, regardless of measured speed.
     pub(crate) fn rank(&self, number: u8) -> (u8, Option<Tier>) {
         let is_placed = self.is_ordered || is_route(number);
         let place = if is_placed { number } else { 0 };
@@ -205,14 +205,15 @@ pub enum Strangers {
     Ignore,
 }
 
-/// Finds the addresses that stand on cards. The real one keeps a table; in the simulator addresses
-/// are peers.
+/// Resolves the addresses on cards to paths. A real driver keeps an address table; in the
+/// simulator, addresses are peers.
 pub trait Places: Send + Sync {
-    /// The path to an address. `None`: there is no such carrier here, or the address is none.
+    /// Returns the path to an address, or `None` if its transport is not configured or the address
+    /// is invalid.
     fn find(&self, hint: &Hint) -> Option<Path>;
 }
 
-/// No addresses at all: people find each other by being near.
+/// A resolver that resolves nothing. Peers then find each other only through announcements.
 struct Nowhere;
 
 impl Places for Nowhere {
@@ -221,110 +222,112 @@ impl Places for Nowhere {
     }
 }
 
-/// A message that is to be sent.
+/// A message to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Draft {
-    /// What it is about, for the application.
+    /// The application-defined topic.
     pub topic: String,
-    /// What it says.
+    /// The payload.
     pub body: Bytes,
-    /// How long it is kept until it has arrived. `None`: as the parameters say.
+    /// The time after which the message expires if undelivered. `None` uses `Config::life`.
     pub life: Option<Duration>,
-    /// A name for it: the same name never makes a second message for one receiver and topic.
+    /// An idempotency key. Reusing it for the same receiver and topic creates no second message.
     pub key: Option<String>,
-    /// Its id, for one message to several people. `None`: a new one, or that of its key.
+    /// An explicit id, for sending one message to several peers. With `None`, the id is new or
+    /// follows from the idempotency key.
     pub id: Option<Id>,
-    /// Whether nobody may learn who talks to whom: then it goes by private carriers only.
+    /// Whether to use only private transports, which hide who communicates with whom.
     pub is_private: bool,
 }
 
 /// Matches replies to their request. The driver chooses it, and never repeats one.
 pub type Tag = u64;
 
-/// What the local application asks for. Those with a `tag` are answered by an event that has it too.
+/// A command from the local application. A command with a `tag` is answered by an event with the
+/// same tag.
 #[derive(Clone, Debug)]
 pub enum Command {
-    /// These places of a carrier hear announcements, instead of those before: the broadcast
-    /// addresses of a LAN, the links that are open.
+    /// Replaces the destinations of a transport's announcements, such as a LAN's broadcast
+    /// addresses or the open links.
     Announce {
-        /// The carrier's number.
+        /// The transport's number.
         carrier: u8,
-        /// Where.
+        /// The new destinations.
         at: Vec<Peer>,
     },
-    /// Where others may reach this peer, for its card.
+    /// Sets the addresses that this peer advertises on its card.
     Hints(Vec<Hint>),
-    /// What this peer calls itself.
+    /// Sets this peer's display name.
     Name(String),
-    /// Adds a contact, or learns a newer card of one.
+    /// Adds a contact, or updates an existing one with a newer card.
     Add {
-        /// Who.
+        /// The contact's card.
         card: Card,
-        /// Whether each holds messages for the other's friends.
+        /// Whether the contact is a friend. Friends store and forward messages for each other.
         is_friend: bool,
     },
-    /// Removes a contact, and what waits for them. What they send from now on is not heard.
+    /// Removes a contact and cancels its queued messages. The peer then counts as unknown.
     Remove(Public),
-    /// Takes the owner of `card` for a contact who has lost their key. What waits for them is sealed
-    /// anew, under the same ids.
+    /// Replaces a contact that has lost its key with the owner of `card`. Queued messages keep
+    /// their ids and are encrypted for the new key.
     Replace {
-        /// The key that they had.
+        /// The contact's old key.
         who: Public,
-        /// Who they are now.
+        /// The contact's new card.
         card: Card,
     },
-    /// Sends a message: [`Event::Queued`] or [`Event::Refused`].
+    /// Sends a message. The reply is [`Event::Queued`] or [`Event::Refused`].
     Send {
-        /// For the answer.
+        /// The tag to return in the reply.
         tag: u64,
-        /// To whom.
+        /// The receiver.
         to: Public,
-        /// What.
+        /// The message.
         draft: Draft,
     },
-    /// Gives up a message, unless it has arrived.
+    /// Cancels a message, unless it is already delivered.
     Cancel {
-        /// To whom it is.
+        /// The receiver.
         to: Public,
-        /// Which.
+        /// The message's id.
         id: Id,
     },
-    /// A message that came is not needed here any more.
+    /// Accepts the received message with this number, which removes it from the inbox.
     Accept(u64),
-    /// Asks somebody something who is there now: [`Event::Answered`].
+    /// Sends a request to a contact that is online. The reply is [`Event::Answered`].
     Ask {
-        /// For the answer.
+        /// The tag to return in the reply.
         tag: u64,
-        /// Whom.
+        /// The receiver.
         to: Public,
-        /// What it is about.
+        /// The application-defined topic.
         topic: String,
-        /// What it says.
+        /// The payload.
         body: Bytes,
-        /// How long to wait.
+        /// The timeout for the response.
         patience: Duration,
-        /// Whether it does no harm if it runs twice.
+        /// Whether the request is idempotent, and so may run more than once.
         is_repeatable: bool,
     },
-    /// Answers a request, or says why not.
+    /// Responds to a request, or refuses it.
     Answer {
-        /// The request's number.
+        /// The request's number, from `Event::Asked`.
         number: u64,
-        /// What.
+        /// The response, or the reason for the refusal.
         answer: Result<Bytes, String>,
     },
-    /// Tells everybody who is there now: [`Event::Told`].
+    /// Broadcasts to all contacts that are online. The reply is [`Event::Told`].
     Cast {
-        /// For the answer.
+        /// The tag to return in the reply.
         tag: u64,
-        /// What it is about.
+        /// The application-defined topic.
         topic: String,
-        /// What it says.
+        /// The payload.
         body: Bytes,
     },
-    /// Asks for all contacts: [`Event::People`].
+    /// Lists all contacts. The reply is [`Event::People`].
     People {
-        /// For the answer.
+        /// The tag to return in the reply.
         tag: u64,
     },
 }
@@ -423,17 +426,17 @@ pub enum Unanswered {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "message")]
 pub struct Letter {
-    /// Its number here, to accept it by.
+    /// The local inbox number, to pass to `Command::Accept`.
     pub number: u64,
-    /// Its id.
+    /// The message's id.
     pub id: Id,
-    /// Who says it: proved.
+    /// The authenticated sender.
     pub from: Public,
-    /// What it is about.
+    /// The application-defined topic.
     pub topic: String,
-    /// What it says.
+    /// The payload.
     pub body: Bytes,
-    /// Whether it may have been handed over before the peer was started anew.
+    /// Whether this may be a redelivery, after a restart or a rejection.
     pub is_again: bool,
 }
 
@@ -452,106 +455,106 @@ pub struct Contact {
     pub paths: Vec<Measured>,
 }
 
-/// What the local application is told.
+/// An event for the local application.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// This peer's card, whenever it changes.
+    /// This peer's card has changed.
     Card(Card),
-    /// A message is on disk.
+    /// An outgoing message was saved to the outbox.
     Queued {
-        /// Of the command.
+        /// The command's tag.
         tag: u64,
-        /// To whom.
+        /// The receiver.
         to: Public,
-        /// Its id.
+        /// The message's id.
         id: Id,
-        /// How far it is: not at the beginning if the same key was used before.
+        /// The delivery state. It may be past `Queued` if the idempotency key was used before.
         state: State,
     },
-    /// A message was not taken for sending.
+    /// The outbox rejected a message.
     Refused {
-        /// Of the command.
+        /// The command's tag.
         tag: u64,
-        /// Why.
+        /// The reason.
         why: Unsent,
     },
-    /// A message has come further.
+    /// The delivery state of an outgoing message has changed.
     Progress {
-        /// To whom.
+        /// The receiver.
         to: Public,
-        /// Which.
+        /// The message's id.
         id: Id,
-        /// How far.
+        /// The new state.
         state: State,
     },
-    /// A message came. It comes again after a restart until it is accepted.
+    /// A message has arrived. It is redelivered after each restart until it is accepted.
     Letter(Letter),
     /// A request has arrived.
     Asked {
-        /// To answer it by.
+        /// The number to pass to `Command::Answer`.
         number: u64,
-        /// Who.
+        /// The caller.
         from: Public,
-        /// What it is about.
+        /// The application-defined topic.
         topic: String,
-        /// What it says.
+        /// The payload.
         body: Bytes,
     },
-    /// The answer to a request.
+    /// An outgoing request has completed.
     Answered {
-        /// Of the command.
+        /// The command's tag.
         tag: u64,
-        /// What they say, or why there is nothing.
+        /// The response, or the reason why there is none.
         answer: Result<Bytes, Unanswered>,
     },
-    /// Somebody tells everybody.
+    /// A broadcast has arrived.
     Heard {
-        /// Who.
+        /// The sender.
         from: Public,
-        /// What it is about.
+        /// The application-defined topic.
         topic: String,
-        /// What it says.
+        /// The payload.
         body: Bytes,
     },
-    /// Everybody who is there was told.
+    /// A broadcast was sent.
     Told {
-        /// Of the command.
+        /// The command's tag.
         tag: u64,
-        /// How many that were.
+        /// The number of contacts it was sent to. Broadcasts are not acknowledged.
         reached: usize,
     },
-    /// Somebody who is no contact is near, or has written.
+    /// A peer that is not a contact has announced itself or sent a message.
     Stranger {
-        /// Who.
+        /// The peer's card.
         card: Card,
-        /// Whether they have written. It arrives once they are added.
+        /// Whether the peer has sent a message, which is delivered once the peer is added.
         has_written: bool,
-        /// A contact of the same name. They may have a new key, or this is somebody else.
+        /// A contact with the same name: either the same user with an old key, or another user.
         namesake: Option<Public>,
     },
-    /// All contacts.
+    /// The list of contacts.
     People {
-        /// Of the command.
+        /// The command's tag.
         tag: u64,
-        /// Who.
+        /// The contacts.
         people: Vec<Contact>,
     },
 }
 
-/// What comes back after a while.
+/// The timers of the delivery layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// Time to say that one is here.
+    /// The next presence announcement is due.
     Announce,
-    /// Something is due for this person.
+    /// A retransmission, probe or search is due for this contact.
     Person(Public),
-    /// What is to be acknowledged to this person has been collected.
+    /// The batched acknowledgements for this contact are due.
     Acks(Public),
-    /// The message with this number has waited long enough for one before it.
+    /// The message with this number has timed out waiting for its predecessor.
     Patience(u64),
-    /// A request has had its time.
+    /// The request with this id has timed out.
     Request(Id),
-    /// Time to look what has expired, and for new keys.
+    /// Message expiry and key rotation are due.
     Upkeep,
 }
 

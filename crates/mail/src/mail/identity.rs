@@ -30,22 +30,22 @@ pub(crate) struct Identity {
     is_anonymous: bool,
     /// The hash of the pass that strangers have to show, if any: see [`Mail::with_pass`].
     pass: Option<Key>,
-    /// It is not saved: the application gives it at each start.
+    /// The group, which is not saved: the application supplies it at each start.
     group: Option<Group>,
 }
 
 impl Mail {
-    /// The messages of somebody new. `seed` is 32 random bytes from a source fit for keys.
+    /// Creates a peer with a new identity. `seed` must be 32 cryptographically random bytes.
     #[must_use]
     pub fn new(seed: &[u8; 32], name: &str) -> Self {
         let secret = secret_of(seed);
         let pool = Pool::new(Key::of(&[b"mail-seed-pool\0", &seed[..]].concat()).to_bytes());
-        // What others seal for is drawn when the peer starts.
+        // A placeholder. The first real sealing key is generated when the peer starts.
         let ring = Ring::new(pool.bytes(), Time::ZERO);
         Self::with(Identity::new(secret, pool, ring, name.to_owned(), 0))
     }
 
-    /// Who the peer is that is made of this seed.
+    /// Returns the public key of the peer that this seed creates.
     #[must_use]
     pub fn identity(seed: &[u8; 32]) -> Public {
         secret_of(seed).public()
@@ -122,7 +122,7 @@ impl Identity {
         }
     }
 
-    /// Draws the first sealing key, and saves the identity.
+    /// Generates the first sealing key, and saves the identity.
     pub(super) fn start(&mut self, cx: &mut Cx<'_, Mail>) {
         match self.is_anonymous {
             true => cx.save(ANONYMOUS_SECRET, self.secret.seed()),
@@ -165,7 +165,7 @@ impl Identity {
         self.group
     }
 
-    /// Returns a frame as it goes on a carrier.
+    /// Returns a frame as it is sent: in a group, announcements are encrypted.
     pub(crate) fn conceal(&mut self, frame: Frame, rng: &mut Rng) -> Option<Frame> {
         match (self.group, &frame) {
             (Some(group), Frame::Here { .. }) => group.conceal(&frame, self.pool.draw(rng)),
@@ -207,7 +207,7 @@ impl Identity {
         Sealer::new(&self.secret, to, self.pool.draw(rng))
     }
 
-    /// Returns random bytes that are fit for keys.
+    /// Returns cryptographically random bytes.
     pub(crate) fn draw(&mut self, rng: &mut Rng) -> [u8; 32] {
         self.pool.draw(rng)
     }
@@ -247,9 +247,10 @@ impl Identity {
         self.renew_card(cx);
     }
 
-    /// Writes a new card, after something on it has changed.
+    /// Signs and emits a new edition of the cards.
     pub(super) fn renew_card(&mut self, cx: &mut Cx<'_, Mail>) {
-        // By the time, so that a peer restored from a backup does not fall behind its own past.
+        // At least the current time, so that a peer restored from a backup exceeds its old
+        // editions.
         let edition = (self.card.number + 1).max(cx.now().as_secs());
         cx.save("edition", edition.to_be_bytes());
         let sealing = self.ring.newest().public;

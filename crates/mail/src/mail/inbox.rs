@@ -1,4 +1,4 @@
-//! Messages that came: on disk before they are acknowledged, and there until they are accepted.
+//! The inbox: received messages, saved before they are acknowledged and kept until accepted.
 //!
 //! ```text
 //!   came ──save──▶ waiting for one before it ──▶ handed over ──accept──▶ only the id is left
@@ -6,9 +6,9 @@
 //!          └─ack                                     └── again after a rejection or a restart
 //! ```
 //!
-//! A message is known by its id for as long as a copy of it could be opened: until its life is over
-//! and every sealing key of that time is gone. So nobody can bring an old one to life again. The
-//! ids of requests are kept in the same way, by [`Seen`].
+//! A message is *handed over* when it is delivered to the application. Its id is kept for as long
+//! as a copy could be decrypted: until the message has expired and every sealing key of that time
+//! is deleted. This prevents replays. [`Seen`] keeps the ids of requests in the same way.
 
 mod rejection;
 
@@ -39,7 +39,7 @@ const MAX_MESSAGES: usize = 1 << 18;
 /// The field of a row that holds its body.
 const BODY: u32 = 6;
 
-/// How far a message is.
+/// The delivery stage of a received message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Waiting,
@@ -53,7 +53,7 @@ enum Stage {
 pub(super) struct Stored {
     pub(super) from: Public,
     pub(super) id: Id,
-    /// When its life is over at every peer.
+    /// The time by which the message has expired at every peer.
     pub(super) until: Time,
     pub(super) after: Option<Id>,
     pub(super) place: Option<Place>,
@@ -62,7 +62,7 @@ pub(super) struct Stored {
     pub(super) headers: Headers,
 }
 
-/// What the receiver keeps of an [`Order`](crate::parcel::Order).
+/// The receiver's form of an [`Order`](crate::parcel::Order).
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Place {
     pub(super) position: u64,
@@ -72,7 +72,7 @@ pub(super) struct Place {
     pub(super) is_private: bool,
 }
 
-/// The sender and the lane of messages that keep their order.
+/// An ordered stream of messages, identified by sender and lane.
 type Line = (Public, Lane);
 
 /// The messages that are not accepted, by their numbers, and the ids of all others.
@@ -81,17 +81,17 @@ pub(super) struct Inbox {
     came: BTreeMap<u64, (Stored, Stage)>,
     ids: BTreeMap<(Public, Id), u64>,
     seen: Seen,
-    /// Messages that wait for another, by that one.
+    /// The messages that wait for a predecessor: sender, predecessor's id and own number.
     followers: BTreeSet<(Public, Id, u64)>,
     /// The positions and numbers of the waiting messages that have a place.
     lines: BTreeMap<Line, BTreeSet<(u64, u64)>>,
     next: u64,
-    /// Messages up to here came before the last restart.
+    /// Messages with lower numbers arrived before the last restart.
     old: u64,
     /// The bytes of the waiting messages, and of those that are handed over and not accepted.
     waiting_bytes: usize,
     handed_bytes: usize,
-    /// Broadcasts that came.
+    /// The ids of recent broadcasts, for deduplication.
     casts: VecDeque<Id>,
     /// The latest held and forwarded parcels, which version 0.1.0 may name as predecessors.
     relayed: VecDeque<((Public, Id), Time)>,
@@ -127,7 +127,7 @@ impl Inbox {
         inbox
     }
 
-    /// Whether this message came before.
+    /// Returns whether this message was received before.
     pub(super) fn has(&self, from: Public, id: Id) -> bool {
         self.ids.contains_key(&(from, id)) || self.seen.has(from, id)
     }
@@ -192,7 +192,7 @@ impl Inbox {
         Some(self.lines.get(&line)?.first()?.1)
     }
 
-    /// Returns the same for all lines.
+    /// Returns the number of the first waiting message of each line.
     pub(super) fn heads(&self) -> Vec<u64> {
         self.lines.keys().filter_map(|it| self.head(*it)).collect()
     }
@@ -214,7 +214,7 @@ impl Inbox {
         self.next - 1
     }
 
-    /// What a message has to wait for, if that has not been handed over.
+    /// Returns the id of a message's predecessor, if that has not been handed over.
     fn before(&self, came: &Stored) -> Option<Id> {
         came.after.filter(|id| match self.find(came.from, *id) {
             Some(number) => self.waiting(number).is_some(),
@@ -245,7 +245,7 @@ impl Inbox {
         true
     }
 
-    /// Saves a new id whose life is over at `until`.
+    /// Saves a new id that expires at `until`.
     pub(super) fn note(&mut self, from: Public, id: Id, until: Time, cx: &mut Cx<'_, Mail>) {
         let row = self.next_number();
         self.remember((from, id), until, row, cx);
@@ -338,14 +338,14 @@ impl Inbox {
             cx.save((Self::ROW, number), came.save());
         }
         came.emit(number, number < self.old, upcalls, cx);
-        // A subscription may be closed, so its reader accepts.
+        // A subscription may be closed, so only its reader accepts its messages.
         if cx.config().accepts_at_once && came.headers.subscription.is_none() {
             self.accept(number, cx);
         }
         Some((from, id))
     }
 
-    /// The application needs a message here no longer.
+    /// Removes a message that the application has accepted, and keeps only its id.
     pub(super) fn accept(&mut self, number: u64, cx: &mut Cx<'_, Mail>) {
         if self.waiting(number).is_none()
             && let Some((came, _)) = self.came.remove(&number)
@@ -381,7 +381,7 @@ impl Inbox {
 }
 
 impl Stored {
-    /// Returns its line and its place there, if its sender has stated one.
+    /// Returns the message's line and position, if its sender stated one.
     pub(super) fn line(&self) -> Option<(Line, Place)> {
         let lane = (self.headers.priority, self.body.len() >= LARGE);
         Some(((self.from, lane), self.place?))
@@ -398,7 +398,7 @@ impl Stored {
         }
     }
 
-    /// Passes it to the application.
+    /// Emits the message to the application.
     fn emit(&self, number: u64, is_again: bool, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
         // The reader of a subscription loads the body itself.
         let body = match self.headers.subscription {

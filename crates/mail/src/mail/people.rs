@@ -1,4 +1,6 @@
-//! Contacts: their cards, the ways to them, and what is on its way.
+//! Contacts: their cards, paths, queues and messages in flight.
+//!
+//! A `Person` is a contact. A *stranger* is a peer that is not a contact.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -23,30 +25,30 @@ use crate::pipe::{BatchQueue, Pipe};
 use crate::seal::Sealer;
 use crate::talk::{Config, Contact, Event, Strangers};
 
-/// Strangers that are remembered, so that each is told of once.
+/// The maximum number of strangers that are remembered, so that each is reported once.
 const STRANGERS: usize = 1_024;
 
-/// Whether somebody answers.
+/// A contact's liveness, which determines how much is sent to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// No: they are looked for, less and less often.
+    /// The contact is unresponsive, and is searched for with exponential backoff.
     Silent { delay: Duration, next: Time },
-    /// Perhaps: one message goes ahead.
+    /// The contact may be back. One message is sent as a probe.
     Probing,
-    /// Yes.
+    /// The contact responds.
     Live,
 }
 
 /// The origin of a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// The application.
+    /// Added by the application.
     Chosen,
-    /// [`Strangers::Welcome`].
+    /// Added automatically under [`Strangers::Welcome`].
     Welcomed,
-    /// A gateway, which alone vouches for it.
+    /// Introduced by a gateway, which alone vouches for it.
     Introduced,
-    /// A group. It is trusted, but leaves as a visitor does.
+    /// A member of the group. It is trusted, but is evicted like a visitor.
     Member,
 }
 
@@ -68,40 +70,41 @@ pub(crate) struct Person {
     pub(super) is_former: bool,
     /// When a visitor was last heard, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
-    /// Whether they have sealed for the newest key, so that they need no card.
+    /// Whether the contact has encrypted for this peer's current key, and so needs no card.
     pub(super) has_card: bool,
     pub(super) sealer: Option<Sealer>,
     pub(crate) paths: Paths,
     pub(super) pace: Pace,
-    /// Whether an attempt to reach them has failed since they last answered: then friends are
-    /// asked.
+    /// Whether an attempt to reach the contact has failed since it last responded. If so, friends
+    /// are asked to store and forward.
     pub(super) is_away: bool,
     pub(super) backoff: Backoff,
-    /// The last pause before a search, while they show their card but acknowledge nothing.
+    /// The last backoff before a search, while the contact announces itself but acknowledges
+    /// nothing.
     pub(super) pause: Duration,
-    /// Since when they have not answered anything.
+    /// The start of the current wait for a response.
     pub(super) unanswered: Option<Time>,
     /// The ids of messages, and of the requests that their receiver saves.
     pub(super) message_ids: Sequence,
     pub(super) request_ids: Sequence,
     /// The position of the latest message.
     pub(super) position: u64,
-    /// Messages that are not over.
+    /// The messages that have not reached a final state.
     pub(crate) open: BTreeSet<Turn>,
-    /// Of those, the ones that are not on their way.
+    /// The open messages that are not in flight.
     pub(super) due: BTreeSet<Turn>,
-    /// Forwarded letters that they cannot take yet, by id and number.
+    /// Forwarded letters that the contact cannot accept yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
     /// The path of the latest message of each lane, whose window the next one waits for.
     pub(super) sending: BTreeMap<Lane, Path>,
     /// `None`: the contact's inbox is not known to be full.
     pub(super) credit: Option<Credit>,
     pub(super) refused: Refused,
-    /// Requests and answers that are not on their way.
+    /// The requests and responses that wait to be sent.
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
     pub(super) pipes: BTreeMap<Path, Pipe>,
-    /// The plain and the private transient publications that have not left.
+    /// The unsent transient publications: plain, then private.
     pub(super) queues: [BatchQueue; 2],
     pub(super) pending: PendingAcks,
     pub(super) alarm: Alarm,
@@ -211,7 +214,7 @@ impl Person {
         matches!(self.standing, Standing::Introduced)
     }
 
-    /// Whether they answer.
+    /// Returns whether the contact responds.
     pub(super) fn is_here(&self) -> bool {
         self.pace == Pace::Live
     }
@@ -220,18 +223,19 @@ impl Person {
         matches!(self.pace, Pace::Silent { .. })
     }
 
-    /// Returns whether the contact was heard lately, by a path that is not known to be gone.
+    /// Returns whether the contact is not silent, and was heard recently on an open path.
     pub(crate) fn is_near(&self, now: Time, announce: Duration) -> bool {
         !self.is_silent() && self.open_paths(now, announce).next().is_some()
     }
 
-    /// Returns whether there is such a path, or a private one, even if the contact is silent now.
+    /// Returns whether the contact was heard recently on an open path, even if it is silent now.
+    /// With `is_private`, only private paths count.
     pub(crate) fn was_near(&self, is_private: bool, now: Time, config: &Config) -> bool {
         let mut paths = self.open_paths(now, config.announce);
         paths.any(|path| !is_private || config.is_private(path))
     }
 
-    /// Returns whether one of those paths is direct.
+    /// Returns whether the contact was heard recently on an open path that is not a route.
     pub(crate) fn is_heard_directly(&self, now: Time, announce: Duration) -> bool {
         let mut paths = self.open_paths(now, announce);
         paths.any(|path| !is_route(path.carrier))
@@ -248,17 +252,18 @@ fn is_recent(heard: Time, now: Time, announce: Duration) -> bool {
     now <= heard + announce * 3
 }
 
-/// What is remembered of a stranger.
+/// The state kept about a peer that is not a contact.
 #[derive(Clone, Copy, Debug)]
 struct Stranger {
     has_written: bool,
     /// Whether it was only heard on private carriers.
     is_private: bool,
-    /// Whether it has shown a plain card there, whose addresses may be a bait.
+    /// Whether it has sent a plain card on a private carrier. Dialling that card's addresses could
+    /// reveal this peer's own.
     is_suspect: bool,
 }
 
-/// All contacts, and who was heard of.
+/// All contacts, and the recently seen strangers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct People {
     pub(super) known: BTreeMap<Public, Person>,
@@ -266,11 +271,11 @@ pub(crate) struct People {
     /// message cover only these, so that contacts which have left cost no time.
     active: BTreeSet<Public>,
     next: u64,
-    /// How often a contact's card has been replaced.
+    /// The number of times that any contact's card was replaced.
     pub(crate) changed_cards: u64,
-    /// Strangers that were told of.
+    /// The strangers that were reported to the application.
     strangers: BTreeMap<Public, Stranger>,
-    /// The same, the first to be forgotten first.
+    /// The keys of `strangers`, in eviction order.
     order: VecDeque<Public>,
 }
 
@@ -301,7 +306,7 @@ impl People {
         self.get(who).is_some_and(|person| !person.is_former)
     }
 
-    /// Returns whether that has changed it.
+    /// Sets whether a contact is a former member, and returns whether that changed.
     pub(super) fn set_former(
         &mut self,
         who: Public,
@@ -390,7 +395,7 @@ impl People {
         }
     }
 
-    /// Takes the idle contacts off the active ones, until they are next changed.
+    /// Removes idle contacts from the active set, until they are next modified.
     pub(super) fn deactivate_idle(&mut self, now: Time, announce: Duration) {
         self.active.retain(|who| {
             self.known.get_mut(who).is_some_and(|it| {
@@ -401,7 +406,7 @@ impl People {
         });
     }
 
-    /// Notes that a stranger was heard of. False if that is no news.
+    /// Records a stranger. Returns true if it is new, or has sent its first message.
     fn meet(&mut self, who: Public, now: Stranger) -> bool {
         let before = self.strangers.get(&who).copied();
         let merged = before.map_or(now, |before| Stranger {
@@ -514,14 +519,14 @@ impl Mail {
         cx.save((People::ROW, row), person.save());
         self.people.known.insert(who, person);
         if let Some(stranger) = stranger.filter(|it| it.has_written) {
-            // Their retransmissions have backed off, and resume when they hear this.
+            // The peer's retransmissions have backed off. An announcement resumes them.
             self.announce_on(stranger.is_private, false, cx);
         }
         self.people.look_up(who, cx);
         self.call_on(who, true, cx);
     }
 
-    /// Returns whether anything has changed.
+    /// Updates an existing contact, and returns whether anything changed.
     fn update_person(
         &mut self,
         path: Option<Path>,
@@ -548,7 +553,7 @@ impl Mail {
         if !is_newer && !is_adopted && is_friend == person.is_friend {
             return false;
         }
-        // A card that the application brings from elsewhere is no bait.
+        // A card that the application obtained out of band is safe to dial.
         person.is_private &= !(is_chosen && is_plain && is_newer);
         person.standing = standing;
         if is_adopted {
@@ -587,7 +592,7 @@ impl Mail {
         }
     }
 
-    /// Removes a contact with all that waits for them.
+    /// Removes a contact, and cancels its queued messages.
     pub(crate) fn remove_person(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.known.remove(&who) else {
             return;
@@ -609,7 +614,7 @@ impl Mail {
         self.drop_unused_bodies(cx);
     }
 
-    /// Puts the owner of `card` in the place of a contact, with this peer's messages for them.
+    /// Replaces a contact with the owner of `card`, and readdresses this peer's queued messages.
     pub(super) fn replace_person(&mut self, old: Public, card: Card, cx: &mut Cx<'_, Self>) {
         let new = card.key;
         let Some(before) = self.people.get(old).filter(|_| new != old) else {
@@ -639,7 +644,7 @@ impl Mail {
         self.pump(new, cx);
     }
 
-    /// Tells of a stranger, once; and again if they write.
+    /// Reports a stranger when it is first seen, and again when it first sends a message.
     pub(super) fn meet_stranger(
         &mut self,
         card: Card,
@@ -668,7 +673,8 @@ impl Mail {
         }
     }
 
-    /// All contacts. Who was heard within three times `announce` counts as here.
+    /// Returns all contacts. One counts as online if it responds, and was heard within three
+    /// `announce` intervals.
     #[must_use]
     pub fn contacts(&self, now: Time, announce: Duration) -> Vec<Contact> {
         let contact = |person: &Person| Contact {

@@ -7,7 +7,8 @@
 //! | the addresses of contacts that no place covers, which dials them | each announcement |
 //! | all addresses of a silent contact for whom something waits | after 1 s, 2 s … 5 min |
 //!
-//! A search for private work leaves the plain carriers out.
+//! A *place* is a destination for announcements. A search for private traffic skips the plain
+//! carriers.
 //!
 //! Contacts are dialled even if nothing waits for them here. A peer that cannot accept connections
 //! has no other way to receive what waits for it there.
@@ -35,9 +36,9 @@ pub(super) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
 /// Maximum number of discovered addresses.
 const DISCOVERED: usize = 256;
-/// A card is shown at one place so often at most.
+/// The minimum interval between card replies on one path.
 const SHOWN: Duration = Duration::from_secs(1);
-/// Places where it was shown that are remembered, and so the most that it is shown in that time.
+/// The maximum number of paths that get a card reply within that interval.
 const PLACES: usize = 256;
 
 /// Where and when this peer announces itself, and the limit on peers.
@@ -47,13 +48,13 @@ pub(crate) struct Presence {
     pub(crate) max_peers: Option<usize>,
     /// The absence after which a visitor is removed.
     pub(crate) forget_visitors: Option<Duration>,
-    /// The oldest first.
+    /// The discovered addresses, oldest first.
     discovered: VecDeque<Path>,
     /// While a contact is being added: the carrier by which it is connected already.
     connected_by: Option<u8>,
-    /// Where the card was shown, and when.
+    /// The recent card replies: path and time.
     shown: VecDeque<(Path, Time)>,
-    /// Where announcements go, by carrier.
+    /// The destinations of announcements, by carrier.
     places: BTreeMap<u8, Vec<Peer>>,
     announced: usize,
     /// The earliest time of the next broadcast that searches for a contact.
@@ -116,13 +117,13 @@ impl Mail {
         }
     }
 
-    /// Shows the card that belongs on `path`.
+    /// Sends a `HERE` with the plain or private card, whichever matches `path`.
     pub(crate) fn say_here(&self, path: Path, asks: bool, cx: &mut Cx<'_, Self>) {
         let card = self.identity.card(cx.config().is_private(path));
         send(path, here(card, asks), cx);
     }
 
-    /// Says that one is here, but not again and again at the same place.
+    /// Replies with this peer's card, subject to a rate limit.
     pub(super) fn show_card(
         &mut self,
         path: Path,
@@ -177,7 +178,7 @@ impl Mail {
         self.call_on_by(who, false, asks, cx);
     }
 
-    /// Does so on all carriers, or only on the private ones.
+    /// Like `call_on`, but only on private carriers if `is_private` is set.
     pub(crate) fn call_on_by(
         &self,
         who: Public,
@@ -282,7 +283,7 @@ impl Mail {
     }
 }
 
-/// Returns the frame that shows a card.
+/// Returns a `HERE` frame with this card.
 pub(crate) fn here(card: &Card, asks: bool) -> Frame {
     Frame::Here {
         card: Box::new(card.clone()),

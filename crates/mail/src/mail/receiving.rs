@@ -1,14 +1,14 @@
-//! What comes: announcements, parts of parcels, parcels.
+//! The receive path: announcements, fragments and parcels.
 //!
-//! | what | is acknowledged | is remembered |
+//! | input | acknowledged | remembered |
 //! |---|---|---|
-//! | a message that is on disk now, or was before | yes | yes |
-//! | one for which there is no room | no: see `room` | no |
-//! | one that is too long | as refused: no other try can help | no |
-//! | something that is damaged, or forged | no | no |
-//! | something for a key that is gone | no; the newest card is sent | no |
-//! | what a stranger forwards | see `couriers` | the message in it |
-//! | anything else from a stranger | no: it would tell them who is here | that they have written |
+//! | a message that is saved now, or was before | yes | yes |
+//! | a message for which there is no room | no: see `room` | no |
+//! | a message that is too long | as refused: a retry cannot help | no |
+//! | a corrupt or forged parcel | no | no |
+//! | a parcel for a deleted key | no; the newest card is sent | no |
+//! | a parcel that a stranger forwards | see `couriers` | the message in it |
+//! | anything else from a stranger | no: that would reveal this peer | that it has sent something |
 
 use core::time::Duration;
 
@@ -32,7 +32,7 @@ use crate::paths::{Path, Wish};
 use crate::seal::Unopened;
 use crate::talk::{Config, Event, Strangers, Timer};
 
-/// Acknowledgements in one parcel: they fit into one frame.
+/// The maximum number of acknowledgements in a parcel, so that it fits into one frame.
 const ACKS: usize = 20;
 /// How long the acknowledgement of a request or an answer waits for one in the other direction, to
 /// share its frame. No caller waits for such an acknowledgement.
@@ -42,27 +42,27 @@ const SHARED: (usize, usize) = (4, 512);
 /// A row that never exists. Deleting it forces a flush: see [`Mail::concerns_only_messages`].
 const BARRIER: &str = "barrier";
 
-/// Where a parcel comes from.
+/// The sender of a parcel, and how the parcel arrived.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) who: Public,
-    /// The path that it came by. `None`: a friend has brought it.
+    /// The path it arrived on, or `None` if a friend forwarded it.
     pub(crate) path: Option<Path>,
-    /// Whether it was sealed for the newest key.
+    /// Whether it was encrypted for the current key.
     pub(crate) is_newest: bool,
-    /// Whether it is known to be no replay.
+    /// Whether it is known not to be a replay.
     pub(crate) is_fresh: bool,
 }
 
 /// The acknowledgements that a contact is owed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingAcks {
-    /// What is to be acknowledged, and by which path.
+    /// The acknowledgements, and the path to send them on.
     acks: Acks,
     pub(super) path: Option<Path>,
     /// The shortest delay of a timer that is set for them.
     delay: Option<Duration>,
-    /// Whether something was acknowledged before, and they have not heard of it.
+    /// Whether a duplicate arrived, which suggests that an earlier acknowledgement was lost.
     is_again: bool,
 }
 
@@ -98,7 +98,7 @@ impl Mail {
         }
     }
 
-    /// Somebody says that they are there.
+    /// Handles a `HERE` announcement.
     fn here(
         &mut self,
         path: Path,
@@ -151,7 +151,7 @@ impl Mail {
         }
     }
 
-    /// Opens a parcel that is whole, given its number and whether its last frame asks.
+    /// Decrypts and handles a complete parcel. `asks` is set if its last frame requests a `GOT`.
     fn open(
         &mut self,
         path: Path,
@@ -197,8 +197,8 @@ impl Mail {
         }
     }
 
-    /// Takes the items of a parcel, and returns their acknowledgements. `None`: an item has to come
-    /// again.
+    /// Handles the items of a parcel, and returns their acknowledgements. Returns `None` if an item
+    /// must be retransmitted.
     pub(crate) fn take_parcel(
         &mut self,
         origin: Origin,
@@ -333,7 +333,7 @@ impl Mail {
         }
     }
 
-    /// Takes an [`Item::Letter`].
+    /// Handles an [`Item::Letter`].
     fn take_letter(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Taken {
         let Item::Letter {
             id,
@@ -409,7 +409,7 @@ impl Mail {
         }
     }
 
-    /// Notes what is to be acknowledged. What comes at the same time is acknowledged together.
+    /// Queues acknowledgements, so that those of simultaneous arrivals share a parcel.
     fn acknowledge(
         &mut self,
         who: Public,
@@ -439,8 +439,8 @@ impl Mail {
         person.pending.acks.extend(acks);
     }
 
-    /// Returns the items of a parcel for `path`. A short request or answer takes the pending
-    /// acknowledgements along, so that a series of calls needs two frames for each.
+    /// Returns the items of a parcel for `path`. Pending acknowledgements piggyback on a short
+    /// request or response, so that each call in a series needs two frames.
     pub(super) fn with_acks(&mut self, who: Public, item: Item, path: Path) -> Vec<Item> {
         let length = match &item {
             Item::Ask { topic, body, .. } => topic.len() + body.len(),
@@ -462,9 +462,9 @@ impl Mail {
         items
     }
 
-    /// Acknowledges what has come, by the path that it came by. If that was in vain before, or a
-    /// friend has brought it, by the best path too. What came by a private path may have been
-    /// private, so the second path is then private as well.
+    /// Sends the pending acknowledgements on the path that the items arrived on. Also uses the best
+    /// path if the items were duplicates or a friend forwarded them. Items from a private path may
+    /// be private, so the second path must then be private too.
     pub(super) fn send_acks(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -571,7 +571,7 @@ impl Mail {
     }
 }
 
-/// What becomes of a thing in a parcel.
+/// The result of handling an item.
 enum Taken {
     Ack(Id, Option<Refusal>),
     Nothing,
@@ -584,7 +584,7 @@ const fn is_too_long(length: usize, config: &Config) -> bool {
     length > config.longest || config.room > 0 && length > config.room
 }
 
-/// Notes for whoever watches that something was not taken.
+/// Records a dropped frame or parcel in the trace.
 fn drop_it(path: Path, why: &'static str, cx: &mut Cx<'_, Mail>) {
     cx.step(operation(), |step| {
         let step = with_peer(step.named("drop"), path);

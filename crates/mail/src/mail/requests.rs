@@ -1,4 +1,4 @@
-//! Requests: a contact is asked, and answers now or not at all.
+//! Requests and responses between contacts that are online.
 //!
 //! A request is retransmitted until it is acknowledged, on other paths too, and carriers may
 //! deliver a copy at any later time. It runs at most once, because the receiver saves its id before
@@ -36,10 +36,10 @@ const ANSWER_LIFE: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long a closed request is remembered. A later copy is told that it may have run.
 const CLOSED_LIFE: Duration = Duration::from_secs(6 * 3600);
 const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
-/// How much earlier than its sender believes a request may have come.
+/// The margin by which a request may have arrived earlier than its stated age implies.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// A request of one's own.
+/// An outgoing request.
 #[derive(Clone, Debug)]
 struct Asked {
     tag: u64,
@@ -47,7 +47,7 @@ struct Asked {
     topic: String,
     body: Bytes,
     until: Time,
-    /// When it left first.
+    /// The time of the first transmission.
     since: Option<Time>,
     is_repeatable: bool,
     headers: Headers,
@@ -88,14 +88,14 @@ impl Served {
     }
 }
 
-/// How a request has ended at its receiver.
+/// The outcome of a request at its receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Closed {
     Acknowledged,
     Refused,
 }
 
-/// All requests that a peer may still ask about.
+/// The outgoing requests, and the incoming ones that are open or recently closed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Requests {
     asked: BTreeMap<Id, Asked>,
@@ -125,7 +125,7 @@ impl Requests {
         }
     }
 
-    /// What is to be sent under this id, if a caller still waits for it.
+    /// Returns the request or response with this id, if a caller still waits for it.
     pub(super) fn item(&self, id: Id, now: Time) -> Option<Item> {
         if let Some(asked) = self.asked.get(&id) {
             let since = asked.since.unwrap_or(now);
@@ -162,7 +162,7 @@ impl Requests {
         headers.is_some_and(|headers| !headers.is_private)
     }
 
-    /// Something has left: it may run from now on.
+    /// Records that a request was transmitted. From now on it may have run.
     pub(super) fn left(&mut self, id: Id, now: Time) {
         if let Some(asked) = self.asked.get_mut(&id) {
             asked.since.get_or_insert(now);
@@ -318,7 +318,7 @@ impl Mail {
         }
     }
 
-    /// A request has had its time.
+    /// Fails a request that has timed out.
     pub(super) fn give_up(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
         let Some(asked) = self.requests.asked.remove(&id) else {
             return;
@@ -369,7 +369,7 @@ impl Mail {
         }
         let may_have_run = !is_repeatable && self.may_have_run(from, id, since, now);
         if !is_repeatable && !topic.is_empty() {
-            // Also if it is refused, so that no late copy runs.
+            // Saved even if the request is refused, so that no late copy runs.
             self.note_id(from, id, left, cx);
         }
         if closed.is_some() || !self.requests.has_room(from, cx.config().room) {
@@ -404,7 +404,7 @@ impl Mail {
         };
         self.requests.insert(number, served);
         if topic.is_empty() {
-            // Only whether one is here.
+            // An empty topic is a ping.
             self.answer(number, Ok(Bytes::new()), Headers::default(), cx);
         } else if may_have_run {
             self.answer(number, Err(Failure::Restarted), Headers::default(), cx);
@@ -456,7 +456,7 @@ impl Mail {
         self.inbox.has(from, id) || self.requests.upgraded.is_some_and(predates)
     }
 
-    /// The application answers.
+    /// Sends the response to an open request. A second response is ignored.
     pub(super) fn answer(
         &mut self,
         number: u64,
@@ -498,7 +498,7 @@ impl Mail {
         })
     }
 
-    /// Sends a request or an answer, unless it is on its way.
+    /// Sends a request or response, unless it is already queued or in flight.
     fn send_live(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
         if let Some(person) = self.people.get_mut(to) {
             if !person.flights.contains_key(&id) && !person.live.contains(&id) {

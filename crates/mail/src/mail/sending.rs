@@ -1,6 +1,6 @@
-//! What leaves, by which path, and what is done when nobody answers.
+//! The send path: scheduling, path selection and retransmission.
 //!
-//! Each person has a pace of their own, so nobody waits for somebody else's silence:
+//! Each contact has its own liveness state, so an unresponsive one delays no other:
 //!
 //! ```text
 //!             ┌───────────── heard of them ────────────┐
@@ -38,7 +38,7 @@ use crate::paths::{Change, Path, Wish};
 use crate::talk::{Config, Event, State};
 
 impl Mail {
-    /// Sends what can be sent to somebody now.
+    /// Sends as much to a contact as its paths, windows and credit allow.
     pub(super) fn pump(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         self.review_credit(who, cx.now());
         while let Some(id) = self.next_resting(who, cx)
@@ -49,8 +49,8 @@ impl Mail {
             let priority = item.headers().map(|headers| headers.priority);
             wish.barred = self.barred(who, &item);
             let path = self.path_to(who, wish, cx);
-            // Without a path or a valid key nothing can leave. What only some paths may carry waits
-            // alone.
+            // Nothing can be sent without a path and a valid key. An item that is restricted to
+            // some paths does not block the others.
             let Some((path, sealed)) = path.and_then(|path| {
                 if let What::Draft(number) = what {
                     self.load_body(number, &mut item);
@@ -181,7 +181,7 @@ impl Mail {
         }
     }
 
-    /// Returns it without its body, which may be on disk and is not needed to choose a path.
+    /// Like `letter`, but omits the body, which may be on disk and is not needed to choose a path.
     pub(super) fn letter_head(&mut self, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
         let date = self.date(cx);
         let draft = self.outbox.get(turn.1)?;
@@ -200,7 +200,7 @@ impl Mail {
         })
     }
 
-    /// Something could not leave: it is due again.
+    /// Requeues an item that could not be sent.
     pub(super) fn put_back(&mut self, who: Public, id: Id, what: What) {
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -216,7 +216,7 @@ impl Mail {
         }
     }
 
-    /// Chooses a path, and records it if that is another than before.
+    /// Selects a path, and records any switch.
     pub(super) fn path_to(
         &mut self,
         who: Public,
@@ -255,7 +255,7 @@ impl Mail {
         person.sealer.as_mut()?.seal(&parcel.encode())
     }
 
-    /// Begins to send a flight by this path, or begins again.
+    /// Starts or restarts a flight on this path.
     fn launch(&mut self, who: Public, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
         let (now, config) = (cx.now(), cx.config());
         let Some(person) = self.people.get_mut(who) else {
@@ -320,7 +320,7 @@ impl Mail {
                 if flight.again.is_some() {
                     flight.due = flight.due.max(now + person.paths.patience(from, config));
                 }
-                // Anybody could say so; but it costs nothing to go on.
+                // A `GOT` is unauthenticated, but continuing costs nothing.
                 person.unanswered = Some(now);
                 person.pipes.entry(from).or_default();
             }
@@ -331,7 +331,7 @@ impl Mail {
         }
     }
 
-    /// Something came from somebody that nobody else can have sent.
+    /// Handles an authenticated sign of life from a contact.
     pub(super) fn alive(
         &mut self,
         who: Public,
@@ -366,7 +366,7 @@ impl Mail {
         }
     }
 
-    /// Somebody seems to be there: one message goes ahead.
+    /// Handles an unauthenticated sign of life. A silent contact moves to probing.
     pub(super) fn maybe_alive(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
         self.confirm_member(who, cx);
         let Some(person) = self.people.get_mut(who) else {
@@ -374,7 +374,7 @@ impl Mail {
         };
         person.paths.seen(path, cx.now());
         if cx.config().is_private(path) && !person.paths.has_private(cx.now(), cx.config()) {
-            // Private work has no other path to take while this one rests.
+            // Private traffic has no other path while this one is suspended.
             person.paths.heard(path, cx.now());
         }
         if person.is_silent() {
@@ -391,7 +391,7 @@ impl Mail {
         }
     }
 
-    /// Something that was sent is acknowledged.
+    /// Handles the acknowledgement of a message, request or response.
     pub(super) fn acknowledged(
         &mut self,
         who: Public,
@@ -423,7 +423,7 @@ impl Mail {
         self.advance(number, state, cx);
     }
 
-    /// A message has come further: on disk if that matters, and told.
+    /// Moves a message to `state`, saves it if necessary, and reports the change.
     pub(crate) fn advance(&mut self, number: u64, state: State, cx: &mut Cx<'_, Self>) {
         let was_open = self
             .outbox
@@ -476,7 +476,7 @@ impl Mail {
         }
     }
 
-    /// Puts everything in flight back in line, to be encrypted for the contact's new key.
+    /// Requeues everything in flight, to be encrypted for the contact's new key.
     pub(super) fn seal_anew(&mut self, who: Public) {
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -503,7 +503,7 @@ pub(super) const fn operation() -> Operation {
     }
 }
 
-/// Records which path is taken from now on, and why.
+/// Records a path switch and its reason in the trace.
 fn tell(who: Public, change: &Change, cx: &mut Cx<'_, Mail>) {
     let config = cx.config();
     let name = |path| carrier_name(path, config);
@@ -528,7 +528,7 @@ fn carrier_name(path: Path, config: &Config) -> &str {
 }
 
 impl Person {
-    /// Whether something waits for them.
+    /// Returns whether anything is queued or in flight for the contact.
     pub(super) fn is_wanted(&self) -> bool {
         !self.due.is_empty() || !self.live.is_empty() || !self.flights.is_empty()
     }

@@ -28,7 +28,7 @@ impl Parcel {
         out
     }
 
-    /// Reads a parcel. Things that are not understood are left out: a later version may know more.
+    /// Decodes a parcel. Skips unknown items, which may come from a later version.
     pub(crate) fn decode(text: Vec<u8>) -> Result<Self, WireError> {
         let text = Bytes::from(text);
         let (mut parcel, mut fields) = (Self::default(), FieldReader::new(&text));
@@ -169,7 +169,7 @@ fn put_head<'a>(out: &mut Vec<u8>, item: &'a Item) -> Option<&'a [u8]> {
     None
 }
 
-/// The fields that things in parcels have.
+/// The union of the fields of all item types.
 #[derive(Default)]
 struct Read<'a> {
     kind: Option<u64>,
