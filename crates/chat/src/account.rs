@@ -16,9 +16,9 @@ use crate::roster::LONGEST_NAME;
 use crate::talk::{Config, Contact, Event};
 use crate::user::flaw_of_name;
 
-/// The longest user name, in bytes.
+/// The maximum length of a user name, in bytes.
 const LONGEST_USER: usize = 64;
-/// The address of everyone who is present. The other protocol knows the real ones.
+/// The placeholder address of every present peer. The other protocol knows the real ones.
 const PRESENT: Peer = Peer(0);
 
 /// See the [module documentation](self).
@@ -60,7 +60,7 @@ impl Account {
         self.events.pop_front()
     }
 
-    /// Returns whether events wait.
+    /// Returns whether any events are queued.
     #[must_use]
     pub fn has_events(&self) -> bool {
         !self.events.is_empty()
@@ -71,7 +71,7 @@ impl Account {
         self.events.push_back(event);
     }
 
-    /// Reports why a command is not carried out.
+    /// Reports why a command was rejected.
     pub fn refuse(&mut self, why: impl Into<String>) {
         self.emit(Event::Refused { why: why.into() });
     }
@@ -79,7 +79,7 @@ impl Account {
 
 /// Contacts.
 impl Account {
-    /// Notes the nickname and the address of a key. It stays unknown if there is no room.
+    /// Records the nickname and the address of a key. The key stays unknown if the table is full.
     pub fn learn(&mut self, key: Public, nickname: &str, host: &str, now: Time) {
         let (who, user) = (Who::Key(key), user_id(nickname, host));
         let Some(forgotten) = self.people.admit(&who, &user, self.config.people) else {
@@ -105,7 +105,7 @@ impl Account {
         }
     }
 
-    /// Notes that a [known](Self::learn) key has come or gone. A blocked one is never present.
+    /// Marks a [known](Self::learn) key as present or absent. A blocked key is never present.
     pub fn set_present(&mut self, key: Public, is_present: bool) {
         let who = Who::Key(key);
         let Some(person) = self.people.get_mut(&who) else {
@@ -117,11 +117,11 @@ impl Account {
         }
     }
 
-    /// Returns the key that `name` means.
+    /// Resolves `name` to a key.
     ///
     /// # Errors
     ///
-    /// The refusal, if the name is unknown or ambiguous.
+    /// Returns a message for the user if the name is unknown or ambiguous, or has no key.
     pub fn find(&self, name: &str) -> Result<Public, String> {
         match self.people.find(name) {
             Ok(Who::Key(key)) => Ok(key),
@@ -137,7 +137,7 @@ impl Account {
         person.is_some_and(|person| person.is_blocked)
     }
 
-    /// Blocks a key or ends its block, and notes that in the history.
+    /// Blocks or unblocks a key, and records the action in the history.
     pub fn set_blocked(&mut self, key: Public, is_blocked: bool, now: Time) {
         let who = Who::Key(key);
         let verb = if is_blocked { "block" } else { "unblock" };
@@ -172,7 +172,7 @@ impl Account {
         self.events.extend(contact.map(event));
     }
 
-    /// Saves a contact, so that a later namesake cannot take its place.
+    /// Saves a contact, so that a later peer of the same name cannot take its place.
     fn keep(&mut self, who: &Who) {
         if let Some(person) = self.people.get_mut(who) {
             person.is_kept = true;
@@ -189,8 +189,8 @@ impl Account {
 
 /// The history.
 impl Account {
-    /// Notes a message of this user: a direct one if it has a receiver, otherwise a post. Returns
-    /// the number of its entry.
+    /// Records an outgoing message: a direct message if it has a recipient, otherwise a post.
+    /// Returns its entry number.
     pub fn sent(&mut self, to: Option<Public>, text: String, now: Time) -> u64 {
         let Some(to) = to.map(Who::Key) else {
             return self.note(entry(What::Post, text, now));
@@ -203,8 +203,8 @@ impl Account {
         })
     }
 
-    /// Notes a message, also of an unknown key, unless that is blocked. A direct message has an id,
-    /// and a post has none.
+    /// Records an incoming message unless its sender is blocked. The sender may be unknown. A
+    /// direct message has an id, and a post has none.
     pub fn received(&mut self, from: Public, id: Option<String>, text: String, at: Time) {
         if self.blocks(from) {
             return;
@@ -231,7 +231,7 @@ impl Account {
         }
     }
 
-    /// Notes how far a direct message has come on its way to `to`.
+    /// Updates the delivery state of a direct message for `to`.
     pub fn advance(&mut self, number: u64, to: Public, delivery: Delivery) {
         if let Some(change) = self.history.mark(number, &Who::Key(to), delivery) {
             self.save_entries([change]);
@@ -244,7 +244,7 @@ impl Account {
         }
     }
 
-    /// Notes that all entries up to `number` were shown, and returns that one.
+    /// Marks all entries up to `number` as shown, and returns that entry.
     pub fn shown(&mut self, number: u64) -> Option<&Entry> {
         self.save(History::SHOWN, Some(number.to_be_bytes().into()));
         self.history.get(number)
@@ -288,7 +288,7 @@ fn entry(what: What, text: String, at: Time) -> Entry {
     }
 }
 
-/// Returns `name@host`, where the name is `nickname` made fit to be typed as one word.
+/// Returns `name@host`, where the name is `nickname` sanitized into a single word.
 #[must_use]
 pub fn user_id(nickname: &str, host: &str) -> String {
     let mut name = String::new();

@@ -15,14 +15,14 @@ use core::fmt;
 /// One of the two players.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// Whoever begins, mostly.
+    /// The player who usually moves first.
     X,
-    /// The other.
+    /// The player who usually moves second.
     O,
 }
 
 impl Mark {
-    /// The opponent's.
+    /// Returns the opponent's mark.
     #[must_use]
     pub const fn other(self) -> Self {
         match self {
@@ -31,7 +31,7 @@ impl Mark {
         }
     }
 
-    /// Reads what [`Mark`] is shown as.
+    /// Parses a [`Mark`] from `X` or `O`, in either case.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -51,7 +51,7 @@ impl fmt::Display for Mark {
     }
 }
 
-/// Three in a row, in any direction.
+/// The winning lines: rows, columns and diagonals.
 const LINES: [[u8; 3]; 8] = [
     [0, 1, 2],
     [3, 4, 5],
@@ -63,37 +63,37 @@ const LINES: [[u8; 3]; 8] = [
     [2, 4, 6],
 ];
 
-/// How a game stands.
+/// The status of a game.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It goes on.
+    /// The game is in progress.
     Open,
-    /// Somebody has three in a row.
+    /// A player has three in a row.
     Won {
-        /// Who.
+        /// The winner.
         by: Mark,
-        /// Where.
+        /// The cells of the winning line.
         line: [u8; 3],
     },
-    /// The board is full and nobody has.
+    /// The board is full and there is no winner.
     Draw,
 }
 
-/// Why a move does not count.
+/// The reason why a move is illegal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Illegal {
-    /// There is no such place.
+    /// The cell index is out of range.
     Nowhere,
-    /// Somebody is there.
+    /// The cell is occupied.
     Taken,
-    /// It is the other's turn.
+    /// It is the opponent's turn.
     Turn,
     /// The game is over.
     Over,
 }
 
 impl Illegal {
-    /// The reason in words.
+    /// Returns a description of the error.
     #[must_use]
     pub const fn why(self) -> &'static str {
         match self {
@@ -105,11 +105,11 @@ impl Illegal {
     }
 }
 
-/// The nine places, and who is next.
+/// The nine cells, and the player who moved last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Board {
     places: [Option<Mark>; 9],
-    /// Who moved last. `None`: whoever comes first begins.
+    /// The player who moved last, or `None` at the start, when either may move.
     last: Option<Mark>,
 }
 
@@ -118,7 +118,7 @@ impl Board {
     ///
     /// # Errors
     ///
-    /// When it does not count; then nothing has changed.
+    /// Fails if the move is illegal. The board is then unchanged.
     pub fn play(&mut self, at: u8, mark: Mark) -> Result<Standing, Illegal> {
         if self.standing() != Standing::Open {
             return Err(Illegal::Over);
@@ -136,7 +136,7 @@ impl Board {
         Ok(self.standing())
     }
 
-    /// How the game stands.
+    /// Returns the status of the game.
     #[must_use]
     pub fn standing(&self) -> Standing {
         let at = |place: u8| self.places[usize::from(place)];
@@ -153,13 +153,13 @@ impl Board {
         }
     }
 
-    /// Who moved last.
+    /// Returns the player who moved last.
     #[must_use]
     pub const fn last(&self) -> Option<Mark> {
         self.last
     }
 
-    /// The board in nine characters, with who moved last.
+    /// Serializes the board as nine characters, followed by one for the player who moved last.
     pub(crate) fn save(&self) -> String {
         let place = |place: &Option<Mark>| place.map_or("-".to_owned(), |mark| mark.to_string());
         let places: String = self.places.iter().map(place).collect();
@@ -181,7 +181,7 @@ impl Board {
 }
 
 impl fmt::Display for Board {
-    /// Three rows; a free place shows its number.
+    /// Writes three rows. An empty cell shows its index.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (row, places) in self.places.chunks(3).enumerate() {
             if row > 0 {

@@ -1,4 +1,4 @@
-//! [`Chat`]: one person's messenger, put together.
+//! [`Chat`]: the top-level state machine of one user's messenger.
 
 use peerglass_core::{Cx, Operation, Peer, Protocol, Saved};
 
@@ -15,7 +15,7 @@ use crate::remote::Mailed;
 use crate::roster::Roster;
 use crate::talk::{Command, Config, Contact, Event, Timer};
 
-/// One person's messenger. See the [crate documentation](crate).
+/// One user's messenger. See the [crate documentation](crate).
 #[derive(Clone, Debug)]
 pub struct Chat {
     pub(crate) roster: Roster,
@@ -29,8 +29,8 @@ pub struct Chat {
 }
 
 impl Chat {
-    /// The messenger of somebody new. `seed` is 32 random bytes from a source fit for keys; `user`
-    /// is the part of the user id before the `@` ([`crate::user::flaw_of_name`]).
+    /// Creates a messenger with a new identity. `seed` is 32 bytes from a cryptographically secure
+    /// RNG. `user` is the part of the user id before the `@` ([`crate::user::flaw_of_name`]).
     #[must_use]
     pub fn new(seed: &[u8; 32], user: &str) -> Self {
         Self::with(Roster::new(seed, user), &Saved::new())
@@ -73,7 +73,7 @@ impl Chat {
         self.roster.reveals_plaintext = is_on;
     }
 
-    /// Notes that a message was not taken, for whoever watches.
+    /// Records a `drop` step in the trace for a rejected message.
     pub(crate) fn drop_it(from: Peer, kind: Kind, why: &'static str, cx: &mut Cx<'_, Self>) {
         let wire = Operation {
             protocol: "lsnp",
@@ -91,7 +91,7 @@ impl Chat {
         cx.emit(Event::Refused { why: why.into() });
     }
 
-    /// Puts an entry into the history, on disk, and shows it.
+    /// Appends an entry to the history, saves it and emits it. Returns its number.
     pub(crate) fn note(&mut self, entry: Entry, cx: &mut Cx<'_, Self>) -> u64 {
         let (entry, changes) = self.history.add(entry, cx.config().history);
         Self::save_entries(changes, cx);
@@ -144,7 +144,7 @@ impl Protocol for Chat {
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         let proof = prove(&message);
         if proof == Proof::By(self.roster.secret().public()) {
-            // A broadcast comes back to whoever sent it.
+            // A sender receives its own broadcasts.
             return;
         }
         if let Err(why) = self.take(from, &message, proof, cx) {
@@ -206,7 +206,8 @@ impl Protocol for Chat {
         }
     }
 
-    /// Timeouts show it anyway, and a refusal may be about one of several ports.
+    /// Does nothing: timeouts detect the failure, and the error may concern only one of several
+    /// ports.
     fn on_unreachable(&mut self, _peer: Peer, _cx: &mut Cx<'_, Self>) {}
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {

@@ -1,24 +1,24 @@
-//! Files: offered, accepted, moved in pieces, and confirmed when they are on the other's disk.
+//! File transfer: offer, acceptance, chunks, and confirmation once the file is on disk.
 //!
 //! ```text
 //!   alice                                bob
-//!     ──FILE_OFFER──────────────────────▶   he is asked, and says yes
+//!     ──FILE_OFFER──────────────────────▶   the user is prompted, and accepts
 //!     ◀─FILE_ACCEPTED────────────────────
-//!     ──FILE_CHUNK 0 … 15───────────────▶   a window of them at a time
-//!     ◀─ACK of each──────────────────────   whatever is not acknowledged is sent again
-//!     ◀─FILE_RECEIVED────────────────────   all is there, has the promised hash, and is on disk
+//!     ──FILE_CHUNK 0 … 15───────────────▶   one window at a time
+//!     ◀─ACK of each──────────────────────   unacknowledged chunks are retransmitted
+//!     ◀─FILE_RECEIVED────────────────────   complete, hash verified, and on disk
 //! ```
 //!
-//! A file is in memory on both sides while it moves, which is why there is a limit. Between two
-//! peers of this crate it can go by file sharing instead, at any size (`files/shared.rs`).
+//! Both sides hold the file in memory during the transfer, so its size is limited. Two peers of
+//! this crate can use file sharing instead, at any size (`files/shared.rs`).
 //!
-//! Some programs acknowledge no pieces. They are sent all of them at a pace that a LAN bears, and
-//! nothing is claimed but what they say themselves.
+//! Some programs do not acknowledge chunks (*pieces* in the code). The sender paces all chunks to
+//! them at a rate that a LAN can carry, and reports success only if the receiver confirms it.
 //!
 //! The RFC has no message that accepts an offer, so programs invented their own: `FILE_ACCEPTED`,
 //! `FILE_ACCEPT`, an `ACK` of the offer with the status `ACCEPTED`, and an `ACK` of the file's id.
-//! All four are understood and sent. Other programs send the pieces without waiting for the user;
-//! those of a small file are held in memory until the user decides.
+//! All four are understood and sent. Other programs send chunks without waiting for acceptance; the
+//! chunks of a small file are buffered in memory until the user decides.
 
 mod receive;
 mod send;
@@ -36,14 +36,14 @@ use crate::talk::Event;
 
 pub use shared::{Offer, Share, Stage};
 
-/// How often overdue pieces are looked for.
+/// The interval between checks for overdue chunks.
 const TICK: Duration = Duration::from_millis(50);
-/// How long a transfer may stand still.
+/// The idle timeout of a transfer.
 const IDLE: Duration = Duration::from_secs(60);
-/// How long an offer stands.
+/// The lifetime of an offer.
 const OFFER: Duration = Duration::from_secs(3600);
 
-/// What moves, by the number of its entry in the history.
+/// Offers and transfers, by history entry number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
     sending: BTreeMap<u64, send::Sending>,
@@ -51,16 +51,17 @@ pub(crate) struct Files {
     shared: BTreeMap<u64, Share>,
 }
 
-/// How far a file came.
+/// The state of a file transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The other is asked.
+    /// The offer awaits the receiver's decision.
     Offered,
-    /// It moves.
+    /// The transfer is in progress.
     Moving,
-    /// It is on the receiver's disk: for the receiver, where.
+    /// The file is on the receiver's disk. Holds the location at the receiver, and the receiver's
+    /// label at the sender.
     Stored(String),
-    /// It did not arrive, and why.
+    /// The transfer failed for this reason.
     Failed(String),
 }
 
@@ -70,32 +71,32 @@ impl Progress {
     }
 }
 
-/// A file, as it is shown.
+/// A file transfer as it is presented to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// The number of its entry.
+    /// The history entry number.
     pub number: u64,
-    /// Who sends or gets it.
+    /// The label of the other peer.
     pub with: String,
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Its length.
+    /// The size in bytes.
     pub bytes: u64,
-    /// Whether this peer sends it.
+    /// `true` if this peer is the sender.
     pub is_mine: bool,
-    /// How far it came.
+    /// The state of the transfer.
     pub progress: Progress,
 }
 
-/// A file that is whole. It has to be put on disk, and that has to be told
-/// ([`Command::Stored`](crate::Command::Stored)), before the sender hears of it.
+/// A completely received file. The driver must write it to disk and report the result
+/// ([`Command::Stored`](crate::Command::Stored)) before the sender gets a confirmation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arrived {
-    /// The number of its entry.
+    /// The history entry number.
     pub number: u64,
-    /// Its name: never a path.
+    /// The file name, without any directory.
     pub name: String,
-    /// All of it.
+    /// The file contents.
     pub bytes: Arc<[u8]>,
 }
 
@@ -118,7 +119,7 @@ impl Chat {
         }));
     }
 
-    /// Ends the offers and transfers within the conversation with `who`.
+    /// Fails the in-band offers and transfers with `who`. Shares are not affected.
     pub(crate) fn end_transfers_with(&mut self, who: &Who, why: &str, cx: &mut Cx<'_, Self>) {
         let sending = self
             .files
@@ -139,7 +140,7 @@ impl Chat {
         }
     }
 
-    /// Looks at a file that moves: what is overdue, and whether anybody is still there.
+    /// Handles a file's timer: retransmits, and checks for timeouts.
     pub(crate) fn look_at_file(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         if self.files.sending.contains_key(&number) {
             self.go_on_sending(number, cx);
@@ -151,12 +152,12 @@ impl Chat {
     }
 }
 
-/// Whether `since` is longer ago than `limit`.
+/// Returns whether at least `limit` has elapsed since `since`.
 fn is_over(since: Time, limit: Duration, cx: &Cx<'_, Chat>) -> bool {
     cx.now().since(since) >= limit
 }
 
-/// The last part of a path, as a name that a disk takes. `None`: there is nothing left of it.
+/// Returns the last component of a path as a safe file name, or `None` if it is unusable.
 fn safe_name(name: &str) -> Option<String> {
     let last = name.rsplit(['/', '\\']).next()?;
     let is_fine = !last.contains(peerglass_core::plain::is_obeyed) && last.len() <= 200;

@@ -1,7 +1,7 @@
-//! Tic-tac-toe with the people on the LAN, one game with each at a time.
+//! Tic-tac-toe over the LAN, with one game per opponent at a time.
 //!
-//! A move is on disk before it is acknowledged, so a game goes on after a crash. A move that does
-//! not count is acknowledged too, since it would only be sent again, and changes nothing.
+//! A move is on disk before it is acknowledged, so a game survives a crash. An invalid move changes
+//! nothing, but is still answered so that it is not retransmitted.
 
 use std::collections::BTreeMap;
 
@@ -17,17 +17,17 @@ use crate::talk::Event;
 
 const ROW: &str = "game";
 
-/// A game with somebody.
+/// A game against one opponent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Game {
-    /// Its id on the wire.
+    /// The game id on the wire.
     id: String,
     /// This peer's mark.
     mine: Mark,
     board: Board,
     /// The number of the last move. Some programs count from 1, some from 2.
     turn: u64,
-    /// When something last happened in it, in Unix seconds.
+    /// The time of the last activity, in Unix seconds.
     at: u64,
 }
 
@@ -35,16 +35,16 @@ struct Game {
 #[derive(Clone, Debug)]
 pub(crate) struct Games(BTreeMap<Who, Game>);
 
-/// A game, as it is shown.
+/// A game as it is presented to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
-    /// With whom.
+    /// The opponent's label.
     pub with: String,
     /// This peer's mark.
     pub mine: Mark,
     /// The board.
     pub board: Board,
-    /// Whether this peer may move.
+    /// `true` if this peer may move.
     pub is_my_turn: bool,
 }
 
@@ -63,7 +63,7 @@ impl Game {
         self.board.standing() == Standing::Open
     }
 
-    /// X begins; a program that does not sign may think that whoever was invited does.
+    /// X moves first, but a program that does not sign may expect the invited player to.
     fn is_my_turn(&self, with: &Who) -> bool {
         let may_begin = self.mine == Mark::X || !with.is_ours();
         self.is_open()
@@ -128,9 +128,9 @@ fn row_of(with: &Who) -> u64 {
     Key::of(with.to_string().as_bytes()).high()
 }
 
-/// What this peer does.
+/// Game commands.
 impl Chat {
-    /// Invites somebody, makes a move, or shows the board of a game that goes on.
+    /// Sends an invitation, makes a move, or shows the board of a game in progress.
     pub(crate) fn play(&mut self, with: &str, at: Option<u8>, cx: &mut Cx<'_, Self>) {
         let Some(who) = self.roster.mean(with, cx) else {
             return;
@@ -192,7 +192,7 @@ impl Chat {
         self.show_game(who, cx);
     }
 
-    /// Gives a game up.
+    /// Forfeits a game.
     pub(crate) fn forfeit(&mut self, with: &str, cx: &mut Cx<'_, Self>) {
         let Some(who) = self.roster.mean(with, cx) else {
             return;
@@ -243,7 +243,7 @@ impl Chat {
     }
 }
 
-/// What the other does.
+/// Incoming game messages.
 impl Chat {
     pub(crate) fn take_game(
         &mut self,
@@ -328,14 +328,14 @@ impl Chat {
             Standing::Draw => ", and it is a draw",
         };
         self.games.set(&sender.who, game, cx);
-        // Whoever moves has seen the move before, also if they acknowledge none.
+        // A move implicitly acknowledges the previous one, even if the opponent sends no ACKs.
         self.answered(&sender.who, Kind::Move, cx);
         self.note_deed(sender, message, format!("plays {at}{ends}"), cx);
         self.show_game(&sender.who, cx);
         Ok(())
     }
 
-    /// The other says how a game ended. The board knows it already, unless they gave up.
+    /// Handles the opponent's result. Unless it is a forfeit, it is only checked against the board.
     fn take_result(
         &mut self,
         sender: &Sender,

@@ -1,9 +1,10 @@
-//! Groups: several people who hear all that one of them says in it.
+//! Group chats: every member receives each message sent to the group.
 //!
-//! Nobody keeps a group but its members, each a copy of who is in it. Only who made it changes that.
-//! On the wire members are user ids, which change with the network; a second list has the keys of
-//! those who sign (`MEMBER_KEYS`), so that they stay members wherever they are. Members who
-//! cannot reach each other talk through the creator (`roster/relay.rs`).
+//! There is no server: each member keeps a copy of the member list. Only the creator changes it,
+//! except that any member may leave. On the wire, members are user ids, which vary with the
+//! network. A second list (`MEMBER_KEYS`) has the keys of members that sign, so that they stay
+//! members at any address. Members without a direct path are relayed by the creator
+//! (`roster/relay.rs`).
 
 use std::collections::BTreeSet;
 
@@ -16,27 +17,27 @@ use crate::people::{Sender, Who};
 use crate::roster::{Group, join};
 use crate::user::split;
 
-/// Whether this can name a group.
+/// Returns whether `id` is a valid group id.
 fn is_id(id: &str) -> bool {
     let is_fine = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     (1..=64).contains(&id.len()) && id.chars().all(is_fine)
 }
 
-/// What members can do.
+/// Group commands.
 impl Chat {
     /// Returns the ids of the groups that this peer is in.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
         self.roster.groups().keys().map(String::as_str)
     }
 
-    /// Returns whether `who` is here, and reachable only through the creator of a group.
+    /// Returns whether `who` is present, and reachable only through the creator of a group.
     #[must_use]
     pub fn is_relayed(&self, who: &Who) -> bool {
         let person = self.roster.person(who);
         person.is_some_and(|person| person.address.is_some() && person.relay.is_some())
     }
 
-    /// Makes a group of these people, or adds them to it.
+    /// Creates a group with these members, or adds them to an existing one.
     pub(crate) fn invite(&mut self, id: &str, names: &[String], cx: &mut Cx<'_, Self>) {
         if !is_id(id) {
             return Self::refuse(
@@ -70,7 +71,7 @@ impl Chat {
         }
         let names: Vec<String> = added.iter().map(|who| self.roster.label(who)).collect();
         let names = names.join(", ");
-        // Those who are new hear who is in it, the others who is new.
+        // New members get the full list, and existing members get only the additions.
         let create = self.listed(Message::new(Kind::GroupCreate), id, "MEMBERS", &members);
         let added_set = added.iter().cloned().collect();
         let update = self.listed(Message::new(Kind::GroupUpdate), id, "ADD", &added_set);
@@ -90,7 +91,7 @@ impl Chat {
         }
     }
 
-    /// Takes somebody out of a group; oneself, when nobody is named.
+    /// Removes a member from a group, or leaves the group if `name` is `None`.
     pub(crate) fn expel(&mut self, id: &str, name: Option<&str>, cx: &mut Cx<'_, Self>) {
         let Some(mut group) = self.roster.groups().get(id).cloned() else {
             return Self::refuse(format!("you are in no group {id}"), cx);
@@ -122,7 +123,7 @@ impl Chat {
         self.post_letter(stamped(update, cx), What::Deed, &deed, &all, cx);
     }
 
-    /// Says something in a group.
+    /// Sends a message to a group.
     pub(crate) fn say_in(&mut self, id: &str, text: &str, cx: &mut Cx<'_, Self>) {
         let Some(group) = self.roster.groups().get(id) else {
             let why = format!("you are in no group {id}: GROUP CREATE {id} NAME makes one");
@@ -140,7 +141,7 @@ impl Chat {
         self.post_letter(stamped(draft, cx), What::Group, text, &members, cx);
     }
 
-    /// Every group with the names of its members.
+    /// Returns every group with the names of its members.
     pub(crate) fn list_groups(&self) -> Vec<(String, Vec<String>)> {
         let names = |group: &Group| {
             let members = group.members.iter();
@@ -152,8 +153,8 @@ impl Chat {
             .collect()
     }
 
-    /// Takes an old key out of every group: for all members where this peer made the group, and
-    /// otherwise for itself.
+    /// Removes an old key from every group. The change reaches all members of the groups that this
+    /// peer created, and is local in the others.
     pub(crate) fn drop_from_groups(&mut self, old: &Who, cx: &mut Cx<'_, Self>) {
         for (id, mut group) in self.roster.groups().clone() {
             if !group.members.remove(old) {
@@ -164,7 +165,7 @@ impl Chat {
         }
     }
 
-    /// Tells the remaining members that `gone` is out, if this peer created the group.
+    /// Notifies the remaining members that `gone` was removed, if this peer created the group.
     fn report_removal(&mut self, id: &str, group: &Group, gone: &Who, cx: &mut Cx<'_, Self>) {
         let others: Vec<Who> = group.members.iter().cloned().collect();
         if group.creator == self.roster.me() && !others.is_empty() {
@@ -179,7 +180,7 @@ impl Chat {
         self.listed(update, id, "REMOVE", &BTreeSet::from([gone.clone()]))
     }
 
-    /// A message about a group with a list of people: their user ids, and their keys.
+    /// Adds the group id and a list of peers, as user ids and as keys, to a group message.
     fn listed(
         &self,
         message: Message,
@@ -189,7 +190,7 @@ impl Chat {
     ) -> Message {
         let user = |who: &Who| match who {
             Who::User(user) => Some(user.clone()),
-            // This peer's own is filled in when the message is sent: it differs by network.
+            // This peer's own user id varies by network, and is filled in on sending.
             Who::Key(_) => self.roster.person(who).map(|person| person.user.clone()),
         };
         let users: Vec<String> = people.iter().filter_map(user).collect();
@@ -203,7 +204,7 @@ impl Chat {
     }
 }
 
-/// What members hear.
+/// Incoming group messages.
 impl Chat {
     pub(crate) fn take_group(
         &mut self,
@@ -213,7 +214,7 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
-        // Two people may each have made a group of this id.
+        // Two creators may have chosen the same group id.
         let creator = message.get("CREATOR").and_then(Who::parse);
         let known = self.roster.groups().get(&id).map(|group| &group.creator);
         let is_other = creator
@@ -297,7 +298,7 @@ impl Chat {
             return Err("its group has too many members");
         }
         if !has_me && self.roster.groups().get(id) == Some(&group) {
-            // A member's leaving is reported by that member and by the creator.
+            // A departure is reported twice: by the member and by the creator.
             return Ok(());
         }
         if leaves {
@@ -337,7 +338,7 @@ impl Chat {
         Ok(())
     }
 
-    /// The people in a list, without this peer, and whether it was among them.
+    /// Parses a member list. Returns the other peers in it, and whether it includes this peer.
     fn named(&self, message: &Message, key: &str) -> (BTreeSet<Who>, bool) {
         let Some(users) = message.get(key) else {
             return (BTreeSet::new(), false);
@@ -348,7 +349,7 @@ impl Chat {
             let has_me = all.remove(&me);
             return (all, has_me);
         }
-        // Others know this peer by its user id only, whichever address it has there.
+        // Other programs list only user ids. Match this peer by name, because its address varies.
         let users = users.split(',').map(str::trim);
         let users = users.filter_map(|user| Some((user, split(user)?.0)));
         let is_me = |name: &str| name.eq_ignore_ascii_case(self.roster.user());
@@ -363,7 +364,7 @@ impl Chat {
     }
 }
 
-/// The lines that all messages about groups end with.
+/// Appends the lines that end every group message.
 fn stamped(message: Message, cx: &mut Cx<'_, Chat>) -> Message {
     message
         .with("TIMESTAMP", cx.now().as_secs())

@@ -10,23 +10,23 @@ use peerglass_core::Saved;
 use crate::lines::{Lines, Style};
 use crate::people::{People, Who};
 
-/// What an entry is about.
+/// The kind of a history entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum What {
-    /// Said to one person.
+    /// A direct message.
     Dm,
-    /// Said to all peers that are here, or to all followers.
+    /// A post to all present peers, or to all followers.
     Post,
-    /// Said in a group.
+    /// A group message.
     Group,
-    /// Something done: following, liking, a game, a file.
+    /// An action, such as a follow, a like, a game or a file transfer.
     Deed,
 }
 
 impl What {
     const ALL: [Self; 4] = [What::Dm, What::Post, What::Group, What::Deed];
 
-    /// A word for it.
+    /// Returns the lowercase name of the variant.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -38,20 +38,20 @@ impl What {
     }
 }
 
-/// How far something came on its way to one person.
+/// The delivery state of a message for one recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Delivery {
-    /// It is kept here, and sent when they are there to answer.
+    /// The message is queued until the recipient is reachable.
     Waiting,
-    /// It has left. Whether it arrived is not known yet.
+    /// The message was sent and is not yet acknowledged.
     Sent,
-    /// It has left, and their program has not said whether it arrived.
+    /// The message was sent, but the recipient's program did not acknowledge it.
     Unconfirmed,
-    /// Nobody answered, and it is not sent again.
+    /// The message timed out, expired or was refused. It is not retransmitted.
     Failed,
-    /// Their program has it. Whether it keeps it is not known.
+    /// The recipient's program has the message, but may not have stored it.
     Received,
-    /// It is on their disk.
+    /// The message is on the recipient's disk.
     Delivered,
 }
 
@@ -65,7 +65,7 @@ impl Delivery {
         Delivery::Delivered,
     ];
 
-    /// A word for it.
+    /// Returns the lowercase name of the variant.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -79,31 +79,31 @@ impl Delivery {
     }
 }
 
-/// One thing that was said or done.
+/// A message or action in the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its place, counted from 1 and never used again.
+    /// The sequence number. Numbers start at 1 and are never reused.
     pub number: u64,
-    /// When it was written or done, in Unix seconds by this peer's clock. A message that waited for
-    /// this peer is older than the entries before it.
+    /// The creation time, in Unix seconds by this peer's clock. A message that was queued for this
+    /// peer can be older than the entries before it.
     pub at: u64,
-    /// What it is about.
+    /// The kind of entry.
     pub what: What,
-    /// Who said it. `None`: this peer itself.
+    /// The author, or `None` for this peer.
     pub from: Option<Who>,
-    /// What they were called then.
+    /// The author's label at the time. In this peer's own entries, the labels of the recipients.
     pub name: String,
-    /// In which group.
+    /// The id of the group, if any.
     pub group: Option<String>,
-    /// What was said or done.
+    /// The message text, or a description of the action.
     pub text: String,
-    /// Its id on the wire.
+    /// The message id on the wire.
     pub id: String,
-    /// When it was written, by the clock of whoever wrote it and in their words: likes refer to it.
+    /// The author's timestamp, verbatim. Likes identify a post by it.
     pub stamp: String,
-    /// Whether it came sealed, so that nobody else could read it.
+    /// `true` if the message was encrypted (*sealed*).
     pub is_sealed: bool,
-    /// For whom it is, and how far it came.
+    /// The delivery state for each recipient.
     pub to: BTreeMap<Who, Delivery>,
 }
 
@@ -162,27 +162,27 @@ impl Entry {
     }
 }
 
-/// All entries, up to a limit; the oldest make room.
+/// A bounded log of entries. The oldest are evicted first.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     entries: BTreeMap<u64, Entry>,
     last: u64,
-    /// Entries up to this one had been shown when the history was loaded.
+    /// The number of the last entry that was shown to the user.
     shown: u64,
 }
 
-/// A change of what is saved: under which number, and what.
+/// A storage update: an entry number and its new value, or `None` to delete it.
 pub(crate) type Change = (u64, Option<Vec<u8>>);
 
 impl History {
-    /// What it is saved under.
+    /// The name under which entries are saved.
     pub(crate) const ROW: &'static str = "entry";
     /// The name under which the number of the last shown entry is saved.
     pub(crate) const SHOWN: &'static str = "shown";
 
     pub(crate) fn restore(saved: &Saved) -> Self {
         let row = saved.row(Self::ROW);
-        // Numbers go on even where an entry cannot be read.
+        // Unreadable entries count too, so that their numbers are not reused.
         let last = saved.row(Self::ROW).map(|(number, _)| number).max();
         let shown = saved.get(Self::SHOWN).and_then(|it| it.try_into().ok());
         Self {
@@ -194,7 +194,7 @@ impl History {
         }
     }
 
-    /// Adds an entry and gives it its number, with what is to be saved.
+    /// Numbers and appends an entry. Returns it with the storage updates to apply.
     pub(crate) fn add(&mut self, mut entry: Entry, most: usize) -> (Entry, Vec<Change>) {
         self.last += 1;
         entry.number = self.last;
@@ -212,7 +212,7 @@ impl History {
         self.entries.get(&number)
     }
 
-    /// Says how far an entry came. `None`: it is as before.
+    /// Sets an entry's delivery state for `who`. Returns `None` if nothing changed.
     pub(crate) fn mark(&mut self, number: u64, who: &Who, to: Delivery) -> Option<Change> {
         let entry = self.entries.get_mut(&number)?;
         let before = entry.to.get_mut(who)?;
@@ -223,7 +223,7 @@ impl History {
         Some((number, Some(entry.save())))
     }
 
-    /// An entry for `old` waits for `new` from now on.
+    /// Replaces the recipient `old` of an entry with `new`, in the waiting state.
     pub(crate) fn readdress(&mut self, number: u64, old: &Who, new: &Who) -> Option<Change> {
         let entry = self.entries.get_mut(&number)?;
         entry.to.remove(old)?;
@@ -231,12 +231,12 @@ impl History {
         Some((number, Some(entry.save())))
     }
 
-    /// All entries, the last first.
+    /// Returns all entries, newest first.
     pub(crate) fn latest(&self) -> impl Iterator<Item = &Entry> {
         self.entries.values().rev()
     }
 
-    /// Returns the latest `most` entries with a person or group and with a word, in order.
+    /// Returns the latest `most` entries that match the peer or group and the word, oldest first.
     pub(crate) fn search(
         &self,
         people: &People,
@@ -265,7 +265,7 @@ impl History {
         found
     }
 
-    /// Notes that the entries up to `number` were shown. Returns whether that is a change.
+    /// Marks the entries up to `number` as shown. Returns whether that is a change.
     pub(crate) fn mark_shown(&mut self, number: u64) -> bool {
         let is_later = number > self.shown;
         self.shown = self.shown.max(number);

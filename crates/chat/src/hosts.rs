@@ -8,28 +8,28 @@ use core::fmt::Debug;
 
 use peerglass_core::Peer;
 
-/// What a driver knows of the machines that peers are on.
+/// The driver's mapping from peers to host addresses and ports.
 pub trait Hosts: Debug + Send + Sync {
-    /// The address of `peer`'s machine, as it stands in user ids.
+    /// Returns the address of `peer`'s host, as it appears in user ids.
     fn host(&self, peer: Peer) -> String;
 
-    /// The address of `me` as `peer` sees it: a machine has one on each of its networks.
+    /// Returns the address of `me` as `peer` sees it. A host has one address on each network.
     fn mine(&self, me: Peer, peer: Peer) -> String;
 
-    /// Whether `host` is an address of the machine that `peer` is on.
+    /// Returns whether `host` is an address of `peer`'s host.
     fn is_at(&self, peer: Peer, host: &str) -> bool;
 
-    /// Whoever has this port on `peer`'s machine. `None` where there are no ports.
+    /// Returns the peer at `port` on `peer`'s host, or `None` if there is no such endpoint.
     fn with_port(&self, peer: Peer, port: u16) -> Option<Peer>;
 
-    /// The port that `peer` sends from, and can be answered at.
+    /// Returns the port that `peer` sends from and receives replies on.
     fn port(&self, peer: Peer) -> u16;
 }
 
-/// The machines of a simulation: so many peers on each.
+/// Simulated hosts, each with the same number of peers.
 #[derive(Clone, Copy, Debug)]
 pub struct Simulated {
-    /// Peers on one machine.
+    /// The number of peers per host.
     pub each: u32,
 }
 

@@ -1,12 +1,12 @@
-//! The inbox: what is believed of a message that comes in, and what is done with it.
+//! The inbox: validation, duplicate detection and dispatch of incoming messages.
 //!
 //! ```text
-//!   signature ──▶ sender and machine ──▶ token ──▶ seen before? ──▶ on disk ──▶ acknowledged, shown
-//!    wrong: dropped  a claim: dropped    too old     acknowledged again, not shown
+//!   signature ──▶ sender and host ──▶ token ──▶ duplicate? ──▶ on disk ──▶ acknowledged, shown
+//!   bad: dropped  mismatch: dropped   expired   acknowledged again, not shown
 //! ```
 //!
-//! The acknowledgement leaves after the message is on disk ([`Cx::save`]). A peer that crashes in
-//! between has not said that it has it, and is sent it again.
+//! The acknowledgement is sent after the message is on disk ([`Cx::save`]). If the peer crashes in
+//! between, the sender gets no acknowledgement and retransmits.
 
 use core::net::IpAddr;
 use std::collections::{BTreeMap, VecDeque};
@@ -22,24 +22,24 @@ use crate::people::{Sender, Who};
 use crate::roster::RELAY_TO;
 use crate::user::{Scope, Token, seconds, split};
 
-/// What clocks may differ by.
+/// The tolerated clock skew, in seconds.
 const SLACK: u64 = 5;
-/// No token holds for longer than 30 days.
+/// The maximum lifetime of a token: 30 days, in seconds.
 const LONGEST_TOKEN: u64 = 30 * 24 * 3600;
 
-/// What makes this peer ignore a message: a revoked token, or an earlier copy.
+/// The state for rejecting revoked tokens and duplicate messages.
 #[derive(Clone, Debug)]
 pub(crate) struct Inbox {
-    /// Tokens that were taken back, as hashes, and until when they would have held.
+    /// The hashes of revoked tokens, with their expiry times in Unix seconds.
     revoked: BTreeMap<u64, u64>,
-    /// Ids of messages that came, as hashes, and until when they are remembered.
+    /// The hashes of received message ids, with the time until which each is kept.
     seen: BTreeMap<u64, Time>,
-    /// The same, the first to be forgotten first.
+    /// The keys of `seen`, in eviction order.
     seen_order: VecDeque<u64>,
 }
 
 impl Chat {
-    /// Does what a message asks for, or says why not.
+    /// Validates and handles an incoming message. Returns the reason if it is dropped.
     pub(crate) fn take(
         &mut self,
         from: Peer,
@@ -104,7 +104,7 @@ impl Chat {
             return Err("its sender is blocked");
         }
         if message.get("PROBE").is_some() {
-            // It is meant for other programs, and a profile follows.
+            // Probes are meant for other programs, and a profile follows.
             return Ok(());
         }
         if message.get("LOOKING").is_some() {
@@ -126,7 +126,7 @@ impl Chat {
         self.understand(sender, message, cx)
     }
 
-    /// Notes that the sender is here. If it has just come, sends what waits for it.
+    /// Marks the sender as present. Resumes delivery to it if it has just appeared or restarted.
     pub(crate) fn meet(
         &mut self,
         sender: &Sender,
@@ -170,7 +170,7 @@ impl Chat {
         }
     }
 
-    /// Somebody takes a token back, or says goodbye. That it comes from their machine is checked.
+    /// Handles a token revocation or a departure. The caller has checked the source host.
     fn take_revocation(
         &mut self,
         sender: &Sender,
@@ -190,7 +190,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Whether a message may still be taken. A clock that is known to be wrong is allowed for.
+    /// Validates a message's token, allowing for the sender's known clock offset.
     fn check_token(
         &self,
         sender: &Sender,
@@ -242,7 +242,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Whether the receiver that a message names is this peer.
+    /// Checks that the message's `TO` line names this peer.
     pub(crate) fn is_for_me(&self, message: &Message) -> Result<(), &'static str> {
         let (name, _) = message
             .get("TO")
@@ -252,7 +252,7 @@ impl Chat {
         is_me.then_some(()).ok_or("it is for somebody else")
     }
 
-    /// Notes what the sender said or did. Returns the number of its entry.
+    /// Adds the sender's message or action to the history. Returns its entry number.
     pub(crate) fn note_from(
         &mut self,
         sender: &Sender,
@@ -277,7 +277,7 @@ impl Chat {
         self.note(entry, cx)
     }
 
-    /// Says that this peer has a message. It leaves when what the handler saved is on disk.
+    /// Acknowledges a message. The acknowledgement is sent once the handler's writes are on disk.
     pub(crate) fn acknowledge(
         &mut self,
         sender: &Sender,
@@ -287,8 +287,8 @@ impl Chat {
         self.answer(sender, message, "RECEIVED", cx);
     }
 
-    /// Says that this peer does not take a message, so that it is not sent again. Programs that do
-    /// not sign take any acknowledgement for a yes, and get none.
+    /// Rejects a message so that it is not retransmitted. Programs that do not sign treat any
+    /// acknowledgement as success, so they get none.
     pub(crate) fn decline(&mut self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
         if sender.who.is_ours() {
             self.answer(sender, message, REFUSED, cx);
@@ -324,7 +324,7 @@ impl Inbox {
     fn revoke(&mut self, token: &str, expiry: u64, cx: &Cx<'_, Chat>) {
         let (now, most) = (cx.now().as_secs(), cx.config().people);
         self.revoked.retain(|_, until| *until >= now);
-        // A token that holds for too long is refused anyway, and would keep its place for years.
+        // A token with an excessive lifetime is rejected anyway, and would hold its slot for years.
         if self.revoked.len() >= most
             && let Some((&latest, &until)) = self.revoked.iter().max_by_key(|(_, until)| **until)
             && until > expiry.max(now + 2 * LONGEST_TOKEN)
@@ -337,7 +337,7 @@ impl Inbox {
         }
     }
 
-    /// Whether a message has not come before; from now on it has.
+    /// Records a message as seen. Returns `false` if it is a duplicate.
     pub(crate) fn is_new(
         &mut self,
         sender: &Sender,
@@ -351,12 +351,12 @@ impl Inbox {
         is_new
     }
 
-    /// Whether a message has come before.
+    /// Returns whether the message is a duplicate.
     pub(crate) fn has_come(&self, sender: &Sender, message: &Message) -> bool {
         self.seen.contains_key(&hash(sender, message))
     }
 
-    /// Notes that a message has come, for as long as it may come again.
+    /// Records a message as seen for as long as it may be retransmitted.
     pub(crate) fn remember(&mut self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Chat>) {
         let hash = hash(sender, message);
         let now = cx.now();
@@ -369,7 +369,7 @@ impl Inbox {
             self.seen.remove(&first);
             cx.unsave(("seen", first));
         }
-        // Senders keep a message for as long as this peer would, and it may be on its way.
+        // Assume that the sender retries for as long as this peer would, and allow for transit.
         let until = now + cx.config().patience + cx.config().ttl;
         self.seen.insert(hash, until);
         self.seen_order.push_back(hash);
@@ -377,7 +377,7 @@ impl Inbox {
     }
 }
 
-/// What a message is remembered by. Those without an id are told apart by all that they say.
+/// Returns the key for duplicate detection. A message without an id is hashed in full.
 fn hash(sender: &Sender, message: &Message) -> u64 {
     let id = match message.get("MESSAGE_ID") {
         Some(id) => id.as_bytes().to_vec(),
@@ -386,7 +386,8 @@ fn hash(sender: &Sender, message: &Message) -> u64 {
     Key::of(&[sender.who.to_string().as_bytes(), b"\n", &id].concat()).high()
 }
 
-/// When a message was written, in its own words. Posts of some programs say it only by their token.
+/// Returns the sender's timestamp. Some programs omit it from posts, so it is derived from the
+/// token's expiry and the TTL.
 fn stamp_of(message: &Message) -> String {
     if let Some(stamp) = message.get("TIMESTAMP") {
         return stamp.to_owned();

@@ -43,17 +43,17 @@ use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 use crate::lines::{Flaw, Style};
 use crate::message::Message;
 
-/// The value of `ENC` for the one way of sealing there is.
+/// The value of `ENC` for the only supported encryption scheme.
 const SEALED: &str = "x25519-chacha20poly1305";
-/// Hexadecimal digits of a fingerprint.
+/// The number of hexadecimal digits in a fingerprint.
 pub(crate) const FINGERPRINT_DIGITS: usize = 32;
 
-/// Somebody's public key: who they are, whatever they call themselves.
+/// An Ed25519 public key, which identifies a peer regardless of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Public([u8; 32]);
 
 impl Public {
-    /// Reads a key as it stands in messages.
+    /// Parses a key in its wire form, unpadded URL-safe base64.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
@@ -96,18 +96,18 @@ impl fmt::Display for Public {
     }
 }
 
-/// What a message's signature proves.
+/// The result of verifying a message's signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
-    /// There is none: anybody may have written it.
+    /// The message is unsigned, so its sender is unauthenticated.
     None,
-    /// Whose key signed it, as it is.
+    /// The message has a valid signature by this key.
     By(Public),
-    /// It was changed, or never signed by that key.
+    /// The signature is invalid: the message was modified, or not signed by the stated key.
     Wrong,
 }
 
-/// One's own secret key.
+/// This peer's secret key.
 #[derive(Clone)]
 pub struct Secret(SigningKey);
 
@@ -118,18 +118,18 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// The key that follows from 32 random bytes.
+    /// Derives a key from 32 random bytes.
     #[must_use]
     pub fn new(seed: &[u8; 32]) -> Self {
         Self(SigningKey::from_bytes(seed))
     }
 
-    /// The bytes it follows from, to be saved.
+    /// Returns the seed, for storage.
     pub(crate) fn seed(&self) -> [u8; 32] {
         self.0.to_bytes()
     }
 
-    /// The other half.
+    /// Returns the public key.
     #[must_use]
     pub fn public(&self) -> Public {
         Public(self.0.verifying_key().to_bytes())
@@ -142,18 +142,19 @@ impl Secret {
         message.lines.set("SIG", URL_SAFE_NO_PAD.encode(signature));
     }
 
-    /// A message of the same type that holds `message`, for `to` alone. It still has to be signed.
+    /// Encrypts `message` for `to` inside a message of the same type. The caller must sign the
+    /// result.
     pub(crate) fn wrap(&self, message: &Message, to: Public) -> Message {
         let text = message.lines.text(Style::Spaced, |_| true);
-        // Whose key seals nothing never signed anything either.
+        // Sealing fails only for an invalid key, which cannot have signed anything either.
         let sealed = self.seal(&text, to, &self.public().to_string());
         Message::new(message.kind)
             .with("ENC", SEALED)
             .with("DATA", sealed.unwrap_or_default())
     }
 
-    /// What a wrapped message holds, with its `ENC`. It opens only under the key of who sealed it:
-    /// nobody can sign the words of another as their own.
+    /// Decrypts a wrapped message, keeping its `ENC` line. The signer must be the peer that
+    /// encrypted it, so a peer cannot sign another's ciphertext as its own.
     pub(crate) fn unwrap(&self, wrapped: &Message, proof: Proof) -> Result<Message, &'static str> {
         let (Some(SEALED), Proof::By(from)) = (wrapped.get("ENC"), proof) else {
             return Err("it is sealed in a way that is not known");
@@ -164,8 +165,8 @@ impl Secret {
         Ok(message.with("ENC", SEALED))
     }
 
-    /// Seals `text` for `to`. `context` is not sealed, and has to be the same when it is opened.
-    /// `None` when `to` is no key that anybody can have.
+    /// Encrypts `text` for `to`. `context` is associated data, which must match on decryption.
+    /// Returns `None` if `to` is invalid or of low order.
     fn seal(&self, text: &str, to: Public, context: &str) -> Option<String> {
         let (seed, length) = (self.seed(), (context.len() as u64).to_be_bytes());
         let all = [
@@ -188,7 +189,7 @@ impl Secret {
         Some(STANDARD.encode([&ephemeral[..], &sealed].concat()))
     }
 
-    /// Opens what was sealed for this key.
+    /// Decrypts data that was sealed for this key.
     fn open(&self, sealed: &str, context: &str) -> Option<String> {
         let bytes = STANDARD.decode(sealed).ok()?;
         let (ephemeral, sealed) = bytes.split_first_chunk::<32>()?;
@@ -203,14 +204,14 @@ impl Secret {
     }
 }
 
-/// Each key seals one message, so the nonce may be the same for all.
+/// Derives the cipher for one message. Each key is used once, so the nonce can be constant.
 fn cipher(shared: [u8; 32], ephemeral: [u8; 32], to: Public) -> Option<ChaCha20Poly1305> {
-    // A few public keys lead to zero whatever the secret is.
+    // Low-order public keys yield an all-zero shared secret for any secret key.
     let all = [&b"lsnp-seal-v1\0"[..], &shared, &ephemeral, &to.0].concat();
     (shared != [0; 32]).then(|| ChaCha20Poly1305::new(&Key::of(&all).to_bytes().into()))
 }
 
-/// What a signature covers.
+/// Returns the bytes that a signature covers.
 fn signed(message: &Message) -> Vec<u8> {
     let lines = message
         .lines
@@ -218,7 +219,7 @@ fn signed(message: &Message) -> Vec<u8> {
     [&b"lsnp-sig-v1\0"[..], lines.as_bytes()].concat()
 }
 
-/// Checks the signature of a message that came in.
+/// Verifies the signature of an incoming message.
 pub(crate) fn prove(message: &Message) -> Proof {
     let Some(signature) = message.get("SIG") else {
         return Proof::None;

@@ -4,10 +4,10 @@
 //! and records each deviation that it accepted ([`Oddity`]):
 //!
 //! ```text
-//!   TYPE: DM            spaced, as the RFC has it
-//!   TYPE:DM             tight, as others write
+//!   TYPE: DM            spaced, as in the RFC
+//!   TYPE:DM             tight, as some programs write it
 //!   CONTENT: at 10:30   only the first colon counts
-//!   FROM: mallory@…     a key that was there already: the first one stays
+//!   FROM: mallory@…     a duplicate key: the first value wins
 //! ```
 //!
 //! The last rule matters: if the last value won, a line break inside a text could forge its sender.
@@ -17,16 +17,16 @@
 use core::fmt::Display;
 use std::borrow::Cow;
 
-/// At most so many lines are read.
+/// The maximum number of lines in a message.
 pub const MOST_LINES: usize = 64;
-/// Longer keys are nobody's.
+/// The maximum length of a key, in bytes.
 pub const LONGEST_KEY: usize = 64;
-/// The longest value, but for those that hold data.
+/// The maximum length of a value in bytes, except for `DATA` and `AVATAR_DATA`.
 pub const LONGEST_VALUE: usize = 32 << 10;
-/// The longest value of `DATA` and `AVATAR_DATA`.
+/// The maximum length of `DATA` and `AVATAR_DATA`, in bytes.
 pub const LONGEST_DATA: usize = 64 << 10;
 
-/// How lines are written. Some programs read only the one, some only the other.
+/// The formatting of a line. Some programs parse only one of the two styles.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Style {
     /// `KEY: VALUE`.
@@ -36,32 +36,32 @@ pub enum Style {
     Tight,
 }
 
-/// Something that was forgiven.
+/// A deviation from the format that the parser tolerated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Oddity {
-    /// A line without a colon, left out.
+    /// A line without a colon was ignored.
     NoColon,
-    /// A key that was there already, left out.
+    /// A line with a duplicate key was ignored.
     Repeated,
-    /// More text after the empty line that ends a message, left out.
+    /// Text after the empty line that ends a message was ignored.
     Trailing,
 }
 
-/// Why bytes are no lines at all.
+/// A parse error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// Too few bytes to say anything.
+    /// The input is shorter than 4 bytes.
     Short,
     /// Not UTF-8.
     NoText,
-    /// More lines than anybody needs, or longer ones.
+    /// There are too many lines, or a key or value is too long.
     TooLong,
-    /// No line says of what type it is.
+    /// The `TYPE` line is missing or empty.
     NoType,
 }
 
 impl Flaw {
-    /// The reason in words.
+    /// Returns a description of the error.
     #[must_use]
     pub const fn why(self) -> &'static str {
         match self {
@@ -78,17 +78,18 @@ impl Flaw {
 pub struct Lines(Vec<(Cow<'static, str>, String)>);
 
 impl Lines {
-    /// None yet.
+    /// Creates an empty list.
     #[must_use]
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// Reads lines up to the first empty one.
+    /// Parses lines up to the first empty one.
     ///
     /// # Errors
     ///
-    /// When the bytes are no text, or too much of it. Everything else is forgiven.
+    /// Fails if the input is too short, is not UTF-8, or exceeds a limit. Other deviations are
+    /// tolerated.
     pub fn parse(bytes: &[u8]) -> Result<(Self, Style, Vec<Oddity>), Flaw> {
         if bytes.len() < 4 {
             return Err(Flaw::Short);
@@ -134,7 +135,7 @@ impl Lines {
         text.into_bytes()
     }
 
-    /// The lines whose keys are `wanted`.
+    /// Formats the lines whose keys satisfy `wanted`.
     pub(crate) fn text(&self, style: Style, wanted: impl Fn(&str) -> bool) -> String {
         let colon = match style {
             Style::Spaced => ": ",
@@ -146,7 +147,7 @@ impl Lines {
         })
     }
 
-    /// The value of `key`, in whatever case the key was written.
+    /// Returns the value of `key`, ignoring the key's ASCII case.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         let line = self
@@ -156,14 +157,14 @@ impl Lines {
         line.map(|(_, value)| value.as_str())
     }
 
-    /// The value of `key` as a whole number.
+    /// Returns the value of `key` as an unsigned integer.
     #[must_use]
     pub fn number(&self, key: &str) -> Option<u64> {
         self.get(key)?.parse().ok()
     }
 
-    /// Puts `value` under `key`: in the place of what stood there, else at the end. A value is one
-    /// line whatever it holds: line ends in it become spaces.
+    /// Sets `key` to `value`, replacing an existing line in place or appending a new one. Line
+    /// breaks and NULs in the value become spaces, so that it stays one line.
     pub fn set(&mut self, key: &'static str, value: impl Display) {
         let value = trim(&value.to_string()).replace(['\n', '\r', '\0'], " ");
         match self
@@ -176,14 +177,14 @@ impl Lines {
         }
     }
 
-    /// The same lines with one more.
+    /// Sets `key` to `value` and returns the lines, for chaining.
     #[must_use]
     pub fn with(mut self, key: &'static str, value: impl Display) -> Self {
         self.set(key, value);
         self
     }
 
-    /// Takes the line with this key out.
+    /// Removes the line with this key and returns its value.
     pub fn take(&mut self, key: &str) -> Option<String> {
         let at = self
             .0
@@ -192,13 +193,13 @@ impl Lines {
         Some(self.0.remove(at).1)
     }
 
-    /// Every line, in order.
+    /// Returns all keys and values, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(key, value)| (&**key, value.as_str()))
     }
 }
 
-/// Other white space than this is part of a text.
+/// Trims spaces, tabs and carriage returns. Other whitespace belongs to the text.
 fn trim(text: &str) -> &str {
     text.trim_matches([' ', '\t', '\r'])
 }

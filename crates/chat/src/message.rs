@@ -18,12 +18,12 @@ macro_rules! kinds {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($(#[$doc])* $kind,)*
-            /// One that this program does not know. It is ignored.
+            /// An unknown type, which is ignored.
             Other,
         }
 
         impl Kind {
-            /// The word on the wire.
+            /// Returns the value of the `TYPE` line.
             #[must_use]
             pub const fn word(self) -> &'static str {
                 match self {
@@ -43,65 +43,65 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// Who somebody is.
+    /// A user's profile.
     Profile "PROFILE",
-    /// "I am here".
+    /// A presence announcement.
     Ping "PING",
-    /// "I have what you sent".
+    /// An acknowledgement.
     Ack "ACK",
-    /// A token, or its owner's presence, is over.
+    /// A token revocation, or notice that the sender is leaving.
     Revoke "REVOKE",
-    /// Something said to one person.
+    /// A direct message.
     Dm "DM",
-    /// Something said to many peers.
+    /// A post to many peers.
     Post "POST",
-    /// "I want to read your posts".
+    /// A subscription to the recipient's posts.
     Follow "FOLLOW",
-    /// "I no longer do".
+    /// The end of such a subscription.
     Unfollow "UNFOLLOW",
-    /// "I like what you posted", or no longer.
+    /// A like of a post, or its withdrawal.
     Like "LIKE",
-    /// A group begins.
+    /// The creation of a group.
     GroupCreate "GROUP_CREATE",
-    /// Who is in it changes.
+    /// A change of a group's membership.
     GroupUpdate "GROUP_UPDATE",
-    /// Something said in it.
+    /// A message to a group.
     GroupMessage "GROUP_MESSAGE",
-    /// "Do you want this file?"
+    /// An offer of a file.
     FileOffer "FILE_OFFER",
-    /// "Yes."
+    /// The acceptance of a file offer.
     FileAccepted "FILE_ACCEPTED",
-    /// A piece of it.
+    /// A chunk of a file.
     FileChunk "FILE_CHUNK",
-    /// "I have all of it".
+    /// A confirmation that the whole file was received.
     FileReceived "FILE_RECEIVED",
-    /// "Shall we play?"
+    /// An invitation to tic-tac-toe.
     Invite "TICTACTOE_INVITE",
-    /// A move.
+    /// A tic-tac-toe move.
     Move "TICTACTOE_MOVE",
-    /// How a game ended.
+    /// The result of a game.
     Outcome "TICTACTOE_RESULT",
     /// Presence, in the dialect of an older program.
     Discovery "PEER_DISCOVERY",
-    /// That program's question who else is there.
+    /// A request for the peer list, in the older dialect.
     ListRequest "PEER_LIST_REQUEST",
-    /// The answer.
+    /// The response to a peer list request.
     ListResponse "PEER_LIST_RESPONSE",
 }
 
 /// One datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// What it is about, by its `TYPE` line.
+    /// The message type, from the `TYPE` line.
     pub kind: Kind,
-    /// How its lines are written.
+    /// The formatting of the lines.
     pub style: Style,
-    /// All of them, `TYPE` included.
+    /// All lines, including `TYPE`.
     pub lines: Lines,
 }
 
 impl Message {
-    /// A message with nothing but its type.
+    /// Creates a message with only a `TYPE` line.
     #[must_use]
     pub fn new(kind: Kind) -> Self {
         Self {
@@ -111,40 +111,40 @@ impl Message {
         }
     }
 
-    /// Returns a message with nothing but this `TYPE` line, which need not name a [`Kind`].
+    /// Creates a message with only this `TYPE` line, which need not name a [`Kind`].
     pub(crate) fn of_type(word: &str) -> Self {
         Self::new(Kind::of(word)).with("TYPE", word)
     }
 
-    /// Begins a message to one person. The outbox fills in the sender and the receiver.
+    /// Creates a message for one recipient. The outbox fills in `FROM` and `TO`.
     pub(crate) fn draft(kind: Kind) -> Self {
         Self::new(kind).with("FROM", "").with("TO", "")
     }
 
-    /// Returns an acknowledgement of the message, file or piece with this id.
+    /// Returns an acknowledgement of the message, file or chunk with this id.
     pub(crate) fn ack(id: &str, status: &str) -> Self {
         let ack = Self::new(Kind::Ack).with("MESSAGE_ID", id);
         ack.with("STATUS", status)
     }
 
-    /// The same with one more line. Lines stand in the order of the RFC's samples.
+    /// Returns the message with a line set. Add lines in the order of the RFC's samples.
     #[must_use]
     pub fn with(mut self, key: &'static str, value: impl Display) -> Self {
         self.lines.set(key, value);
         self
     }
 
-    /// The value of a line; `None` also when it is empty.
+    /// Returns the value of a line, or `None` if it is missing or empty.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         self.lines.get(key).filter(|value| !value.is_empty())
     }
 
-    /// Reads a datagram, and says what had to be forgiven.
+    /// Parses a datagram. Also returns the deviations from the format that were tolerated.
     ///
     /// # Errors
     ///
-    /// When it is no message at all.
+    /// Fails if the datagram is malformed or has no type.
     pub fn parse(datagram: &[u8]) -> Result<(Self, Vec<Oddity>), Flaw> {
         let (lines, style, odd) = Lines::parse(datagram)?;
         let word = lines.get("TYPE").filter(|word| !word.is_empty());
@@ -152,7 +152,7 @@ impl Message {
         Ok((Self { kind, style, lines }, odd))
     }
 
-    /// The datagram.
+    /// Encodes the message as a datagram.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         self.lines.encode(self.style)
@@ -180,7 +180,7 @@ impl Describe for Message {
     }
 }
 
-/// What messages are on the wire: their text.
+/// The codec for LSNP's text format.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wire;
 

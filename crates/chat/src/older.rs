@@ -1,15 +1,15 @@
 //! The dialect of an older program, which finds others by `PEER_DISCOVERY`.
 //!
 //! ```text
-//!   it ──PEER_DISCOVERY, PORT: 8123──▶ everybody, every 30 s
-//!   it ◀──PEER_DISCOVERY, REPLY: 1──── this peer, at that port
-//!   it ──PEER_DISCOVERY──▶ this peer          it answers answers. This peer does not.
+//!   older ──PEER_DISCOVERY, PORT: 8123──▶ broadcast, every 30 s
+//!   older ◀──PEER_DISCOVERY, REPLY: 1──── this peer, to that port
+//!   older ──PEER_DISCOVERY──▶ this peer       it replies to replies; this peer does not
 //! ```
 //!
-//! Two of those programs answer each other for ever. Here somebody is answered once in 30 seconds,
-//! so that ends by itself. Its second message also shows that it hears what it is sent: a scanner
-//! that has ended since, or a forged address, does not get that far, and is never taken for
-//! somebody who is here.
+//! Two instances of that program reply to each other forever. This peer replies to each sender at
+//! most once in 30 seconds, which breaks the loop. A sender counts as present only after its second
+//! message, which suggests that it received the reply. This filters out a single probe from a
+//! scanner that has since exited, or from a spoofed address.
 //!
 //! Its messages need no tokens, and it acknowledges none.
 
@@ -24,7 +24,7 @@ use crate::people::Sender;
 use crate::roster::Roster;
 
 const ANSWER_AGAIN: Duration = Duration::from_secs(30);
-/// The names of others that an answer holds.
+/// The maximum number of peers in a list response.
 const MOST_LISTED: usize = 16;
 
 impl Roster {
@@ -61,7 +61,8 @@ impl Roster {
         }
     }
 
-    /// Tells who else is here. The older program only wants names; where they are stands beside.
+    /// Sends the list of present peers. The older program needs only the names; the addresses go in
+    /// an extra line.
     pub(crate) fn list_for(&self, sender: &Sender, cx: &mut Cx<'_, Chat>) {
         let here = self.people().iter().filter_map(|(_, person)| {
             let address = person.address?;
@@ -95,7 +96,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         if sender.who.is_ours() {
-            // It is meant for others.
+            // Peers that sign send this message only for the older program.
             return Ok(());
         }
         let port = message.get("PORT").map(str::parse::<u16>);
@@ -138,7 +139,7 @@ impl Chat {
     }
 }
 
-/// A text as JSON has it. User ids hold neither control characters nor white space.
+/// Quotes `text` as a JSON string. User ids contain no control characters or whitespace to escape.
 fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -1,22 +1,22 @@
-//! The outbox: what this peer says, until everybody it is for has it or never will.
+//! The outbox: outgoing messages, kept until delivery to each recipient succeeds or fails.
 //!
 //! ```text
-//!                 they are here              acknowledged, signed: on their disk
+//!                 peer is present            signed ACK: on the peer's disk
 //!   Waiting ─────────────────────▶ Sent ─────────────────────────────────────────▶ Delivered
-//!      ▲                            │ │    acknowledged, not signed: their program has it
-//!      │  no answer, and they sign  │ ├──────────────────────────────────────────▶ Received
-//!      └────────────────────────────┘ │    no answer from a program that never gave one
-//!        sent again, for a week       ├──────────────────────────────────────────▶ Unconfirmed
-//!                                     │    no answer from one that did, and does not sign
+//!      ▲                            │ │    unsigned ACK: the peer's program has it
+//!      │  timeout, peer signs       │ ├──────────────────────────────────────────▶ Received
+//!      └────────────────────────────┘ │    timeout, peer has never sent an ACK
+//!        retransmitted for a week     ├──────────────────────────────────────────▶ Unconfirmed
+//!                                     │    timeout, peer sends ACKs but does not sign
 //!                                     └──────────────────────────────────────────▶ Failed
 //! ```
 //!
-//! Whoever signs also remembers on disk what they have seen, so a message can be sent to them again
-//! for days without being shown twice. To other programs it is sent once, or four times within six
-//! seconds if they are known to acknowledge it (`roster/dialects.rs`), and never again.
+//! Peers that sign also persist the ids of received messages, so a message can be retransmitted to
+//! them for days without being shown twice. Other programs get a message once, or four times within
+//! six seconds if they are known to acknowledge it (`roster/dialects.rs`).
 //!
-//! One message at a time is on its way to each person. So what somebody says arrives in the order in
-//! which it was said, whatever is lost.
+//! At most one message is in flight to each recipient (stop-and-wait). Messages therefore arrive in
+//! order despite packet loss.
 //!
 //! Messages for a remote contact who does not answer on the LAN go by mail instead (`remote.rs`).
 
@@ -35,24 +35,24 @@ use crate::roster::{Acknowledges, endpoints};
 use crate::talk::{Config, Event, Timer};
 use crate::user::{Scope, Token, split};
 
-/// The status of an acknowledgement by which a peer says that it does not take a message.
+/// The `STATUS` of an acknowledgement that rejects a message.
 pub(crate) const REFUSED: &str = "REFUSED";
-/// Attempts are never further apart than this while somebody is here.
+/// The maximum interval between retransmissions to a peer that is present.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 
-/// What this peer said and not everybody has.
+/// Outgoing messages that still have pending recipients.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
-    /// By the number of their entry in the history.
+    /// Pending messages (*letters*), by history entry number.
     letters: BTreeMap<u64, Letter>,
-    /// The one that is on its way to each.
+    /// The message in flight to each recipient.
     flights: BTreeMap<Who, Flight>,
     /// Messages that were sent once and may yet be acknowledged, by attempt. They delay no other.
     awaited: BTreeMap<u64, Awaited>,
     attempts: u64,
     /// The number of running [`Timer::Expired`].
     timers: usize,
-    /// Letters from this number on have none yet.
+    /// The entry number from which messages have no expiry timer yet.
     unwatched: u64,
 }
 
@@ -65,11 +65,11 @@ struct Awaited {
 
 #[derive(Clone, Debug)]
 struct Letter {
-    /// The message, without sender, receiver and token: they differ from one to the next.
+    /// The message without sender, recipient and token, which differ between recipients.
     draft: Message,
-    /// Who does not have it yet.
+    /// The recipients for which delivery is pending.
     open: BTreeSet<Who>,
-    /// Until when it is kept.
+    /// The expiry time.
     until: Time,
 }
 
@@ -103,7 +103,7 @@ impl Letter {
 }
 
 impl Outbox {
-    /// What it is saved under.
+    /// The name under which pending messages are saved.
     const ROW: &'static str = "letter";
 
     pub(crate) fn restore(saved: &Saved) -> Self {
@@ -115,7 +115,7 @@ impl Outbox {
         }
     }
 
-    /// What waits for `old` waits for `new` from now on. Gives the numbers of these messages.
+    /// Readdresses the pending messages for `old` to `new`. Returns their entry numbers.
     pub(crate) fn readdress(&mut self, old: &Who, new: &Who, cx: &mut Cx<'_, Chat>) -> Vec<u64> {
         self.flights.remove(old);
         let mut moved = Vec::new();
@@ -129,12 +129,12 @@ impl Outbox {
         moved
     }
 
-    /// The first message that somebody does not have.
+    /// Returns the number of the oldest message that is pending for `who`.
     fn next(&self, who: &Who) -> Option<u64> {
         self.waiting_for(who).next()
     }
 
-    /// Returns the numbers of the messages that `who` does not have, in order.
+    /// Returns the numbers of the messages that are pending for `who`, in order.
     pub(crate) fn waiting_for(&self, who: &Who) -> impl Iterator<Item = u64> {
         let letters = self.letters.iter();
         let open = letters.filter(move |(_, letter)| letter.open.contains(who));
@@ -154,14 +154,14 @@ impl Outbox {
     }
 }
 
-/// Writing.
+/// Composing messages.
 impl Chat {
-    /// A fresh id for a message.
+    /// Generates a random message id.
     pub(crate) fn draw_id(cx: &mut Cx<'_, Self>) -> String {
         format!("{:016x}", cx.rng().bits())
     }
 
-    /// Returns a token for a message that leaves now.
+    /// Returns a token for a message that is sent now.
     pub(crate) fn token<'a>(user: &'a str, scope: Scope, cx: &Cx<'_, Self>) -> Token<'a> {
         Token {
             user,
@@ -170,7 +170,7 @@ impl Chat {
         }
     }
 
-    /// Says something to one person.
+    /// Sends a direct message.
     pub(crate) fn say_to(&mut self, to: &str, text: &str, cx: &mut Cx<'_, Self>) {
         let Some(who) = self.roster.mean(to, cx) else {
             return;
@@ -187,7 +187,7 @@ impl Chat {
         self.post_letter(draft, What::Dm, text, &[who], cx);
     }
 
-    /// Whether a text can be the content of a message.
+    /// Checks that `text` is valid message content.
     pub(crate) fn is_sayable(text: &str, cx: &Cx<'_, Self>) -> Result<(), String> {
         let most = cx.config().text;
         if text.trim().is_empty() {
@@ -205,8 +205,8 @@ impl Chat {
         }
     }
 
-    /// Writes something down, on disk, and sends it to everybody it is for. Gives the number of its
-    /// entry.
+    /// Saves a message in the history and the outbox, and starts delivery to each recipient.
+    /// Returns its entry number, or `None` if the outbox is full.
     pub(crate) fn post_letter(
         &mut self,
         draft: Message,
@@ -239,7 +239,7 @@ impl Chat {
             self.watch_outbox(cx);
         }
         for who in &to {
-            // Getting a post does not make a passer-by a contact.
+            // Receiving a post does not make a peer a saved contact.
             if what != What::Post {
                 self.roster.save_person(who, true, cx);
             }
@@ -248,7 +248,7 @@ impl Chat {
         Some(number)
     }
 
-    /// Returns an entry about something that this peer says or does.
+    /// Builds the history entry for a message or action of this peer.
     pub(crate) fn own_entry(
         &self,
         draft: &Message,
@@ -279,7 +279,7 @@ impl Chat {
 
 /// Sending.
 impl Chat {
-    /// Sends somebody what they do not have, unless something is on its way.
+    /// Sends the next pending message to `who`, unless one is already in flight.
     pub(crate) fn pump(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         let flight = self.outbox.flights.get(who);
         let is_stalled = flight.is_some_and(|flight| flight.tries > cx.config().tries);
@@ -300,7 +300,7 @@ impl Chat {
         }
     }
 
-    /// Whether something has left and may be acknowledged any moment.
+    /// Returns whether a sent message may be acknowledged soon.
     #[must_use]
     pub fn is_busy(&self, config: &Config) -> bool {
         let mut flights = self.outbox.flights.values();
@@ -309,7 +309,7 @@ impl Chat {
             || flights.any(|flight| flight.tries <= config.tries)
     }
 
-    /// Somebody has come: what they were sent in vain is sent at once.
+    /// Restarts delivery to a peer that has just appeared, without waiting for the backoff.
     pub(crate) fn resume(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         self.outbox.flights.remove(who);
         self.pump(who, cx);
@@ -320,7 +320,7 @@ impl Chat {
         self.roster.people().present(who).is_some() && !self.roster.is_remote(who)
     }
 
-    /// Sends what is on its way to somebody, once more.
+    /// Transmits or retransmits the message in flight to `who`.
     fn attempt(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         let attempt = self.outbox.next_attempt();
         let Some(flight) = self.outbox.flights.get_mut(who) else {
@@ -370,7 +370,7 @@ impl Chat {
         }
     }
 
-    /// The message for one of its receivers.
+    /// Completes a draft for one recipient.
     pub(crate) fn addressed(
         &self,
         draft: &Message,
@@ -402,7 +402,7 @@ impl Chat {
         message
     }
 
-    /// No acknowledgement came in time.
+    /// Handles an acknowledgement timeout.
     pub(crate) fn late(&mut self, attempt: u64, cx: &mut Cx<'_, Self>) {
         if let Some(Awaited { letter, who, .. }) = self.outbox.awaited.remove(&attempt) {
             return self.mark(letter, &who, Delivery::Unconfirmed, cx);
@@ -433,8 +433,8 @@ impl Chat {
         }
     }
 
-    /// An acknowledgement came. Those that are not signed name nobody: they are for whoever is on
-    /// that machine and was sent this id.
+    /// Handles an acknowledgement. An unsigned one does not identify its sender, so it is
+    /// attributed to a recipient of that message id on the source host.
     pub(crate) fn acknowledged(
         &mut self,
         from: Peer,
@@ -458,7 +458,7 @@ impl Chat {
             let who = letter.open.iter().find(|who| is_from(who))?;
             (letter.draft.get("MESSAGE_ID") == Some(id)).then(|| (*number, who.clone()))
         });
-        // What has failed may have arrived all the same.
+        // A message that was marked as failed may still have arrived.
         let found = open.or_else(|| {
             let mut entries = self.history.latest().filter(|entry| entry.from.is_none());
             let entry = entries.find(|entry| entry.id == id)?;
@@ -471,7 +471,7 @@ impl Chat {
             .get(number)
             .and_then(|entry| entry.to.get(&who));
         let delivery = match &who {
-            // A second copy may be declined because of what the first has done.
+            // The recipient may refuse a duplicate because the first copy already took effect.
             _ if before == Some(&Delivery::Delivered) => Delivery::Delivered,
             Who::Key(_) if message.get("STATUS") == Some(REFUSED) => Delivery::Failed,
             Who::Key(_) => Delivery::Delivered,
@@ -489,7 +489,8 @@ impl Chat {
         Ok(())
     }
 
-    /// Somebody answered what is on its way to them, if it is of this kind, by a message of theirs.
+    /// Treats a reply from `who` as an acknowledgement of the message in flight, if that is a
+    /// `kind`.
     pub(crate) fn answered(&mut self, who: &Who, kind: Kind, cx: &mut Cx<'_, Self>) {
         let flight = self.outbox.flights.get(who).map(|flight| flight.letter);
         let letter = flight.and_then(|number| Some((number, self.outbox.letters.get(&number)?)));
@@ -500,7 +501,7 @@ impl Chat {
         }
     }
 
-    /// Notes that another program has a message, because it reacted to it.
+    /// Marks a message as received because a peer that does not sign has reacted to it.
     pub(crate) fn confirm(&mut self, number: u64, who: &Who, cx: &mut Cx<'_, Self>) {
         if !who.is_ours() {
             self.settle(number, who, Delivery::Received, cx);
@@ -515,7 +516,7 @@ impl Chat {
         }
     }
 
-    /// Whether an acknowledgement is about a file or a piece of one.
+    /// Handles an acknowledgement of a file offer or chunk. Returns `false` if it is neither.
     fn acknowledges_file(
         &mut self,
         from: Peer,
@@ -541,7 +542,7 @@ impl Chat {
             .any(|who| self.piece_came(who, id, cx) || self.take_offer_ack(who, id, ack, cx))
     }
 
-    /// A message has been kept long enough.
+    /// Fails an expired message for its remaining recipients.
     pub(crate) fn expire(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let letter = self.outbox.letters.get(&number);
         let open = letter
@@ -557,8 +558,9 @@ impl Chat {
 
     /// Sets the expiry timers that are missing.
     ///
-    /// A timer outlives a delivered message by days, so no more run than the outbox holds messages.
-    /// Later messages expire later, and can wait for one of those timers to fire.
+    /// A timer outlives a delivered message by days, so the number of timers is capped at the
+    /// outbox's capacity. Later messages expire later, and can wait for one of those timers to
+    /// fire.
     pub(crate) fn watch_outbox(&mut self, cx: &mut Cx<'_, Self>) {
         let outbox = &mut self.outbox;
         let room = cx.config().outbox.max(1).saturating_sub(outbox.timers);
@@ -569,7 +571,7 @@ impl Chat {
         }
     }
 
-    /// Nothing more is done about a message for one of its receivers.
+    /// Records the outcome of a message for one recipient, and stops sending it to that recipient.
     fn settle(&mut self, number: u64, who: &Who, delivery: Delivery, cx: &mut Cx<'_, Self>) {
         self.mark(number, who, delivery, cx);
         if delivery == Delivery::Failed {
@@ -594,7 +596,7 @@ impl Chat {
         }
     }
 
-    /// Says how far a message came.
+    /// Updates a message's delivery state, and saves and emits any change.
     pub(crate) fn mark(
         &mut self,
         number: u64,

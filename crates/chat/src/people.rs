@@ -1,12 +1,12 @@
-//! [`People`]: whom this peer knows, where they are, and how to call them.
+//! [`People`]: the table of known peers, with their addresses and names.
 //!
-//! Who has a key is known by it and stays the same person under any name, address and port. Others
-//! are known by their user id, which anybody can use.
+//! A peer that signs is identified by its key, whatever its name, address and port. Other peers are
+//! identified by their user id, which can be forged.
 //!
 //! ```text
-//!   alice@10.0.0.2 ─┬─ signed by key 3f9a ──▶ alice#3f9a…    the same as yesterday, wherever she is
+//!   alice@10.0.0.2 ─┬─ signed by key 3f9a ──▶ alice#3f9a…    the same identity at any address
 //!                   ├─ signed by key 77b0 ──▶ alice#77b0…    another alice
-//!                   └─ not signed ──────────▶ alice@10.0.0.2 whoever says so
+//!                   └─ not signed ──────────▶ alice@10.0.0.2 unauthenticated
 //! ```
 
 use core::fmt;
@@ -20,17 +20,17 @@ use crate::message::Kind;
 use crate::talk::Contact;
 use crate::user;
 
-/// Whom a message is from or for.
+/// The identity of a sender or recipient.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
-    /// Somebody who signs.
+    /// A peer that signs, identified by its public key.
     Key(Public),
-    /// Somebody who does not, by user id.
+    /// A peer that does not sign, identified by its user id.
     User(String),
 }
 
 impl Who {
-    /// Reads what [`Who`] is saved as.
+    /// Parses the saved form of a [`Who`].
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.strip_prefix("key:") {
             Some(key) => Public::parse(key).map(Who::Key),
@@ -38,7 +38,8 @@ impl Who {
         }
     }
 
-    /// Whether they sign, remember what they have seen, and can open what is sealed.
+    /// Returns whether the peer runs this implementation: it signs, persists the ids of received
+    /// messages, and can decrypt.
     #[must_use]
     pub const fn is_ours(&self) -> bool {
         matches!(self, Who::Key(_))
@@ -54,17 +55,17 @@ impl fmt::Display for Who {
     }
 }
 
-/// What is known of a [`Contact`] beyond its fields.
+/// Additional information about a [`Contact`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Details {
-    /// The [fingerprint](Public::fingerprint) of the contact's key. `None`: it does not sign.
+    /// The [fingerprint](Public::fingerprint) of the contact's key, or `None` if it does not sign.
     pub fingerprint: Option<String>,
-    /// Whether the contact is [blocked](crate::Chat::block).
+    /// `true` if the contact is [blocked](crate::Chat::block).
     pub is_blocked: bool,
 }
 
-/// Whom a message is from, as far as that is known.
+/// The sender of a message, and the path by which the message arrived.
 #[derive(Clone, Debug)]
 pub(crate) struct Sender {
     pub(crate) who: Who,
@@ -72,67 +73,66 @@ pub(crate) struct Sender {
     pub(crate) from: Peer,
     /// The group creator at `from` that forwarded the message, if any.
     pub(crate) relay: Option<Who>,
-    /// Whether the message came through the mail service, and is acknowledged through it.
+    /// `true` if the message came through the mail service, and is acknowledged through it.
     pub(crate) is_by_mail: bool,
 }
 
-/// What makes a person a remote contact.
+/// The route to a contact outside the LAN.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     /// The driver's record of the contact. It is saved, and not interpreted.
     pub(crate) record: String,
-    /// The handle for datagrams. `None`: the service is not running.
+    /// The handle for datagrams, or `None` if the service is not running.
     pub(crate) peer: Option<Peer>,
 }
 
-/// One of the people.
+/// The state of a known peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Person {
-    /// The user id they last used.
+    /// The user id that the peer last used.
     pub(crate) user: String,
-    /// Their name for people, if they gave one.
+    /// The display name, or empty if the peer gave none.
     pub(crate) name: String,
-    /// What they say of themselves.
+    /// The status line.
     pub(crate) status: String,
-    /// The id of their picture, if it was shown.
+    /// The id of the last profile picture that was shown.
     pub(crate) picture: String,
-    /// Where they are. `None`: not here.
+    /// The current address, or `None` if the peer is absent.
     pub(crate) address: Option<Peer>,
-    /// The group creator whose address that is, if there is no direct path.
+    /// The group creator at `address`, if there is no direct path.
     pub(crate) relay: Option<Who>,
-    /// How they are reached outside the LAN, if they are a remote contact.
+    /// The route outside the LAN, if the peer is a remote contact.
     pub(crate) link: Option<Link>,
-    /// When something last came from them.
+    /// The time of the last message from the peer.
     pub(crate) heard: Time,
-    /// When they were last sent a profile.
+    /// The time when the peer was last sent a profile or a discovery reply.
     pub(crate) answered: Option<Time>,
-    /// Whether they announced themselves again too soon to be answered.
+    /// `true` if the reply to an announcement is deferred by the rate limit.
     pub(crate) is_unanswered: bool,
-    /// When their program last started, by their clock.
+    /// The peer's last start time, by its own clock.
     pub(crate) started: Option<u64>,
-    /// How they write, and are written to.
+    /// The line style that the peer uses, and that is used to write to it.
     pub(crate) style: Style,
-    /// Whether they use the older dialect, which acknowledges nothing.
+    /// `true` if the peer uses the older dialect, which has no acknowledgements.
     pub(crate) is_older: bool,
-    /// Whether their program said that it listens at the port that it sends from.
+    /// `true` if the peer has stated that it listens on its source port.
     pub(crate) names_its_port: bool,
-    /// The kinds of message that their program has acknowledged since they came.
+    /// The message types that the peer has acknowledged since it became present.
     pub(crate) acknowledged: Vec<Kind>,
-    /// The id of the first message they announced themselves with, in that dialect.
+    /// The id of the peer's first announcement in the older dialect.
     pub(crate) first_id: Option<String>,
-    /// When their last signed announcement was made, by their clock.
+    /// The timestamp of the peer's last signed announcement, by its own clock.
     pub(crate) stamp: u64,
-    /// By how many seconds that clock is ahead of ours.
+    /// The number of seconds by which the peer's clock is ahead of the local one.
     pub(crate) ahead: i64,
-    /// The nonce that they have to sign before an earlier time is accepted.
+    /// The nonce that the peer must sign before an earlier timestamp is accepted.
     pub(crate) challenge: Option<String>,
-    /// Whether they are blocked.
     pub(crate) is_blocked: bool,
-    /// Whether they are remembered after a restart.
+    /// `true` if the peer is saved across restarts.
     pub(crate) is_kept: bool,
-    /// Whether they read our posts.
+    /// `true` if the peer follows the local user.
     pub(crate) follows: bool,
-    /// Whether we read theirs.
+    /// `true` if the local user follows the peer.
     pub(crate) followed: bool,
 }
 
@@ -144,18 +144,18 @@ impl Person {
         }
     }
 
-    /// Whether somebody may be meant who is only called by name: not those who passed by once,
-    /// and not a blocked namesake.
+    /// Returns whether the peer takes precedence in name lookups. Blocked peers do not, nor do
+    /// absent peers that were never saved.
     fn counts(&self) -> bool {
         !self.is_blocked && (self.address.is_some() || self.is_kept)
     }
 
-    /// The part of the user id before the `@`.
+    /// Returns the part of the user id before the `@`.
     pub(crate) fn short(&self) -> &str {
         user::split(&self.user).map_or(&self.user, |(name, _)| name)
     }
 
-    /// What is saved of them: not where they are, which a restart has to find out.
+    /// Serializes the peer for storage. The address is omitted, and rediscovered after a restart.
     pub(crate) fn save(&self, who: &Who) -> Vec<u8> {
         let flag = |is: bool| u8::from(is);
         let mut lines = Lines::new()
@@ -196,7 +196,7 @@ impl Person {
     }
 }
 
-/// Why a name is nobody's, or not only one person's.
+/// A name lookup error: the name is unknown or ambiguous.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unclear {
     Nobody,
@@ -204,7 +204,7 @@ pub(crate) enum Unclear {
 }
 
 impl Unclear {
-    /// Returns the refusal for the name `text`.
+    /// Returns the error message for the name `text`.
     pub(crate) fn explain(&self, text: &str) -> String {
         match self {
             Self::Nobody => format!("nobody here is called {text}: LIST shows who is"),
@@ -221,7 +221,7 @@ pub(crate) fn row_of(who: &Who) -> (&'static str, u64) {
     ("person", Key::of(who.to_string().as_bytes()).high())
 }
 
-/// Everybody who is known.
+/// All known peers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct People {
     all: BTreeMap<Who, Person>,
@@ -239,7 +239,7 @@ impl People {
         self.all.get(who)
     }
 
-    /// Returns a peer and its address, if it is here.
+    /// Returns a peer and its address, if it is present.
     pub(crate) fn present(&self, who: &Who) -> Option<(&Person, Peer)> {
         let person = self.all.get(who)?;
         Some((person, person.address?))
@@ -257,12 +257,13 @@ impl People {
         self.all.iter()
     }
 
-    /// Returns the peers that are here.
+    /// Returns the peers that are present.
     pub(crate) fn here(&self) -> impl Iterator<Item = (&Who, &Person)> {
         self.iter().filter(|(_, person)| person.address.is_some())
     }
 
-    /// The person, made if there is room or if somebody can be forgotten. Gives whom as well.
+    /// Inserts a peer if it is new, evicting another if the table is full. Returns the evicted
+    /// peer, if any, inside `Some`. Returns `None` if there is no room.
     pub(crate) fn admit(&mut self, who: &Who, user: &str, most: usize) -> Option<Option<Who>> {
         if self.all.contains_key(who) {
             return Some(None);
@@ -321,7 +322,7 @@ impl People {
         })
     }
 
-    /// What to call somebody: as short as it is clear. Whoever is typed like this is found again.
+    /// Returns the shortest unambiguous name of a peer. `find` resolves it to the same peer.
     pub(crate) fn label(&self, who: &Who) -> String {
         let Some(person) = self.all.get(who) else {
             return match who {
@@ -354,8 +355,8 @@ impl People {
         }
     }
 
-    /// Whom somebody means by `text`: a name, a user id, or a name with the beginning of a key. A
-    /// stranger who is here does not take the place of a friend of that name who is away.
+    /// Resolves a name, a user id, or a name with a fingerprint prefix. An unknown peer that is
+    /// present does not shadow a saved contact of the same name that is absent.
     pub(crate) fn find(&self, text: &str) -> Result<Who, Unclear> {
         let (name, key) = text.split_once('#').unwrap_or((text, ""));
         let means = |(who, person): &(&Who, &Person)| {

@@ -1,8 +1,8 @@
-//! Posts, and who reads them: following and liking.
+//! Posts, follows and likes.
 //!
-//! A post goes to each receiver by itself, and counts as delivered for each by itself. [`Posts`]
-//! selects the receivers, and whose posts are shown. A post that is not shown is declined, so that
-//! it is not sent again.
+//! A post is sent to each recipient separately, with its own delivery state. [`Posts`] selects the
+//! recipients, and the authors whose posts are shown. A post that is not shown is declined, so that
+//! it is not retransmitted.
 
 use core::time::Duration;
 
@@ -14,17 +14,16 @@ use crate::message::{Kind, Message};
 use crate::people::{Person, Sender, Who};
 use crate::talk::Event;
 
-/// How much of a post is quoted.
+/// The maximum length of a quotation from a post, in characters.
 const QUOTED: usize = 40;
-/// Absence after which a follower may lose its place to a new one.
+/// The absence after which a follower may be evicted for a new one.
 const DEPARTED: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// Who gets this peer's posts, and whose posts it shows.
+/// The policy for sending and showing posts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Posts {
-    /// Posts go to every peer that is here, and wait for followers who are away. All posts are
-    /// shown.
+    /// Posts go to every present peer, and are queued for absent followers. All posts are shown.
     #[default]
     Everyone,
     /// As in the RFC: posts go to followers only, and only those of followed peers are shown.
@@ -127,7 +126,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Reads somebody's posts from now on, or no longer.
+    /// Follows or unfollows a peer.
     pub(crate) fn follow(&mut self, whom: &str, follows: bool, cx: &mut Cx<'_, Self>) {
         let Some(who) = self.roster.mean(whom, cx) else {
             return;
@@ -183,7 +182,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Drops the follower that departed first, if `message` adds one. Returns whether it did.
+    /// Evicts the longest-absent follower, if `message` adds a new one. Returns whether it did.
     fn make_room_to_follow(
         &mut self,
         sender: &Sender,
@@ -210,7 +209,8 @@ impl Chat {
         true
     }
 
-    /// Likes a post, by the number of its entry, or somebody's last one; or likes it no longer.
+    /// Likes a post, or withdraws the like. `which` is an entry number, or an author's name for
+    /// their latest post.
     pub(crate) fn like(&mut self, which: &str, likes: bool, cx: &mut Cx<'_, Self>) {
         let is_post = |entry: &&Entry| entry.what == What::Post && entry.from.is_some();
         let post = match which.trim_start_matches('#').parse::<u64>() {
@@ -254,7 +254,7 @@ impl Chat {
     ) -> Result<(), &'static str> {
         self.is_for_me(message)?;
         let stamp = message.get("POST_TIMESTAMP").ok_or("it names no post")?;
-        // Two posts of one second are told apart by their ids, where the sender tells them.
+        // `POST_ID`, if present, distinguishes posts with the same timestamp.
         let id = message.get("POST_ID");
         let is_it = |entry: &&Entry| {
             let is_mine = entry.what == What::Post && entry.from.is_none();
@@ -277,7 +277,7 @@ impl Chat {
     }
 }
 
-/// The beginning of a text, in quotes.
+/// Returns the start of a text, in quotation marks.
 pub(crate) fn quote(text: &str) -> String {
     let mut begin: String = text.chars().take(QUOTED).collect();
     if begin.len() < text.len() {

@@ -41,7 +41,7 @@ pub enum Request {
     Send {
         /// The receiver.
         to: Public,
-        /// The number of its entry. `None`: it is an acknowledgement.
+        /// The history entry number, or `None` for an acknowledgement.
         entry: Option<u64>,
         /// The idempotency key.
         key: String,
@@ -54,18 +54,18 @@ pub enum Request {
     Cancel {
         /// The receiver.
         to: Public,
-        /// The number of its entry.
+        /// The history entry number.
         entry: u64,
     },
 }
 
-/// The messages that the mail service has been given since the start.
+/// The messages handed to the mail service since this peer started.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mailed {
     requests: Vec<Request>,
     /// Unacknowledged messages by entry and receiver, with the friend who stores each.
     open: BTreeMap<(u64, Public), Option<Public>>,
-    /// Those whose acknowledgement may come at any moment, by the attempt that their timer names.
+    /// The messages whose acknowledgement has not timed out yet, by the attempt id of their timer.
     recent: BTreeMap<u64, (u64, Public)>,
 }
 
@@ -181,7 +181,7 @@ impl Chat {
             relay: None,
             is_by_mail: true,
         };
-        // It was encrypted for this key, whichever name its sender knew.
+        // The message was encrypted for this key, so the user name in `TO` is irrelevant.
         let message = message.with("TO", self.roster.user_for(peer, cx));
         let message = message.with("ENC", "mail");
         let taken = if message.kind == Kind::Ack {

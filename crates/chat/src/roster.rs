@@ -1,4 +1,4 @@
-//! [`Roster`]: who this peer is, whom it knows, and how a datagram reaches each of them.
+//! [`Roster`]: this peer's identity, the peers that it knows, and the route to each of them.
 //!
 //! This is the lower layer of [`Chat`]. It has no access to the history, outbox, files or games.
 //!
@@ -40,15 +40,15 @@ pub(crate) struct Roster {
     groups: Groups,
     /// The number of announcements since the start.
     announced: usize,
-    /// When this incarnation of the peer started.
+    /// The start time of this incarnation of the peer.
     started: Time,
-    /// When a peer may next have been silent for too long.
+    /// The earliest time at which a peer may reach its idle timeout.
     watch: Option<Time>,
     /// See [`Chat::reveal_plaintext`].
     pub(crate) reveals_plaintext: bool,
 }
 
-/// Who one is.
+/// The local user's profile.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Profile {
     /// The part of the user id before the `@`.
@@ -137,7 +137,7 @@ impl Roster {
         Who::Key(self.secret.public())
     }
 
-    /// This peer's user id, as `peer` sees it.
+    /// Returns this peer's user id as `peer` sees it.
     pub(crate) fn user_for(&self, peer: Peer, cx: &Cx<'_, Chat>) -> String {
         let host = cx.config().hosts.mine(cx.me(), peer);
         format!("{}@{host}", self.profile.user)
@@ -149,7 +149,7 @@ impl Roster {
         cx.send(to, message);
     }
 
-    /// Tells the driver what an encrypted message holds, if the user wants to see that.
+    /// Records the plaintext of an encrypted message as a step, if the user has enabled that.
     pub(crate) fn reveal(&self, step: &'static str, message: &Message, cx: &mut Cx<'_, Chat>) {
         if self.reveals_plaintext {
             let (protocol, number) = ("lsnp", 0);
@@ -160,7 +160,7 @@ impl Roster {
         }
     }
 
-    /// Sends what is for one person: sealed, if they have a key.
+    /// Sends a message to one peer, encrypted if the peer has a key.
     pub(crate) fn send_to(&self, who: &Who, at: Peer, message: Message, cx: &mut Cx<'_, Chat>) {
         match who {
             Who::Key(key) => {

@@ -1,4 +1,4 @@
-//! What a person can ask of [`Chat`](crate::Chat), and what they are told.
+//! The configuration, commands, events and timers of [`Chat`](crate::Chat).
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -10,53 +10,54 @@ use crate::games::View;
 use crate::history::{Delivery, Entry};
 use crate::hosts::{Hosts, Simulated};
 
-/// Parameters.
+/// Timeouts, limits and network settings of a chat peer.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where an announcement goes. On a real network each handle stands for the broadcast address
-    /// of one interface; in a simulation these are all peers.
+    /// The destinations of announcements. On a real network, each handle is the broadcast address
+    /// of one interface. In a simulation, this lists all peers.
     pub lan: Vec<Peer>,
-    /// On which machines peers are.
+    /// The mapping from peers to host addresses and ports.
     pub hosts: Arc<dyn Hosts>,
-    /// A peer says that it is here in these intervals.
+    /// The interval between presence announcements.
     pub announce: Duration,
-    /// Who signs and is silent for so long has gone.
+    /// The idle timeout after which a peer that signs is considered offline.
     pub silence: Duration,
-    /// The same for everybody else: the RFC has them speak every 300 s only.
+    /// The idle timeout for peers that do not sign. The RFC has them announce only every 300 s.
     pub long_silence: Duration,
-    /// So long an acknowledgement is waited for.
+    /// The acknowledgement timeout, before backoff.
     pub retry: Duration,
-    /// So often a message is sent before it counts as failed, or as waiting if it is kept.
+    /// The number of transmissions before a message is marked as failed, or as waiting if its
+    /// recipient signs.
     pub tries: u32,
-    /// So long a message is kept for somebody who is away.
+    /// The maximum time that an undelivered message stays in the outbox.
     pub patience: Duration,
-    /// So long others can repeat a message before it is refused for its age.
+    /// The lifetime of a token, which bounds how long a message can be replayed.
     pub ttl: Duration,
-    /// At most so many people are known.
+    /// The maximum number of known peers, and of remembered token revocations.
     pub people: usize,
-    /// At most so many people get a post.
+    /// The maximum number of recipients of a post, and of followers.
     pub audience: usize,
-    /// At most so many people are in a group beside this peer.
+    /// The maximum number of members of a group, excluding this peer.
     pub members: usize,
-    /// At most so many groups this peer is in.
+    /// The maximum number of groups that this peer belongs to.
     pub groups: usize,
-    /// At most so many games are played at a time.
+    /// The maximum number of games. A new game evicts the least recently active one.
     pub games: usize,
-    /// At most so many files are offered or moved at a time, in each direction.
+    /// The maximum number of concurrent file offers and transfers in each direction.
     pub files: usize,
-    /// The longest file, in bytes.
+    /// The maximum file size, in bytes.
     pub file: usize,
-    /// At most so many things said and done are remembered.
+    /// The maximum number of history entries.
     pub history: usize,
-    /// At most so many messages wait to be delivered.
+    /// The maximum number of messages awaiting delivery.
     pub outbox: usize,
-    /// At most so many ids of messages are remembered, so that none is shown twice.
+    /// The maximum number of message ids kept for duplicate detection.
     pub seen: usize,
-    /// The longest text of one message, in bytes.
+    /// The maximum length of a message's text, in bytes.
     pub text: usize,
-    /// The largest picture of oneself, in bytes.
+    /// The maximum size of this peer's profile picture, in bytes.
     pub picture: usize,
-    /// Whether this peer only looks who is here, without being seen itself.
+    /// If `true`, this peer only discovers others, and they do not list it as present.
     pub is_looking: bool,
 }
 
@@ -89,137 +90,137 @@ impl Default for Config {
     }
 }
 
-/// What the person at this peer asks for.
+/// A request from the local user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Say something to one person, by any of their names.
+    /// Sends a direct message.
     Dm {
-        /// To whom.
+        /// Any name of the recipient.
         to: String,
-        /// What.
+        /// The message text.
         text: String,
     },
-    /// Say something to the audience that [`Posts`](crate::Posts) selects.
+    /// Sends a post to the audience that [`Posts`](crate::Posts) selects.
     Post {
-        /// What.
+        /// The text of the post.
         text: String,
     },
-    /// Read somebody's posts, or no longer.
+    /// Follows or unfollows a peer's posts.
     Follow {
-        /// Whose.
+        /// The peer's name.
         whom: String,
-        /// Whether from now on or no longer.
+        /// `true` to follow, `false` to unfollow.
         follows: bool,
     },
-    /// Like a post, or no longer.
+    /// Likes a post, or withdraws the like.
     Like {
-        /// The number of its entry, or the name of whose last post it is.
+        /// The post's entry number, or an author's name to select their latest post.
         which: String,
-        /// Whether from now on or no longer.
+        /// `true` to like, `false` to withdraw the like.
         likes: bool,
     },
-    /// Make a group of some people, or add them to it.
+    /// Creates a group, or adds members to an existing one.
     Invite {
         /// The group's id.
         group: String,
-        /// Whom.
+        /// The names of the peers to add.
         names: Vec<String>,
     },
-    /// Take somebody out of a group, or leave it.
+    /// Removes a member from a group, or leaves the group.
     Expel {
         /// The group's id.
         group: String,
-        /// Whom. `None`: oneself.
+        /// The member to remove, or `None` to leave.
         name: Option<String>,
     },
-    /// Say something in a group.
+    /// Sends a message to a group.
     Group {
         /// The group's id.
         group: String,
-        /// What.
+        /// The message text.
         text: String,
     },
-    /// In which groups is this peer?
+    /// Lists the groups that this peer belongs to.
     Groups,
-    /// Play tic-tac-toe: invite somebody, or make a move.
+    /// Invites a peer to tic-tac-toe, or makes a move.
     Play {
-        /// With whom.
+        /// The opponent's name.
         with: String,
-        /// Where, from 0 (top left) to 8. `None`: it is an invitation.
+        /// The cell to mark, from 0 (top left) to 8, or `None` to send an invitation.
         at: Option<u8>,
     },
-    /// Give a game up.
+    /// Forfeits a game.
     Forfeit {
-        /// With whom.
+        /// The opponent's name.
         with: String,
     },
-    /// Offer a file to somebody.
+    /// Offers a file to a peer.
     SendFile {
-        /// To whom.
+        /// The recipient's name.
         to: String,
-        /// Its name.
+        /// The file name.
         name: String,
-        /// All of it.
+        /// The file contents.
         bytes: Arc<[u8]>,
     },
-    /// Offer a file or folder that the driver shares.
+    /// Offers a file or folder that the driver shares.
     Share(Offer),
-    /// Take somebody for the person who was known by this name with another key.
+    /// Accepts a new key for a known contact of the same name.
     Trust {
         /// A name, `#`, and the whole fingerprint of the new key.
         whom: String,
     },
-    /// Say yes or no to a file that is offered.
+    /// Accepts or declines a file offer.
     Accept {
-        /// The number of its entry, or the name of who offers it. Empty: the last one.
+        /// The offer's entry number or its sender's name. An empty string selects the latest offer.
         which: String,
-        /// Yes or no.
+        /// `true` to accept, `false` to decline.
         is_wanted: bool,
     },
-    /// A file that [arrived](Event::Arrived) or was fetched is on disk at this place, or is not.
+    /// Reports the result of storing a file that [arrived](Event::Arrived) or was fetched.
     Stored {
-        /// The number of its entry.
+        /// The file's entry number.
         number: u64,
-        /// Where, or why not.
+        /// The file's location on disk, or an error message.
         place: Result<String, String>,
     },
-    /// What a driver served has changed on its disk: the offer ends.
+    /// Ends an offer because the content that the driver serves has changed on disk.
     Changed {
         /// See [`Offer::id`].
         id: u64,
     },
-    /// Say who one is. What is `None` stays.
+    /// Updates this peer's profile. Fields that are `None` keep their value.
     Profile {
         /// The part of the user id before the `@`.
         user: Option<String>,
-        /// A name for people.
+        /// The display name.
         name: Option<String>,
-        /// A line about oneself.
+        /// The status line.
         status: Option<String>,
     },
-    /// Show a picture of oneself.
+    /// Sets this peer's profile picture.
     Picture(Picture),
-    /// Who is one oneself?
+    /// Requests this peer's own profile.
     Me,
-    /// Who is here, and who else is known?
+    /// Lists all known peers, present or not.
     People,
-    /// What was said?
+    /// Searches the history.
     History {
-        /// Only with this person or in this group.
+        /// Restricts the results to this peer or group.
         with: Option<String>,
-        /// Only with this in it.
+        /// Restricts the results to entries that contain this text, ignoring case.
         word: Option<String>,
-        /// At most so much of it, the latest.
+        /// The maximum number of results. The latest entries are returned.
         most: usize,
     },
-    /// Everything up to this entry was shown.
+    /// Marks all entries up to and including this one as shown to the user.
     Shown {
         /// The entry's number.
         number: u64,
     },
-    /// Say again who is here: the machine has joined another network.
+    /// Announces this peer again, for example after the host joins another network.
     Announce,
-    /// Say goodbye. The peer can be ended after this.
+    /// Announces that this peer is leaving. The peer can be shut down afterwards.
     Leave,
 }
 
@@ -265,86 +266,86 @@ impl Describe for Command {
     }
 }
 
-/// A picture of somebody.
+/// A profile picture.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Picture {
-    /// Its type, as in `image/png`.
+    /// The media type, such as `image/png`.
     pub kind: String,
-    /// All of it.
+    /// The image data.
     pub bytes: Arc<[u8]>,
 }
 
-/// Somebody, as people are shown.
+/// A peer as it is presented to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contact {
-    /// What to type to mean them.
+    /// The name that selects this contact in commands.
     pub label: String,
-    /// Their user id.
+    /// The user id.
     pub user: String,
-    /// The name they gave themselves.
+    /// The display name that the contact chose.
     pub name: String,
-    /// What they say of themselves.
+    /// The contact's status line.
     pub status: String,
-    /// The first digits of their key's [fingerprint](crate::Details::fingerprint). `None`: they do
-    /// not sign, and all on the LAN can read what they and this peer say to each other.
+    /// The first digits of the key's [fingerprint](crate::Details::fingerprint). `None` if the
+    /// contact does not sign, in which case any host on the LAN can read the conversation.
     pub key: Option<String>,
-    /// Whether they are here now.
+    /// `true` if the contact is present.
     pub is_here: bool,
-    /// Whether they read our posts.
+    /// `true` if the contact follows this peer.
     pub follows: bool,
-    /// Whether we read theirs.
+    /// `true` if this peer follows the contact.
     pub followed: bool,
 }
 
-/// What the person at this peer is told.
+/// A notification for the local user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Somebody is here now, or says something new of themselves.
+    /// A peer became present or changed its profile.
     Here(Contact),
-    /// Somebody has gone.
+    /// A peer is no longer present.
     Gone(Contact),
-    /// Something was said or done, by others or by this peer.
+    /// A message or action, local or remote, was added to the history.
     Said {
-        /// What.
+        /// The history entry.
         entry: Entry,
-        /// Whether it may have been shown before: the peer went down before it knew.
+        /// `true` if the entry is repeated after a restart, and may have been shown already.
         is_again: bool,
     },
-    /// Something came further on its way.
+    /// The delivery state of a message changed.
     Delivery {
         /// The entry's number.
         number: u64,
-        /// To whom.
+        /// The recipient's label.
         to: String,
-        /// How far.
+        /// The new state.
         delivery: Delivery,
     },
-    /// Somebody shows a new picture.
+    /// A peer has a new profile picture.
     Picture {
-        /// Who.
+        /// The peer's label.
         of: String,
-        /// It.
+        /// The new picture.
         picture: Picture,
     },
-    /// Who one is.
+    /// This peer's own profile.
     Me(Contact),
-    /// Everybody who is known.
+    /// All known peers.
     People(Vec<Contact>),
     /// Every group with its members.
     Groups(Vec<(String, Vec<String>)>),
-    /// How it stands with a file.
+    /// The state of a file transfer.
     File(File),
-    /// A file is whole, and has to be put on disk.
+    /// A file was received in full, and the driver must write it to disk.
     Arrived(Arrived),
     /// A game has changed.
     Game(View),
-    /// What was asked of the history, in order.
+    /// The results of a history search, oldest first.
     History(Vec<Entry>),
-    /// Something is odd.
+    /// A warning for the user, such as a contact's changed key.
     Warning(String),
-    /// A command cannot be carried out.
+    /// A command was rejected.
     Refused {
-        /// Why, and what to do.
+        /// The reason and the remedy.
         why: String,
     },
 }
@@ -397,26 +398,26 @@ impl Describe for Event {
     }
 }
 
-/// When this peer has to do something by itself.
+/// The timers of a chat peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
-    /// It says again that it is here.
+    /// Fires when the next presence announcement is due.
     Announce,
-    /// Somebody may have been silent for too long.
+    /// Fires when a peer may have reached its idle timeout.
     Silence,
-    /// An acknowledgement should have come.
+    /// Fires when an acknowledgement times out.
     Late {
-        /// Of which attempt.
+        /// The id of the transmission attempt.
         attempt: u64,
     },
-    /// A file that moves is to be looked at.
+    /// Fires when a file transfer is due for a progress check.
     File {
-        /// The number of its entry.
+        /// The file's entry number.
         entry: u64,
     },
-    /// A message was kept long enough.
+    /// Fires when a message has reached its maximum time in the outbox.
     Expired {
-        /// Of which entry.
+        /// The message's entry number.
         entry: u64,
     },
 }

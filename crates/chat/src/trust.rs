@@ -1,7 +1,8 @@
-//! A friend's name with another key: a new computer, or somebody else.
+//! Key changes: a contact's name appears with a different key.
 //!
-//! Nothing can tell which, so what waits for the friend stays where it is until the person says that
-//! the new key is theirs. Then it is sealed anew, under the same ids.
+//! The cause may be a new device or an impostor, and the protocol cannot tell which. Pending
+//! messages therefore stay addressed to the old key until the user trusts the new one. They are
+//! then encrypted for the new key, and keep their ids.
 
 use peerglass_core::Cx;
 
@@ -10,7 +11,7 @@ use crate::keys::FINGERPRINT_DIGITS;
 use crate::talk::Event;
 
 impl Chat {
-    /// Takes `whom` for the person who was known by this name with another key.
+    /// Replaces the known contact of the same name with `whom`, which names the new key.
     pub(crate) fn trust(&mut self, whom: &str, cx: &mut Cx<'_, Self>) {
         let digits = whom.rsplit_once('#').map_or(0, |(_, key)| key.len());
         if digits != FINGERPRINT_DIGITS {

@@ -7,8 +7,9 @@ use core::fmt;
 
 use crate::message::Kind;
 
-/// Splits a user id at its last `@`. What is left of it may be any name, what is right of it need
-/// not be an address. Ids with white space in them are nobody's.
+/// Splits a user id into name and host at its last `@`. The host need not be an address. Returns
+/// `None` if a part is empty, or if the id exceeds 128 bytes or contains whitespace or control
+/// characters.
 #[must_use]
 pub fn split(user: &str) -> Option<(&str, &str)> {
     let is_fine = |c: char| !c.is_whitespace() && !c.is_control();
@@ -17,7 +18,7 @@ pub fn split(user: &str) -> Option<(&str, &str)> {
     (is_id && user.chars().all(is_fine)).then_some((name, host))
 }
 
-/// Why this cannot be the part of a user id before the `@`. `None`: it can.
+/// Validates the part of a user id before the `@`. Returns the problem, or `None` if it is valid.
 #[must_use]
 pub fn flaw_of_name(name: &str) -> Option<&'static str> {
     if name.is_empty() {
@@ -35,7 +36,7 @@ pub fn flaw_of_name(name: &str) -> Option<&'static str> {
     }
 }
 
-/// Unix seconds, also where somebody wrote them with decimals.
+/// Parses Unix seconds, discarding any fractional part.
 #[must_use]
 pub fn seconds(text: &str) -> Option<u64> {
     let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
@@ -43,12 +44,12 @@ pub fn seconds(text: &str) -> Option<u64> {
     (digits(whole) && digits(decimals)).then(|| whole.parse().ok())?
 }
 
-/// What a token allows.
+/// The class of messages that a token authorizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// Messages to one person.
+    /// Direct messages.
     Chat,
-    /// Offers and pieces of files.
+    /// File offers and chunks.
     File,
     /// Posts and likes.
     Broadcast,
@@ -61,7 +62,7 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// The scope that a message of this kind needs; `None` where it needs no token.
+    /// Returns the scope that a message of this kind requires, or `None` if it needs no token.
     #[must_use]
     pub const fn of(kind: Kind) -> Option<Self> {
         match kind {
@@ -75,7 +76,7 @@ impl Scope {
         }
     }
 
-    /// The word on the wire.
+    /// Returns the scope's name on the wire.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -89,19 +90,19 @@ impl Scope {
     }
 }
 
-/// `alice@192.168.1.11|1728943600|game`.
+/// An LSNP token, such as `alice@192.168.1.11|1728943600|game`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token<'a> {
-    /// Whose it is.
+    /// The owner's user id.
     pub user: &'a str,
-    /// Until when it holds, in Unix seconds.
+    /// The expiry time, in Unix seconds.
     pub expiry: u64,
-    /// For what, by its word.
+    /// The name of the scope.
     pub scope: &'a str,
 }
 
 impl<'a> Token<'a> {
-    /// Reads one.
+    /// Parses a token. Returns `None` if it is malformed.
     #[must_use]
     pub fn parse(text: &'a str) -> Option<Self> {
         let mut parts = text.split('|');

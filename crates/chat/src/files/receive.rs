@@ -1,4 +1,4 @@
-//! The receiver's half.
+//! The receiving side of a file transfer.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -19,18 +19,18 @@ use crate::people::{Sender, Who};
 use crate::talk::{Event, Timer};
 use crate::user::Scope;
 
-/// How often an acceptance is repeated until the first piece comes.
+/// The interval between retransmissions of an acceptance, until the first chunk arrives.
 const ACCEPT_AGAIN: Duration = Duration::from_secs(1);
-/// The largest file, in bytes, whose pieces are held before the user has accepted it.
+/// The maximum size, in bytes, of a file whose chunks are buffered before the user accepts it.
 const EARLY_BYTES: u64 = 4 << 20;
-/// The maximum number of such pieces: the RFC's have 256 bytes.
+/// The maximum number of such chunks. The RFC's chunks have 256 bytes.
 const EARLY_PIECES: usize = EARLY_BYTES as usize / 256;
 
 #[derive(Clone, Debug)]
 pub(super) struct Receiving {
     from: Who,
     id: String,
-    /// The id of the message that offered it, if that had one.
+    /// The message id of the offer, if it had one.
     offer: Option<String>,
     name: String,
     length: u64,
@@ -38,23 +38,23 @@ pub(super) struct Receiving {
     stage: Stage,
     heard: Time,
     pieces: BTreeMap<u64, Vec<u8>>,
-    /// The sum of their lengths.
+    /// The total length of the received chunks.
     bytes: u64,
-    /// How many there are in all, once one has come.
+    /// The number of chunks in the file, known once the first one arrives.
     total: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// The person has to say yes or no.
+    /// The offer awaits the user's decision.
     Asked,
-    /// The person said yes, and no piece has come since.
+    /// The user accepted, and no chunk has arrived since.
     Accepted,
-    /// Pieces come.
+    /// Chunks are arriving.
     Moving,
-    /// All is there, and is being put on disk.
+    /// The file is complete, and the driver is writing it to disk.
     Whole,
-    /// It is on disk.
+    /// The file is on disk.
     Stored,
 }
 
@@ -76,7 +76,7 @@ impl Receiving {
         self.total == Some(self.pieces.len() as u64)
     }
 
-    /// Adds the piece in `message`, and returns its index.
+    /// Adds the chunk in `message`, and returns its index.
     fn add(&mut self, message: &Message) -> Result<u64, &'static str> {
         let number = |key| message.lines.number(key).ok_or("it has no place");
         let (piece, total) = (number("CHUNK_INDEX")?, number("TOTAL_CHUNKS")?);
@@ -85,7 +85,7 @@ impl Receiving {
         }
         let data = STANDARD.decode(message.get("DATA").unwrap_or_default());
         let data = data.map_err(|_| "its data is not Base64")?;
-        // One that is there already comes again when its acknowledgement was lost.
+        // A chunk arrives again if its acknowledgement was lost.
         if let Entry::Vacant(place) = self.pieces.entry(piece) {
             if self.bytes + data.len() as u64 > self.length || data.is_empty() && self.length > 0 {
                 return Err("its file would be longer than was said");
@@ -99,7 +99,7 @@ impl Receiving {
 }
 
 impl Chat {
-    /// Somebody offers a file.
+    /// Handles an incoming file offer.
     pub(crate) fn take_offer(
         &mut self,
         sender: &Sender,
@@ -150,7 +150,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Whether one more can be offered. Those that are on disk make room.
+    /// Returns whether another offer fits. Evicts a stored file's record if necessary.
     fn has_room_for_file(&mut self, cx: &Cx<'_, Self>) -> bool {
         let receiving = &mut self.files.receiving;
         if receiving.len() >= cx.config().files {
@@ -163,7 +163,8 @@ impl Chat {
         receiving.len() < cx.config().files
     }
 
-    /// The person says yes to an offer, by its number or by the name of who made it last; or no.
+    /// Accepts or declines an offer. `which` is an entry number, a sender's name for their latest
+    /// offer, or empty for the latest of all. Declining this peer's own share withdraws it.
     pub(crate) fn accept(&mut self, which: &str, is_wanted: bool, cx: &mut Cx<'_, Self>) {
         let number = which.trim_start_matches('#').parse::<u64>().ok();
         let who = match number {
@@ -205,7 +206,7 @@ impl Chat {
         }
     }
 
-    /// Repeats the acceptance until pieces come, and gives up when none do.
+    /// Retransmits the acceptance until chunks arrive, and fails the transfer on timeout.
     pub(super) fn go_on_receiving(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(file) = self.files.receiving.get(&number) else {
             return;
@@ -229,7 +230,7 @@ impl Chat {
 
     pub(super) fn fail_receiving(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.receiving.remove(&number) {
-            // Other programs take any FILE_RECEIVED for a success.
+            // Other programs treat any FILE_RECEIVED as success.
             let kind = if file.from.is_ours() {
                 Kind::FileReceived.word()
             } else {
@@ -240,7 +241,7 @@ impl Chat {
         }
     }
 
-    /// Accepts a file; towards other programs, in every dialect.
+    /// Sends an acceptance. Other programs get it in every dialect.
     fn send_acceptance(&self, file: &Receiving, cx: &mut Cx<'_, Self>) {
         self.say_of_file(file, Kind::FileAccepted.word(), "ACCEPTED", cx);
         if !file.from.is_ours() {
@@ -252,7 +253,7 @@ impl Chat {
         }
     }
 
-    /// Tells the sender how it stands with a file, in a message of type `kind`.
+    /// Reports a file's status to its sender, in a message of type `kind`.
     fn say_of_file(&self, file: &Receiving, kind: &str, status: &str, cx: &mut Cx<'_, Self>) {
         let Some((person, address)) = self.roster.people().present(&file.from) else {
             return;
@@ -275,7 +276,7 @@ impl Chat {
         }
     }
 
-    /// A piece comes.
+    /// Handles an incoming chunk.
     pub(crate) fn take_piece(
         &mut self,
         sender: &Sender,
@@ -313,7 +314,7 @@ impl Chat {
         Ok(())
     }
 
-    /// All pieces are there.
+    /// Reassembles a complete file, verifies its length and hash, and passes it to the driver.
     fn put_together(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(file) = self.files.receiving.get_mut(&number) else {
             return;
@@ -334,7 +335,7 @@ impl Chat {
         }
     }
 
-    /// A file is on disk, at this place; or it could not be put there.
+    /// Handles the driver's result of storing a file: its location, or an error.
     pub(crate) fn stored(
         &mut self,
         number: u64,

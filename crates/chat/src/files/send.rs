@@ -1,4 +1,4 @@
-//! The sender's half.
+//! The sending side of a file transfer.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -19,38 +19,38 @@ use crate::roster::endpoints;
 use crate::talk::Timer;
 use crate::user::Scope;
 
-/// Bytes of a piece, so that its datagram fits into a packet.
+/// The chunk size in bytes, chosen so that a datagram fits into one packet.
 const CHUNK: usize = 768;
-/// Bytes of a piece for a remote contact. The mail service fragments it if necessary.
+/// The chunk size in bytes for a remote contact. The mail service fragments chunks if necessary.
 const REMOTE_CHUNK: usize = 4 << 10;
-/// Pieces that are on their way at a time.
+/// The maximum number of chunks in flight.
 const WINDOW: usize = 16;
-/// The wait for an acknowledgement, before any has come.
+/// The retransmission timeout before the first RTT sample.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// The wait for a remote contact. The mail service retransmits for that long.
+/// The retransmission timeout for a remote contact. The mail service retransmits for that long.
 const REMOTE_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]
 pub(super) struct Sending {
     pub(super) to: Who,
     id: String,
-    /// The id of the message that offered it.
+    /// The message id of the offer.
     offer: String,
     name: String,
     bytes: Arc<[u8]>,
-    /// Bytes of a piece.
+    /// The chunk size in bytes.
     chunk: usize,
-    /// `None`: nobody has said yes yet.
+    /// The time of acceptance, or `None` while the offer is pending.
     accepted: Option<Time>,
-    /// When the other last said something about it.
+    /// The time of the receiver's last response, or of the offer if there is none.
     heard: Time,
-    /// The first piece that was never sent.
+    /// The index of the next chunk to enter the window.
     next: usize,
-    /// Pieces that are not acknowledged, with when they were sent.
+    /// The unacknowledged chunks, with their transmission times.
     flying: BTreeMap<usize, Flight>,
-    /// How long an acknowledgement takes, smoothed.
+    /// The smoothed RTT.
     round_trip: Option<Duration>,
-    /// When the last piece was repeated to be told that all is there.
+    /// The time when the last chunk was resent to elicit the final confirmation.
     asked: Time,
 }
 
@@ -77,7 +77,7 @@ impl Sending {
 }
 
 impl Chat {
-    /// Offers a file to somebody.
+    /// Offers a file to a peer.
     pub(crate) fn offer(&mut self, to: &str, name: &str, bytes: Arc<[u8]>, cx: &mut Cx<'_, Self>) {
         let most = cx.config().file;
         let Some(name) = safe_name(name) else {
@@ -110,7 +110,7 @@ impl Chat {
             .with("TIMESTAMP", cx.now().as_secs())
             .with("TOKEN", "")
             .with("MESSAGE_ID", &offer)
-            // Some programs take the number of pieces from the offer only.
+            // Some programs read the number of chunks from the offer only.
             .with("TOTAL_CHUNKS", pieces_of(&bytes, chunk))
             .with("CHUNK_SIZE", chunk)
             .with("SHA256", hex(&bytes));
@@ -190,7 +190,7 @@ impl Chat {
         true
     }
 
-    /// The other says yes.
+    /// Starts the transfer once the receiver accepts.
     fn take_acceptance(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(file) = self.files.sending.get_mut(&number) else {
             return;
@@ -205,7 +205,7 @@ impl Chat {
         }
     }
 
-    /// Sends what is overdue and what there is room for.
+    /// Fails the transfer on timeout. Otherwise retransmits overdue chunks and fills the window.
     pub(super) fn go_on_sending(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(file) = self.files.sending.get(&number) else {
             return;
@@ -231,7 +231,7 @@ impl Chat {
         let mut due: Vec<usize> = Vec::new();
         let is_ours = file.to.is_ours();
         if !is_ours && file.round_trip.is_none() {
-            // They may acknowledge no pieces at all: nothing is waited for.
+            // This receiver may never acknowledge chunks, so do not wait for it.
             file.flying.clear();
         }
         for (piece, flight) in &file.flying {
@@ -252,8 +252,8 @@ impl Chat {
         }
         let is_all_there = file.flying.is_empty() && file.next == file.pieces();
         if is_all_there && now.since(file.asked) >= Duration::from_secs(1) {
-            // Whoever has a file says so again when a piece of it comes again. Who acknowledges no
-            // pieces may lack any of them.
+            // A receiver with the whole file repeats its confirmation on a duplicate chunk. One
+            // that acknowledges no chunks may lack any of them, so start over for it.
             file.asked = now;
             due.push(file.pieces() - 1);
             if !is_ours && file.round_trip.is_none() {
@@ -295,7 +295,7 @@ impl Chat {
         self.roster.send_to(&file.to, address, message, cx);
     }
 
-    /// The other has a piece. `false`: the id is about no piece.
+    /// Handles a chunk's acknowledgement. Returns `false` if `id` matches no transfer to `who`.
     pub(crate) fn piece_came(&mut self, who: &Who, id: &str, cx: &mut Cx<'_, Self>) -> bool {
         let Some((id, piece)) = id.rsplit_once("_chunk_") else {
             return false;
@@ -322,7 +322,7 @@ impl Chat {
         true
     }
 
-    /// The other has all of it, on disk.
+    /// Handles the confirmation that the whole file is on the receiver's disk.
     fn take_receipt(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.sending.remove(&number) {
             let there = self.roster.label(&file.to);
@@ -336,7 +336,7 @@ impl Chat {
         }
     }
 
-    /// The other no longer wants a file, or cannot keep it.
+    /// Fails a transfer that the receiver declined or could not store.
     fn take_refusal(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         self.fail_sending(number, "they did not take it", cx);
     }
@@ -351,12 +351,12 @@ fn is_refusal(answer: &Message) -> bool {
     matches!(status, Some(REFUSED | "REJECTED" | "DECLINED" | "IGNORED"))
 }
 
-/// The hash of a file, as it stands in offers.
+/// Returns a file's SHA-256 hash in hexadecimal, as it appears in offers.
 pub(super) fn hex(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Key::of(bytes).to_bytes())
 }
 
-/// The type of a file by the end of its name: what people send each other most.
+/// Guesses the media type from the file extension. Only common types are known.
 fn type_of(name: &str) -> &'static str {
     let end = name.rsplit_once('.').map_or("", |(_, end)| end);
     match end.to_ascii_lowercase().as_str() {

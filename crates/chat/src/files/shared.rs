@@ -1,12 +1,12 @@
-//! Files and folders that go by file sharing: the conversation carries only their tickets.
+//! Files and folders sent by file sharing. The chat carries only their tickets.
 //!
 //! ```text
-//!   alice ──FILE_OFFER with a ticket──▶ bob     he says yes, and his driver fetches it from hers
-//!   alice ◀─FILE_RECEIVED──────────────  bob     it is on his disk, or he does not want it
+//!   alice ──FILE_OFFER with a ticket──▶ bob     he accepts, and his driver fetches it from hers
+//!   alice ◀─FILE_RECEIVED────────────── bob     it is on his disk, or he declines
 //! ```
 //!
-//! Both messages go through the outbox, and both sides save where they are: either may be away, or
-//! be killed, at any moment. A driver serves and fetches what [`Chat::shares`] lists.
+//! Both messages go through the outbox, and both sides persist their state, because either may go
+//! offline or crash at any time. A driver serves and fetches what [`Chat::shares`] lists.
 
 use peerglass_core::{Cx, Peer, Saved, Time};
 
@@ -20,47 +20,47 @@ use crate::people::{Sender, Who};
 use crate::talk::Timer;
 
 const ROW: &str = "share";
-/// The status of a FILE_RECEIVED by which the sender ends an offer.
+/// The status of a FILE_RECEIVED by which the sender withdraws an offer.
 const WITHDRAWN: &str = "WITHDRAWN";
 
-/// Something that a driver serves, to be offered to one person.
+/// A file or folder that a driver serves, to be offered to one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
-    /// To whom, by any of their names.
+    /// Any name of the recipient.
     pub to: String,
-    /// What the driver calls it.
+    /// The driver's id for the content.
     pub id: u64,
     /// The name of the file or folder.
     pub name: String,
-    /// The bytes of all files.
+    /// The total size of all files, in bytes.
     pub bytes: u64,
-    /// What the other's driver needs to fetch it. It travels sealed.
+    /// The ticket with which the recipient's driver fetches the content. It is sent encrypted.
     pub ticket: String,
 }
 
-/// An offer that stands, at either end.
+/// An open offer, at the sender or the recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Share {
-    /// What the sender's driver calls it.
+    /// The id that the sender's driver assigned.
     pub id: u64,
-    /// The name of the file or folder: never a path.
+    /// The name of the file or folder, without any directory.
     pub name: String,
-    /// The bytes of all files, as the sender says.
+    /// The total size of all files in bytes, as stated by the sender.
     pub bytes: u64,
     /// See [`Offer::ticket`].
     pub ticket: String,
-    /// What is to be done.
+    /// The current stage.
     pub stage: Stage,
     with: Who,
     until: Time,
 }
 
-/// What is to be done about a [`Share`].
+/// The stage of a [`Share`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// The driver serves it.
     Serving,
-    /// The person says yes or no.
+    /// The offer awaits the user's decision.
     Asked,
     /// The driver fetches it, and answers with [`Command::Stored`](crate::Command::Stored).
     Fetching,
@@ -115,7 +115,7 @@ impl Share {
 }
 
 impl Chat {
-    /// The offers that stand, by the numbers of their entries.
+    /// Returns the open offers with their entry numbers.
     pub fn shares(&self) -> impl Iterator<Item = (u64, &Share)> {
         self.files
             .shared
@@ -123,7 +123,8 @@ impl Chat {
             .map(|(number, share)| (*number, share))
     }
 
-    /// Whom `name` means, if that is clear, and where they are if they are here.
+    /// Resolves `name` to a peer, with its address if it is present. Returns `None` if the name is
+    /// unknown or ambiguous.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<(Who, Option<Peer>)> {
         let who = self.roster.people().find(name).ok()?;
@@ -172,7 +173,7 @@ impl Chat {
         }
     }
 
-    /// An offer comes, or the answer to one.
+    /// Handles an offer of a share, or the response to one.
     pub(crate) fn take_share(
         &mut self,
         sender: &Sender,
@@ -216,7 +217,7 @@ impl Chat {
         }
     }
 
-    /// Those that wait for a yes or no, and from whom they are.
+    /// Returns the offers that await the user's decision, with their senders.
     pub(super) fn shares_offered(&self) -> impl Iterator<Item = (u64, &Who)> {
         let asked = self
             .shares()
@@ -234,7 +235,7 @@ impl Chat {
         }
     }
 
-    /// Whether this entry is an offer of one's own that stands.
+    /// Returns whether this entry is an open offer by this peer.
     pub(super) fn serves(&self, number: u64) -> bool {
         let share = self.files.shared.get(&number);
         share.is_some_and(|share| share.stage == Stage::Serving)
@@ -258,7 +259,7 @@ impl Chat {
         }
     }
 
-    /// The driver has fetched a share to this place. If it could not, the offer still stands.
+    /// Handles the result of fetching a share. After a failure, the offer stays open.
     pub(super) fn fetched(
         &mut self,
         number: u64,
@@ -281,7 +282,7 @@ impl Chat {
         }
     }
 
-    /// The share of this entry, if it has one, is offered to `new` from now on.
+    /// Readdresses this entry's share, if any, to `new`.
     pub(crate) fn readdress_share(&mut self, number: u64, new: &Who, cx: &mut Cx<'_, Self>) {
         if let Some(share) = self.files.shared.get_mut(&number) {
             share.with = new.clone();
@@ -315,7 +316,7 @@ impl Chat {
         }
     }
 
-    /// Ends a share, and tells the other side how.
+    /// Ends a share, and reports the outcome to the other peer.
     fn answer_share(&mut self, number: u64, progress: Progress, cx: &mut Cx<'_, Self>) {
         let (status, deed) = match progress {
             Progress::Stored(_) => ("COMPLETE", "take"),
@@ -352,7 +353,7 @@ impl Chat {
     }
 }
 
-/// The lines that both messages have. The outbox fills in the empty ones.
+/// Creates a draft with the lines common to both messages. The outbox fills in the empty ones.
 fn letter(kind: Kind, cx: &mut Cx<'_, Chat>) -> Message {
     Message::draft(kind)
         .with("TIMESTAMP", cx.now().as_secs())

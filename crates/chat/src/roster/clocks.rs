@@ -1,4 +1,4 @@
-//! The clocks of peers that sign: how far each is off, and what happens when one is set back.
+//! Clock offsets of peers that sign, and recovery when a peer's clock is set back.
 //!
 //! A signed announcement carries its sender's time. Only one that is later than all before it may
 //! change a peer's address or clock offset, so replaying a recorded one achieves nothing. A peer
@@ -61,7 +61,7 @@ impl Roster {
     }
 
     /// Returns when `message` was written, in Unix seconds by this peer's clock. For other programs
-    /// that is now: they keep nothing to send later, and their clock offset is unknown.
+    /// it returns the current time: they do not queue messages, and their clock offset is unknown.
     pub(crate) fn written_at(&self, sender: &Sender, message: &Message, cx: &Cx<'_, Chat>) -> u64 {
         let now = cx.now().as_secs();
         let person = self.people.get(&sender.who);

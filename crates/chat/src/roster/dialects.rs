@@ -1,4 +1,4 @@
-//! How to write to other LSNP programs, which differ in what the RFC leaves open.
+//! Interoperability with other LSNP programs, which differ where the RFC is unspecific.
 //!
 //! | difference | what this peer does |
 //! |---|---|
@@ -19,12 +19,12 @@ use crate::people::{Person, Sender, Who};
 /// The standard port of LSNP.
 const PORT: u16 = 50_999;
 
-/// Whether a receiver acknowledges a message.
+/// The acknowledgement behaviour to expect from a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Acknowledges {
-    /// Silence means loss, so the message is retransmitted.
+    /// A timeout means loss, so the message is retransmitted.
     Always,
-    /// Silence means nothing, and a retransmission might be displayed as a second message.
+    /// A timeout is inconclusive, and a retransmission might be displayed as a second message.
     Unknown,
     /// There is no acknowledgement to wait for.
     Never,
@@ -86,7 +86,7 @@ impl Roster {
                 Kind::Profile => true,
                 // The older dialect is kept alive by the answers to its own announcements.
                 Kind::Ping => !person.is_older,
-                // Some of these programs ignore a user for good after a REVOKE.
+                // Some of these programs ignore a user permanently after a REVOKE.
                 _ => false,
             };
             let is_tight = !who.is_ours() && person.style == Style::Tight;

@@ -12,9 +12,9 @@ use crate::people::Who;
 /// A group, as one of its members knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Group {
-    /// Who made it.
+    /// The peer that created the group.
     pub(crate) creator: Who,
-    /// Everybody in it but this peer.
+    /// All members except this peer.
     pub(crate) members: BTreeSet<Who>,
 }
 
@@ -68,7 +68,7 @@ impl Roster {
     }
 
     pub(crate) fn set_group(&mut self, id: &str, group: Group, cx: &mut Cx<'_, Chat>) {
-        // So that no other peer is taken for a member by its name.
+        // Save the members, so that another peer of the same name is not mistaken for one.
         for member in &group.members {
             self.save_person(member, true, cx);
         }

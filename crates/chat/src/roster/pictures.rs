@@ -1,9 +1,9 @@
-//! Pictures of people.
+//! Profile pictures.
 //!
-//! A picture makes a datagram of some twenty packets, and one lost packet loses all of it. So it is
-//! not part of what everybody is told every 30 seconds: announcements say only which picture there
-//! is (`AVATAR_ID`), and whoever lacks it asks for it, again and again if need be. Programs that do
-//! not sign cannot ask; they are sent it once.
+//! A datagram with a picture is fragmented into about twenty packets, and is lost if any of them
+//! is. Periodic announcements therefore carry only the picture's id (`AVATAR_ID`). A peer that
+//! lacks the picture requests it, repeatedly if necessary. Programs that do not sign cannot request
+//! it, so it is pushed to them.
 
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ use crate::message::{Kind, Message};
 use crate::people::Who;
 use crate::talk::{Event, Picture};
 
-/// What a picture is called in announcements.
+/// Returns the id of a picture in announcements.
 fn id_of(bytes: &[u8]) -> String {
     format!("{:016x}", Key::of(bytes).high())
 }
 
-/// Whether this can be the type of a picture.
+/// Returns whether `kind` is a plausible media type.
 fn is_type(kind: &str) -> bool {
     let is_fine = |c: char| c.is_ascii_alphanumeric() || "/+-.".contains(c);
     (1..=64).contains(&kind.len()) && kind.chars().all(is_fine)
@@ -38,7 +38,7 @@ pub(super) fn restore(saved: &Saved) -> Option<Picture> {
 }
 
 impl Roster {
-    /// Shows this picture of oneself from now on.
+    /// Sets and announces this peer's profile picture.
     pub(crate) fn set_picture(&mut self, picture: Picture, cx: &mut Cx<'_, Chat>) {
         let (length, most) = (picture.bytes.len(), cx.config().picture);
         if length > most {
@@ -59,7 +59,7 @@ impl Roster {
         }
     }
 
-    /// The id of one's own picture, if there is one.
+    /// Returns the id of this peer's picture, if it has one.
     pub(super) fn picture_id(&self) -> Option<String> {
         self.picture.as_ref().map(|picture| id_of(&picture.bytes))
     }
@@ -76,7 +76,7 @@ impl Roster {
         self.send_presence(who, to, profile, cx);
     }
 
-    /// Looks at the picture that somebody shows, or asks for it.
+    /// Emits the picture in an announcement if it is new, or requests it if only a new id is given.
     pub(super) fn look_at_picture(
         &mut self,
         who: &Who,

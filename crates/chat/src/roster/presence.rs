@@ -1,14 +1,14 @@
-//! Who is here: announcements, answers to them, and silence.
+//! Presence: announcements, replies and idle timeouts.
 //!
 //! ```text
-//!   alice starts ──PROFILE──▶ everybody        bob did not know her: ──PROFILE──▶ alice
-//!   every 30 s   ──PING─────▶ everybody        bob does: nothing to say
-//!   alice leaves ──REVOKE───▶ everybody        or says nothing for 100 s, and has gone too
+//!   alice starts ──PROFILE──▶ broadcast        she is new to bob: ──PROFILE──▶ alice
+//!   every 30 s   ──PING─────▶ broadcast        bob knows her: no reply
+//!   alice leaves ──REVOKE───▶ broadcast        she also counts as gone after 100 s of silence
 //! ```
 //!
-//! One answer for each peer that was not known, or has started anew. An answer to every
-//! announcement would be answered in turn, and two peers would never stop. Other programs do not
-//! say when they started, so their announcements are answered too, once a minute at most.
+//! A peer replies once to each peer that is new or has restarted. Replying to every announcement
+//! would make two peers reply to each other forever. Other programs do not report their start time,
+//! so their announcements are also answered, at most once a minute.
 
 use core::time::Duration;
 
@@ -21,11 +21,11 @@ use crate::message::{Kind, Message};
 use crate::people::{Person, Sender, Who, row_of};
 use crate::talk::{Contact, Event, Timer};
 
-/// Announcements at the start: the first ones may be lost.
+/// The short intervals between the first announcements, which may be lost.
 const EARLY: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
-/// Programs that announce themselves every second are not answered each time.
+/// The minimum interval between replies to a program. Some announce themselves every second.
 const ANSWER_AGAIN: Duration = Duration::from_secs(60);
-/// Characters of a name or a status that are kept.
+/// The maximum length of a received name or status, in characters.
 pub(crate) const LONGEST_NAME: usize = 100;
 
 impl Roster {
@@ -36,7 +36,7 @@ impl Roster {
         self.announced += 1;
     }
 
-    /// Tells everybody on the LAN who is here.
+    /// Announces this peer on the LAN.
     pub(crate) fn announce(&mut self, kind: Kind, cx: &mut Cx<'_, Chat>) {
         let kind = if cx.config().is_looking {
             Kind::Ping
@@ -76,7 +76,7 @@ impl Roster {
                 continue;
             }
             let user = self.user_for(lan, cx);
-            // All that see this peer at one address hear the same.
+            // Reuse the signed message for destinations that see this peer at the same address.
             let message = match last.take_if(|(before, _)| *before == user) {
                 Some((_, message)) => message,
                 None => {
@@ -133,7 +133,7 @@ impl Roster {
         }
     }
 
-    /// Tells one peer who this is.
+    /// Sends this peer's profile to one peer.
     fn introduce(&mut self, who: &Who, at: Peer, cx: &mut Cx<'_, Chat>) {
         let person = self.people.get_mut(who);
         let Some(person) = person.filter(|_| !cx.config().is_looking) else {
@@ -147,8 +147,8 @@ impl Roster {
         }
     }
 
-    /// Answers the announcements that came too soon after an answer. Their sender may have
-    /// restarted, and may not speak again for minutes.
+    /// Sends the replies that the rate limit deferred. The announcer may have restarted, and may
+    /// not announce itself again for minutes.
     pub(crate) fn answer_the_unanswered(&mut self, cx: &mut Cx<'_, Chat>) {
         let people = self.people.iter();
         let due = people.filter(|(_, person)| person.is_unanswered && is_due(person, cx.now()));
@@ -158,7 +158,7 @@ impl Roster {
         }
     }
 
-    /// Says goodbye, twice: it may be lost, and nobody will say it again.
+    /// Announces this peer's departure. It is sent twice, because it is never retransmitted.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_, Chat>) {
         if cx.config().is_looking {
             return;
@@ -167,7 +167,7 @@ impl Roster {
         self.announce(Kind::Revoke, cx);
     }
 
-    /// Makes room for somebody.
+    /// Adds a peer to the table, and deletes the saved state of any peer that this evicts.
     pub(crate) fn admit(
         &mut self,
         who: &Who,
@@ -181,7 +181,7 @@ impl Roster {
         Ok(())
     }
 
-    /// Notes that something came from somebody. Gives whether they have just come.
+    /// Updates the sender's address and last-seen time. Returns whether it was absent before.
     pub(crate) fn hear(
         &mut self,
         sender: &Sender,
@@ -201,8 +201,8 @@ impl Roster {
         };
         let moves = match person.address {
             None => true,
-            // Signed and new: nobody else can have sent it. Others keep their place while they are
-            // heard from there, whoever uses their name.
+            // A fresh signed announcement cannot be forged or replayed. A peer that does not sign
+            // keeps its address while it is active there, even if another uses its name.
             Some(_) if who.is_ours() => is_fresh,
             Some(address) => address != from && now.since(person.heard) > cx.config().announce,
         };
@@ -223,7 +223,8 @@ impl Roster {
         Ok(comes)
     }
 
-    /// Takes in who the sender says it is. Returns whether it has just come or restarted.
+    /// Updates the sender's profile and replies if needed. Returns whether the sender has just
+    /// appeared or restarted.
     pub(crate) fn met(
         &mut self,
         sender: &Sender,
@@ -254,7 +255,8 @@ impl Roster {
         }
         let asks = is_presence && !who.is_ours();
         person.is_unanswered |= asks;
-        // Who was killed and started again is still thought to be here, and knows of nobody.
+        // A peer that crashed and restarted still counts as present here, but has lost its own view
+        // of which peers are present.
         let started = message.lines.number("STARTED");
         let starts = started > person.started && person.address == Some(from);
         if starts || comes {
@@ -280,7 +282,7 @@ impl Roster {
         comes || starts
     }
 
-    /// Warns if a stranger has come under the name of somebody who is known.
+    /// Warns if an unknown key uses the name of a saved contact.
     pub(crate) fn warn_of_new_key(&self, who: &Who, cx: &mut Cx<'_, Chat>) {
         let stranger = self.people.get(who).filter(|person| !person.is_kept);
         if let (Some(person), Who::Key(key)) = (stranger, who)
@@ -296,7 +298,7 @@ impl Roster {
         }
     }
 
-    /// Those who are remembered under the same name with another key.
+    /// Returns the saved contacts with the same name as `who` and a different key.
     pub(crate) fn namesakes(&self, who: &Who) -> Vec<Who> {
         let Some(person) = self.people.get(who).filter(|_| who.is_ours()) else {
             return Vec::new();
@@ -308,20 +310,20 @@ impl Roster {
         same.map(|(other, _)| other.clone()).collect()
     }
 
-    /// Somebody says goodbye.
+    /// Marks a peer as gone, along with the peers that were relayed through it.
     pub(crate) fn part(&mut self, who: &Who, cx: &mut Cx<'_, Chat>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
         if person.address.take().is_some() {
-            // They may come back with another program.
+            // The peer may return with a different program.
             person.acknowledged.clear();
             self.tell_of(who, Event::Gone, cx);
             self.part_behind(who, cx);
         }
     }
 
-    /// Sets a timer for whoever is silent for too long first.
+    /// Sets a timer for the earliest idle timeout.
     fn watch_silence(&mut self, cx: &mut Cx<'_, Chat>) {
         let here = self.people.here();
         let Some(first) = here.map(|(who, it)| Self::silent_at(who, it, cx)).min() else {
@@ -369,7 +371,7 @@ impl Roster {
         cx.unsave(row_of(who));
     }
 
-    /// Saves what is known of somebody, from the first time that it matters.
+    /// Saves a peer if `matters` is set or the peer was saved before.
     pub(crate) fn save_person(&mut self, who: &Who, matters: bool, cx: &mut Cx<'_, Chat>) {
         if let Some(person) = self.people.get_mut(who)
             && (matters || person.is_kept)
@@ -380,7 +382,7 @@ impl Roster {
     }
 }
 
-/// Returns whether an announcement of another program is answered again.
+/// Returns whether the rate limit allows another reply to this peer.
 fn is_due(person: &Person, now: Time) -> bool {
     let answered = person.answered;
     answered.is_none_or(|answered| now.since(answered) >= ANSWER_AGAIN)

@@ -1,4 +1,4 @@
-//! Members of a group who have no path to each other talk through its creator.
+//! Relaying through a group's creator, for members that have no direct path to each other.
 //!
 //! The creator invited every member, so it has a path to each. It forwards datagrams unchanged and
 //! stores none. They stay sealed and signed end to end, and the sender's outbox retransmits them
