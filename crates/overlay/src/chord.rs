@@ -126,21 +126,21 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Chord {
     table: Table,
-    /// Some that it knew when it came in.
+    /// The bootstrap contacts.
     contacts: Vec<Peer>,
-    /// How often the next peer was asked who comes before it.
+    /// The sequence number of the last stabilisation request.
     asked_next: u32,
-    /// So many of these questions it has left unanswered.
+    /// The number of consecutive unanswered stabilisation requests in this period.
     silent: u32,
-    /// Which finger was corrected last.
+    /// The index of the finger that was updated last.
     finger: u32,
-    /// Whether all fingers were set once: until then they follow each other without a pause.
+    /// True after the first pass over all fingers. Until then, they are updated back to back.
     is_settled: bool,
     begun: u32,
     lookups: BTreeMap<u32, Lookup>,
     finds: Finds<()>,
     own: Own,
-    /// What it answers for.
+    /// The provider records that this peer is responsible for.
     index: Index,
 }
 
@@ -165,7 +165,7 @@ pub enum Timer {
     },
 }
 
-/// So many contacts are remembered.
+/// The maximum number of bootstrap contacts kept.
 const CONTACTS: usize = 8;
 
 impl Discovery for Chord {
@@ -279,7 +279,7 @@ impl Protocol for Chord {
                 let lookup = self.lookups.get(&id).filter(|lookup| lookup.asked == asked);
                 let late = lookup.and_then(|lookup| lookup.waiting);
                 if let Some(late) = late {
-                    // A finger is a short cut, and another will do.
+                    // Fingers are only shortcuts, so one timeout is enough to drop one.
                     self.edit(cx, |table, _| {
                         table.fingers.retain(|_, peer| *peer != late.peer);
                     });
@@ -356,7 +356,7 @@ impl Chord {
         self.table.contacts()
     }
 
-    /// Changes the table, and tells whoever watches.
+    /// Modifies the routing table, and traces the contacts added and removed.
     fn edit<R>(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -371,7 +371,7 @@ impl Chord {
 
 /// Lookups.
 impl Chord {
-    /// Who has a thing, as far as this peer knows.
+    /// Returns the known providers of an item.
     fn holders(&self, thing: Key, cx: &Cx<'_, Self>) -> Vec<Peer> {
         if self.own.has(thing) {
             return vec![cx.me()];
@@ -379,10 +379,10 @@ impl Chord {
         self.index.holders(thing, wire::MOST_NAMED)
     }
 
-    /// Begins to look for whoever answers for a key, by way of `first` if there is one.
+    /// Starts a lookup for the successors of `key`. It queries `first` first, if given.
     fn look(&mut self, key: Key, purpose: Purpose, first: Option<Peer>, cx: &mut Cx<'_, Self>) {
         let Config { copies, finds, .. } = *cx.config();
-        // Searches are counted already.
+        // `Finds` already limits the number of searches.
         let is_find = matches!(purpose, Purpose::Find(_));
         if !is_find && self.lookups.len() >= 2 * finds as usize {
             return;
@@ -424,7 +424,7 @@ impl Chord {
         self.go_on(id, cx);
     }
 
-    /// Asks the next one, or ends a lookup.
+    /// Queries the next peer, or ends the lookup.
     fn go_on(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Some(lookup) = self.lookups.get_mut(&id) else {
             return;
@@ -462,7 +462,7 @@ impl Chord {
         cx.wake_in(cx.config().timeout, Timer::Late { lookup: id, asked });
     }
 
-    /// It is known who answers for a key that was looked for.
+    /// Completes a lookup that has found the key's successors.
     fn arrived(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Some(lookup) = self.lookups.remove(&id) else {
             return;

@@ -1,18 +1,17 @@
-//! Whom a peer knows, told to whoever watches: pictures and measures of who knows whom are made of
-//! these steps.
+//! Traces changes to a peer's contacts. Topology views and metrics are built from these steps.
 
 use std::collections::BTreeSet;
 
 use peerglass_core::{Cx, Operation, Peer, Protocol};
 
-/// A table of others.
+/// A table of other peers.
 pub(crate) trait Contacts {
-    /// Everybody in it.
+    /// Returns all peers in the table.
     fn contacts(&self) -> BTreeSet<Peer>;
 }
 
-/// Has `edit` change a table. Whoever watches is told, as steps of `upkeep`, who is known now and
-/// who is not any more.
+/// Applies `edit` to a table. If tracing is on, records each contact added or removed as a step of
+/// the operation `upkeep`.
 pub(crate) fn change<P: Protocol, T: Contacts, R>(
     table: &mut T,
     upkeep: Operation,
@@ -36,7 +35,7 @@ pub(crate) fn change<P: Protocol, T: Contacts, R>(
     done
 }
 
-/// Tells whoever watches that a peer has come back and still knows whom it knew.
+/// Traces that a peer has restarted with its contacts intact.
 pub(crate) fn resume<P: Protocol>(table: &impl Contacts, upkeep: Operation, cx: &mut Cx<'_, P>) {
     cx.step(upkeep, |step| {
         step.named("resume")

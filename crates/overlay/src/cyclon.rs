@@ -127,16 +127,16 @@ impl Config {
 #[derive(Clone, Debug, Default)]
 pub struct Cyclon {
     view: View,
-    /// Some that it knew when it came in, for when it knows nobody.
+    /// The bootstrap contacts, used when the view is empty.
     contacts: Vec<Peer>,
-    /// Whom it shuffles with, and what that one was given.
+    /// The partner of the pending shuffle, and the entries sent to it.
     partner: Option<(Peer, Vec<Entry>)>,
-    /// So many times more it shuffles without a pause, until its view is large enough.
+    /// The number of back-to-back shuffles left to fill the view after joining.
     hurried: u32,
-    /// Each with how often others were asked.
+    /// The pending searches, each with its number of attempts.
     finds: Finds<u32>,
     own: Own,
-    /// What it was told.
+    /// The provider records received from other peers.
     index: Index,
 }
 
@@ -152,11 +152,11 @@ pub enum Timer {
     },
 }
 
-/// So many contacts are remembered.
+/// The maximum number of bootstrap contacts kept.
 const CONTACTS: usize = 8;
-/// A newcomer shuffles so many times without a pause.
+/// The maximum number of back-to-back shuffles after a new peer's first one.
 const HURRIED: u32 = 5;
-/// A message that is to reach many goes on to so many others.
+/// The fan-out of announcements and queries.
 const SPLIT: usize = 4;
 
 impl Discovery for Cyclon {
@@ -329,7 +329,7 @@ impl Cyclon {
         self.view.contacts()
     }
 
-    /// Changes the view, and tells whoever watches.
+    /// Modifies the view, and traces the contacts added and removed.
     fn edit<R>(&mut self, cx: &mut Cx<'_, Self>, edit: impl FnOnce(&mut View) -> R) -> R {
         change(&mut self.view, operation::<Self>(0), cx, edit)
     }
@@ -353,8 +353,8 @@ impl Cyclon {
         }
     }
 
-    /// Swaps some entries with whoever is known for longest. If that one has gone, it is known no
-    /// more.
+    /// Starts a shuffle with the peer of the oldest entry. The entry is removed, so a departed peer
+    /// drops out of the view.
     fn shuffle(&mut self, cx: &mut Cx<'_, Self>) {
         if self.view.is_empty() {
             let contacts = self.contacts.iter();
@@ -376,9 +376,9 @@ impl Cyclon {
     }
 }
 
-/// Things.
+/// Announcements and searches.
 impl Cyclon {
-    /// Who has a thing, as far as this peer knows.
+    /// Returns the known providers of an item.
     fn holders(&self, thing: Key, cx: &Cx<'_, Self>) -> Vec<Peer> {
         if self.own.has(thing) {
             return vec![cx.me()];
@@ -386,7 +386,7 @@ impl Cyclon {
         self.index.holders(thing, MOST_NAMED)
     }
 
-    /// Has others note that this peer has these. If it knows nobody, it tries again later.
+    /// Announces this peer as a provider of `things`. If the view is empty, a later period retries.
     fn tell(&mut self, things: &[Key], cx: &mut Cx<'_, Self>) {
         let reach = cx.config().reach();
         if self.announce(cx.me(), things, reach, cx) == 0 {
@@ -406,7 +406,7 @@ impl Cyclon {
         self.spread(reach, message, cx)
     }
 
-    /// Asks as many as would know, if that was not done too often.
+    /// Starts the next attempt of a search, or fails the search if none is left.
     fn search(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config { timeout, tries, .. } = *cx.config();
         let reach = cx.config().reach();
@@ -447,10 +447,10 @@ impl Cyclon {
         self.spread(reach, message, cx)
     }
 
-    /// Has a message reach so many peers, by some of the view that each take a share. Gives the
-    /// number of these.
+    /// Sends a message to a few peers of the view, and divides `reach` among them. Returns the
+    /// number of messages sent.
     fn spread(&self, reach: u32, message: impl Fn(u32) -> Message, cx: &mut Cx<'_, Self>) -> u32 {
-        // However many it claims to have left: nothing is meant for more.
+        // The sender's value is untrusted, so cap it at the configured reach.
         let reach = reach.min(cx.config().reach());
         let mut others: Vec<Peer> = self.view.peers().collect();
         cx.rng().shuffle(&mut others);

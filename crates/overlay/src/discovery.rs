@@ -49,8 +49,9 @@ pub trait Discovery:
     /// Whether a newcomer needs the contacts of [`Command::Join`].
     const USES_CONTACTS: bool = true;
 
-    /// How a Byzantine peer lies about providers: if the message answers a search, makes it name
-    /// the given peer as the only holder and returns true. `None`: the protocol has no such lie.
+    /// The fault that makes a Byzantine peer lie about providers. If the message answers a search,
+    /// the function makes the given peer its only provider, and returns whether that changed it.
+    /// `None` if the protocol does not support this fault.
     #[allow(
         clippy::type_complexity,
         reason = "a name would only hide the signature"

@@ -77,11 +77,11 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Flood {
     neighbours: Neighbours,
-    /// What this peer has.
+    /// The items that this peer provides.
     own: BTreeSet<Key>,
-    /// Each with the number of its question.
+    /// The pending searches, each with its query id.
     finds: Finds<u64>,
-    /// From whom each question of the last seconds came: there its answers go.
+    /// The sender of each recent query, for reverse-path routing.
     seen: Recent<Peer>,
 }
 
@@ -193,7 +193,7 @@ impl Protocol for Flood {
                     };
                     return cx.send(from, hit);
                 }
-                // However many steps it claims to have left: no question goes farther than all.
+                // The sender's ttl is untrusted, so cap the path at the configured length.
                 let left = cx.config().ttl.saturating_sub(hops);
                 let ttl = ttl.saturating_sub(1).min(left);
                 self.pass_on(question, thing, (ttl, hops.saturating_add(1)), from, cx);
@@ -220,7 +220,7 @@ impl Protocol for Flood {
             Command::Join { contacts } => cx.child(&mut Vec::new(), |cx| {
                 self.neighbours.join(contacts, cx);
             }),
-            // Others find it by asking.
+            // No message is needed: other peers find the item by querying.
             Command::Announce { number, thing } => {
                 if self.own.len() < cx.config().things as usize {
                     self.own.insert(thing);
@@ -278,7 +278,8 @@ impl Flood {
         &self.neighbours
     }
 
-    /// Whether a question comes for the first time. It is remembered as long as answers may come.
+    /// Records a query, and returns true if it is new. The record is kept for as long as responses
+    /// can arrive.
     fn is_new(&mut self, question: u64, from: Peer, cx: &Cx<'_, Self>) -> bool {
         let Config {
             ttl,
@@ -292,7 +293,7 @@ impl Flood {
         is_new
     }
 
-    /// Asks all neighbours but the one that the question came from, and gives their number.
+    /// Forwards a query to all neighbours except `from`. Returns the number of messages sent.
     fn pass_on(
         &mut self,
         question: u64,
@@ -318,7 +319,7 @@ impl Flood {
         asked
     }
 
-    /// An answer goes where the question came from.
+    /// Forwards a hit along the reverse path, or completes this peer's own search.
     fn bring_back(&mut self, question: u64, holder: Peer, hops: u32, cx: &mut Cx<'_, Self>) {
         let Some(from) = self.seen.get(question).copied() else {
             return;

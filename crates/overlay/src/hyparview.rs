@@ -87,9 +87,9 @@ impl Config {
 pub struct HyParView {
     active: Vec<Link>,
     passive: Vec<Peer>,
-    /// What it gave away in its last shuffle: this makes room for what comes back.
+    /// The entries sent in the last shuffle. They are evicted first from a full passive view.
     given: Vec<Peer>,
-    /// Some that it knew when it came in, for when it knows nobody.
+    /// The bootstrap contacts, used when both views are empty.
     contacts: Vec<Peer>,
     /// The number of `Disconnect` messages from non-neighbours since the last heartbeat.
     stale_disconnects: u32,
@@ -98,20 +98,20 @@ pub struct HyParView {
 #[derive(Clone, Copy, Debug)]
 struct Link {
     peer: Peer,
-    /// So many signs of life are missing.
+    /// The number of heartbeat periods since the neighbour's last heartbeat.
     silent: u32,
 }
 
-/// Whoever is silent for so many periods has gone.
+/// The number of missed heartbeats after which a neighbour is dropped.
 const SILENCE: u32 = 3;
 /// The maximum number of `Disconnect` messages from non-neighbours that start a search for
 /// neighbours between two heartbeats.
 const STALE_DISCONNECTS: u32 = 3;
-/// So many neighbours and so many others are named in a shuffle.
+/// The numbers of active and passive entries in a shuffle.
 const SHUFFLED: (usize, usize) = (3, 4);
-/// The most peers that a message may name.
+/// The maximum length of a list of peers in a message.
 const MOST_NAMED: usize = 20;
-/// So many contacts are remembered.
+/// The maximum number of bootstrap contacts kept.
 const CONTACTS: usize = 8;
 
 /// A message between peers.
@@ -299,12 +299,13 @@ impl HyParView {
         self.iter().filter(|peer| *peer != than).collect()
     }
 
-    /// Whether `peer` is a neighbour, or could be one without another having to go.
+    /// Returns true if `peer` is a neighbour or the active view has a free slot.
     fn has_room(&self, peer: Peer, cx: &Cx<'_, Self>) -> bool {
         self.active.len() < cx.config().active.max(1) as usize || self.is_neighbour(peer)
     }
 
-    /// Takes `peer` as a neighbour in any case, and tells it.
+    /// Adds `peer` to the active view and sends it `Accept`. Evicts a random neighbour if the view
+    /// is full.
     fn take(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if peer == cx.me() {
             return;
@@ -320,7 +321,7 @@ impl HyParView {
         cx.send(peer, Message::Accept);
     }
 
-    /// `peer` is a neighbour from now on, or is still there.
+    /// Adds `peer` to the active view, or resets its count of missed heartbeats.
     fn admit(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if let Some(link) = self.active.iter_mut().find(|link| link.peer == peer) {
             link.silent = 0;
@@ -357,8 +358,8 @@ impl HyParView {
         self.remember(&[from], cx);
     }
 
-    /// Asks as many others as neighbours are missing. Whoever accepts or refuses is remembered, and
-    /// whoever has gone is not.
+    /// Sends a `Neighbour` request to one passive peer per free slot. Each is removed from the
+    /// passive view and added to a view again when it responds, so failed peers drop out.
     fn look_for_more(&mut self, cx: &mut Cx<'_, Self>) {
         let missing = (cx.config().active as usize).saturating_sub(self.active.len());
         let alone = self.active.is_empty();
@@ -372,7 +373,7 @@ impl HyParView {
         }
     }
 
-    /// The name of a newcomer has come by: it goes on, or this peer takes the newcomer.
+    /// Handles `ForwardJoin`: forwards it, or accepts the new peer at the end of the walk.
     fn introduced(&mut self, from: Peer, newcomer: Peer, ttl: u32, cx: &mut Cx<'_, Self>) {
         let Config {
             walk, remembered, ..
@@ -396,7 +397,8 @@ impl HyParView {
 
 /// The passive view.
 impl HyParView {
-    /// Where there is no room, those make it that were given away, or else one that the dice choose.
+    /// Adds `others` to the passive view. A full view evicts an entry sent in the last shuffle, or
+    /// else a random one.
     fn remember(&mut self, others: &[Peer], cx: &mut Cx<'_, Self>) {
         let (me, most) = (cx.me(), cx.config().passive.max(1) as usize);
         for peer in others.iter().copied().take(MOST_NAMED) {
@@ -413,7 +415,7 @@ impl HyParView {
         }
     }
 
-    /// Sends some names on their way.
+    /// Starts a shuffle: sends a sample of both views on a random walk.
     fn shuffle(&mut self, cx: &mut Cx<'_, Self>) {
         let mut others: Vec<Peer> = self.iter().collect();
         cx.rng().shuffle(&mut others);
@@ -431,7 +433,7 @@ impl HyParView {
         cx.send(next, shuffle);
     }
 
-    /// Names have come by: they go on, or are swapped here.
+    /// Handles `Shuffle`: forwards it, or exchanges entries at the end of the walk.
     fn shuffled(
         &mut self,
         from: Peer,
@@ -469,7 +471,7 @@ impl HyParView {
     }
 }
 
-/// The operation that tells who becomes a neighbour and who is none any more.
+/// The operation under which changes to the active view are traced.
 const LINKS: Operation = Operation {
     protocol: "hyparview",
     number: 0,

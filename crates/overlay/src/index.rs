@@ -1,23 +1,24 @@
-//! Who has what: what a peer keeps that answers for others, and what it keeps of its own.
+//! Provider records: those stored for other peers, and a peer's own announcements.
 //!
-//! Nobody says goodbye in a crash, so this is *soft state*. Whoever has a thing says so again and
-//! again, and what is not said any more is forgotten.
+//! Crashed peers send no notice, so records are *soft state*. Providers re-announce their items
+//! periodically, and a record that is not refreshed expires.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Key, Peer, Time};
 
-/// Who has what, as others have said.
+/// The providers of each item, with the time of their last announcement.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
     things: BTreeMap<Key, BTreeMap<Peer, Time>>,
-    /// How many holders there are of all things together.
+    /// The total number of provider records.
     entries: usize,
 }
 
 impl Index {
-    /// Writes down who has a thing. `false` if there are `most` entries already.
+    /// Stores or refreshes a provider record. Returns false if it is new and there are already
+    /// `most` records.
     pub(crate) fn note(&mut self, thing: Key, holder: Peer, now: Time, most: u32) -> bool {
         let known = self.things.get_mut(&thing);
         if let Some(at) = known.and_then(|holders| holders.get_mut(&holder)) {
@@ -32,7 +33,7 @@ impl Index {
         has_room
     }
 
-    /// So many who have a thing, the latest to say so first.
+    /// Returns up to `most` providers of an item, most recently announced first.
     pub(crate) fn holders(&self, thing: Key, most: usize) -> Vec<Peer> {
         let known = self.things.get(&thing).into_iter().flatten();
         let mut known: Vec<(Time, Peer)> = known.map(|(peer, at)| (*at, *peer)).collect();
@@ -41,7 +42,7 @@ impl Index {
         known.into_iter().map(|(_, peer)| peer).collect()
     }
 
-    /// Forgets what was said longer ago than `lasts`.
+    /// Removes the records that have not been refreshed within `lasts`.
     pub(crate) fn forget(&mut self, now: Time, lasts: Duration) {
         self.things.retain(|_, holders| {
             holders.retain(|_, at| now.since(*at) < lasts);
@@ -50,29 +51,29 @@ impl Index {
         self.entries = self.things.values().map(BTreeMap::len).sum();
     }
 
-    /// Every holder, once for each thing.
+    /// Visits the provider of every record.
     pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let holders = self.things.values().flat_map(BTreeMap::keys);
         holders.copied().for_each(visit);
     }
 }
 
-/// What a peer has itself, and which requests to announce it are open still.
+/// The items that this peer provides, with their pending `Announce` requests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Own(BTreeMap<Key, Told>);
 
-/// What others were told of a thing.
+/// The announcement state of one item.
 #[derive(Clone, Copy, Debug)]
 struct Told {
-    /// When.
+    /// The time of the last announcement.
     at: Time,
-    /// The request to announce it, until somebody has noted it.
+    /// The id of the `Announce` request, until it is acknowledged.
     open: Option<u64>,
 }
 
 impl Own {
-    /// One more thing, announced now by a request of this number. `false` if there are `most`
-    /// already.
+    /// Adds an item announced by request `number`. Returns false if it is new and there are already
+    /// `most` items.
     pub(crate) fn add(&mut self, thing: Key, number: u64, at: Time, most: u32) -> bool {
         let has_room = self.0.len() < most as usize || self.has(thing);
         if has_room {
@@ -86,13 +87,13 @@ impl Own {
         self.0.contains_key(&thing)
     }
 
-    /// Somebody answers for the thing now: the request that was open until then.
+    /// Marks an item's announcement as acknowledged. Returns the id of its pending request, if any.
     pub(crate) fn noted(&mut self, thing: Key) -> Option<u64> {
         self.0.get_mut(&thing).and_then(|told| told.open.take())
     }
 
-    /// What others have to be told again now: what nobody has noted yet, and what was told longer
-    /// ago than `refresh`; `most` things at a time.
+    /// Returns up to `most` items to re-announce, and marks them as announced now. An item is due
+    /// if it is unacknowledged or was last announced at least `refresh` ago.
     pub(crate) fn due(&mut self, now: Time, refresh: Duration, most: usize) -> Vec<Key> {
         let is_due = |told: &Told| told.open.is_some() || now.since(told.at) >= refresh;
         let due = self.0.iter_mut().filter(|(_, told)| is_due(told));

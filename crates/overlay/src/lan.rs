@@ -76,9 +76,9 @@ impl Default for Config {
 /// The state of one LAN peer: its items and its cache of announcements.
 #[derive(Clone, Debug, Default)]
 pub struct Lan {
-    /// What this peer has.
+    /// The items that this peer provides.
     own: BTreeSet<Key>,
-    /// What others on the LAN have, and when they last said so.
+    /// The cached provider records, with the time of their last announcement.
     others: BTreeMap<(Key, Peer), Time>,
     finds: Finds<()>,
 }
@@ -160,7 +160,7 @@ impl Protocol for Lan {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        // Nobody beyond the link is heard.
+        // Ignore messages from outside the LAN.
         if !self.segment(cx).contains(&from.0) {
             return;
         }
@@ -204,7 +204,7 @@ impl Protocol for Lan {
 
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
-            // The link is all that one needs to know.
+            // Multicast needs no bootstrap contacts.
             Command::Join { .. } => {}
             Command::Announce { number, thing } => {
                 if self.own.len() < cx.config().things as usize {
@@ -249,14 +249,14 @@ impl Protocol for Lan {
 }
 
 impl Lan {
-    /// The numbers of those on the same LAN.
+    /// Returns the handles of the peers on this LAN.
     fn segment(&self, cx: &Cx<'_, Self>) -> Range<u32> {
         let Config { hosts, end, .. } = *cx.config();
         let first = cx.me().0 / hosts.max(1) * hosts;
         first..first.saturating_add(hosts).min(end)
     }
 
-    /// Sends to the link's multicast address, so to say.
+    /// Emulates a multicast by sending to every other peer on the LAN.
     fn tell_all(&self, message: &Message, cx: &mut Cx<'_, Self>) {
         let me = cx.me();
         for peer in self.segment(cx).map(Peer).filter(|peer| *peer != me) {
@@ -264,7 +264,7 @@ impl Lan {
         }
     }
 
-    /// Asks everybody, if the search is under way and was not tried too often.
+    /// Multicasts the next query of a pending search, or fails the search if no attempt is left.
     fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config { timeout, tries, .. } = *cx.config();
         let Some(find) = self.finds.get_mut(id) else {

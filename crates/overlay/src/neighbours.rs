@@ -72,20 +72,20 @@ impl Config {
 #[derive(Clone, Debug, Default)]
 pub struct Neighbours {
     links: Vec<Link>,
-    /// Others that it has heard of.
+    /// Peers to try when a neighbour is needed.
     candidates: Vec<Peer>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Link {
     peer: Peer,
-    /// For how many periods it was silent.
+    /// The number of periods since the neighbour was last heard from.
     silent: u32,
 }
 
-/// Whoever is silent for so many periods has gone.
+/// The number of silent periods after which a neighbour is dropped.
 const SILENCE: u32 = 3;
-/// So many others are named to somebody who looks for neighbours.
+/// The maximum number of candidates in a message.
 const NAMED: usize = 5;
 
 /// A message between peers.
@@ -219,7 +219,7 @@ impl Neighbours {
         self.links.iter().map(|link| link.peer)
     }
 
-    /// Whether `peer` is a neighbour now: it was one, or there is room.
+    /// Adds `peer` if there is room, or marks it as alive. Returns true if it is now a neighbour.
     fn admit(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) -> bool {
         if let Some(link) = self.links.iter_mut().find(|link| link.peer == peer) {
             link.silent = 0;
@@ -241,7 +241,7 @@ impl Neighbours {
         }
     }
 
-    /// Where there is no room, one that the dice choose makes it.
+    /// Adds `others` as candidates. In a full list, each replaces a random entry.
     fn remember(&mut self, others: Vec<Peer>, cx: &mut Cx<'_, Self>) {
         let (me, most) = (cx.me(), cx.config().candidates as usize);
         for peer in others.into_iter().take(most) {
@@ -257,7 +257,7 @@ impl Neighbours {
         }
     }
 
-    /// Asks as many candidates as neighbours are missing.
+    /// Sends `Connect` to one candidate per missing neighbour.
     fn look_for_more(&mut self, cx: &mut Cx<'_, Self>) {
         let missing = (cx.config().wanted as usize).saturating_sub(self.links.len());
         let links = &self.links;
@@ -275,7 +275,7 @@ impl Neighbours {
         }
     }
 
-    /// If there is no room for one more, a neighbour that the dice choose has to go.
+    /// Drops a random neighbour if there is no free slot.
     fn make_room(&mut self, cx: &mut Cx<'_, Self>) {
         if self.links.len() >= cx.config().most as usize {
             let at = cx.rng().index(self.links.len());
@@ -286,7 +286,7 @@ impl Neighbours {
         }
     }
 
-    /// Some neighbours to name to `peer`.
+    /// Returns up to `most` random neighbours other than `peer`.
     fn others(&self, peer: Peer, most: usize, cx: &mut Cx<'_, Self>) -> Vec<Peer> {
         let mut others: Vec<Peer> = self.iter().filter(|other| *other != peer).collect();
         cx.rng().shuffle(&mut others);
@@ -295,7 +295,7 @@ impl Neighbours {
     }
 }
 
-/// The operation that tells who becomes a neighbour and who is none any more.
+/// The operation under which added and removed neighbours are traced.
 const LINKS: Operation = Operation {
     protocol: "neighbours",
     number: 0,

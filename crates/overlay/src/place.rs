@@ -1,11 +1,11 @@
-//! Where peers and things stand among the keys.
+//! Positions of peers and items in the key space.
 //!
-//! A *point* is the first 64 bits of a key: enough to order all but astronomically few. What a
-//! distance is, each way of finding things says for itself.
+//! A *point* is the first 64 bits of a key, for which collisions are negligible. Each protocol
+//! defines its own distance metric on points.
 
 use peerglass_core::{Acquaintances, Cx, Key, Peer, Protocol};
 
-/// Somebody's place, with what is known of others' places.
+/// A peer's position, with the peer table that gives the positions of others.
 #[derive(Clone, Copy)]
 pub(crate) struct Place<'a> {
     pub(crate) me: Peer,
@@ -13,7 +13,7 @@ pub(crate) struct Place<'a> {
 }
 
 impl<'a> Place<'a> {
-    /// That of the peer whose turn it is.
+    /// Returns the position of the peer that `cx` belongs to.
     pub(crate) fn of<P: Protocol>(cx: &Cx<'a, P>) -> Self {
         Self {
             me: cx.me(),
@@ -21,18 +21,18 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Where this peer stands.
+    /// Returns this peer's point.
     pub(crate) fn own(self) -> u64 {
         self.point(self.me)
     }
 
-    /// Where `peer` stands.
+    /// Returns the point of `peer`.
     pub(crate) fn point(self, peer: Peer) -> u64 {
         self.known.key_high(peer)
     }
 }
 
-/// The first key at a point.
+/// Returns the smallest key at `point`.
 pub(crate) fn key_at(point: u64) -> Key {
     let mut bytes = [0; 32];
     bytes[..8].copy_from_slice(&point.to_be_bytes());

@@ -100,26 +100,26 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Plumtree {
     view: HyParView,
-    /// Neighbours that get hints only.
+    /// The neighbours that receive only `I_HAVE` hints.
     lazy: BTreeSet<Peer>,
-    /// What it has heard lately, for those who missed it.
+    /// Recent broadcasts, cached to detect duplicates and to answer `GRAFT`.
     news: Recent<News>,
-    /// What there are hints of but no news, and who gave them.
+    /// The ids of broadcasts that were hinted but not received, with the senders of the hints.
     missing: BTreeMap<u64, Vec<Peer>>,
-    /// What lazy neighbours have not been told of, and from whom it came.
+    /// The ids for the next batch of hints, each with the peer that sent the broadcast.
     hints: Vec<(u64, Peer)>,
     finds: Finds<Asked>,
     own: Own,
-    /// What it has heard.
+    /// The provider records received from other peers.
     index: Index,
 }
 
-/// What a peer remembers of a search of its own.
+/// The state of a pending search.
 #[derive(Clone, Copy, Debug, Default)]
 struct Asked {
-    /// How often it asked its neighbours.
+    /// The number of attempts so far.
     tried: u32,
-    /// So many have not answered.
+    /// The number of neighbours that have not answered the current attempt.
     open: u32,
 }
 
@@ -144,9 +144,9 @@ pub enum Timer {
     },
 }
 
-/// Hints are gathered for so long.
+/// The time for which hints are batched.
 const GATHERED: Duration = Duration::from_secs(1);
-/// News is kept for so long, for those who miss it.
+/// The time for which a broadcast is cached.
 const KEPT: Duration = Duration::from_secs(60);
 
 impl Discovery for Plumtree {
@@ -301,7 +301,7 @@ impl Plumtree {
         neighbours.map(|peer| (peer, !self.lazy.contains(&peer)))
     }
 
-    /// Has the views do something. New neighbours get the news itself.
+    /// Runs `run` on the membership protocol and handles its events. New links start eager.
     fn viewing(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -316,7 +316,7 @@ impl Plumtree {
         }
     }
 
-    /// Somebody tells news: it goes on at once, but only the first time.
+    /// Handles `Gossip`: stores and forwards a new broadcast, or prunes the link on a duplicate.
     fn hear(&mut self, from: Peer, number: u64, news: News, cx: &mut Cx<'_, Self>) {
         if number != news.number(number, cx.key(news.holder)) {
             return;
@@ -342,7 +342,7 @@ impl Plumtree {
         self.pass_on(from, number, news, cx);
     }
 
-    /// Tells eager neighbours at once, and lazy ones later that there is something to hear.
+    /// Sends a broadcast to the eager neighbours, and queues a hint for the lazy ones.
     fn pass_on(&mut self, from: Peer, number: u64, mut news: News, cx: &mut Cx<'_, Self>) {
         news.hops = news.hops.saturating_add(1);
         let eager = self.neighbours().filter(|(_, is_eager)| *is_eager);
@@ -371,7 +371,8 @@ impl Plumtree {
         }
     }
 
-    /// There is news that this peer may not have heard. It gives the tree some time to bring it.
+    /// Handles `I_HAVE`: starts a timer for each unknown broadcast, which the tree may still
+    /// deliver.
     fn hinted(&mut self, from: Peer, numbers: &[u64], cx: &mut Cx<'_, Self>) {
         let most = cx.config().news as usize;
         for number in numbers.iter().copied() {
@@ -389,7 +390,7 @@ impl Plumtree {
         }
     }
 
-    /// The tree has not brought it: takes it from somebody who has it, and makes that link a part of
+    /// Requests a missing broadcast from the next peer that hinted it, and grafts that link onto
     /// the tree.
     fn fetch(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(hints) = self.missing.get_mut(&number) else {
@@ -409,9 +410,9 @@ impl Plumtree {
     }
 }
 
-/// Things.
+/// Announcements and searches.
 impl Plumtree {
-    /// Says again what this peer has, and forgets what others no longer say.
+    /// Expires old records and broadcasts, and re-announces the items that are due.
     fn period(&mut self, cx: &mut Cx<'_, Self>) {
         let (now, refresh) = (cx.now(), cx.config().refresh);
         self.index.forget(now, refresh.saturating_mul(3));
@@ -422,7 +423,7 @@ impl Plumtree {
         }
     }
 
-    /// Tells everybody that this peer has these. If it has no neighbour, it tries again later.
+    /// Broadcasts an announcement of `things`. Without neighbours, a later period retries.
     fn tell(&mut self, things: Vec<Key>, cx: &mut Cx<'_, Self>) {
         if self.view.iter().next().is_none() {
             return;
@@ -439,7 +440,7 @@ impl Plumtree {
         self.pass_on(me, news.number(drawn, cx.key(me)), news, cx);
     }
 
-    /// Who has a thing, as far as this peer knows.
+    /// Returns the known providers of an item.
     fn holders(&self, thing: Key, cx: &Cx<'_, Self>) -> Vec<Peer> {
         if self.own.has(thing) {
             return vec![cx.me()];
@@ -447,7 +448,7 @@ impl Plumtree {
         self.index.holders(thing, MOST_NAMED)
     }
 
-    /// Asks all neighbours, if that was not done too often.
+    /// Queries all neighbours, or fails the search if no attempt is left.
     fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config { timeout, tries, .. } = *cx.config();
         let Some(find) = self.finds.get_mut(id) else {

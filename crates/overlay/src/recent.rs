@@ -1,15 +1,15 @@
-//! What came by lately, by numbers that others gave it: so that nothing goes round for ever.
+//! A cache of recently seen messages. It detects duplicates, so that no message circulates forever.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use peerglass_core::Time;
 
-/// Things by their numbers, for a while.
+/// A map from message ids to values, bounded in size and age.
 #[derive(Clone, Debug)]
 pub(crate) struct Recent<T, K = u64> {
     known: BTreeMap<K, T>,
-    /// When each came, the oldest first.
+    /// The insertion times and ids, oldest first.
     order: VecDeque<(Time, K)>,
 }
 
@@ -27,8 +27,7 @@ impl<T, K: Copy + Ord> Recent<T, K> {
         self.known.get(&number)
     }
 
-    /// Remembers a thing, unless there is one with its number. The oldest makes room if there are
-    /// `most` already.
+    /// Inserts a value unless its id is present. Evicts the oldest if there are already `most`.
     pub(crate) fn insert(&mut self, number: K, thing: T, now: Time, most: u32) {
         if self.known.contains_key(&number) {
             return;
@@ -42,7 +41,7 @@ impl<T, K: Copy + Ord> Recent<T, K> {
         self.order.push_back((now, number));
     }
 
-    /// Forgets what came longer ago than `lasts`.
+    /// Removes the entries older than `lasts`.
     pub(crate) fn forget(&mut self, now: Time, lasts: Duration) {
         while let Some((_, number)) = self.order.pop_front_if(|(at, _)| now.since(*at) > lasts) {
             self.known.remove(&number);

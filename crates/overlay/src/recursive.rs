@@ -121,16 +121,16 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Recursive {
     table: Table,
-    /// Some that it knew when it came in.
+    /// The bootstrap contacts.
     contacts: Vec<Peer>,
-    /// The bucket in which it looks for others next.
+    /// The next bucket to refresh.
     bucket: u32,
-    /// How often it has looked in all buckets. Until the second time, one follows the other without
-    /// a pause.
+    /// The number of lookups for this peer's own key that `explore` has started since joining. Each
+    /// ends a pass over the buckets. Until the second, refreshes run back to back.
     settled: u32,
-    /// So many packets were sent that want to be received.
+    /// The sequence number of the last packet that requires an acknowledgement.
     packets: u32,
-    /// Those of whose receivers nothing was heard.
+    /// The unacknowledged packets, by sequence number.
     sent: BTreeMap<u32, Sent>,
     /// The queries that arrived within the last `timeout`: the high bits of the sender's key, and
     /// the packet's sequence number.
@@ -139,7 +139,7 @@ pub struct Recursive {
     lookups: BTreeMap<u32, Lookup>,
     finds: Finds<()>,
     own: Own,
-    /// What it answers for.
+    /// The provider records that this peer is responsible for.
     index: Index,
 }
 
@@ -164,9 +164,9 @@ pub enum Timer {
     },
 }
 
-/// So many contacts are remembered.
+/// The maximum number of bootstrap contacts kept.
 const CONTACTS: usize = 8;
-/// So many things are announced again at a time.
+/// The maximum number of items re-announced per period.
 const AT_ONCE: usize = 50;
 
 impl Discovery for Recursive {
@@ -330,7 +330,7 @@ impl Protocol for Recursive {
     }
 }
 
-/// Upkeep.
+/// Routing table maintenance.
 impl Recursive {
     /// Returns all contacts in the routing table.
     #[must_use]
@@ -338,8 +338,8 @@ impl Recursive {
         self.table.contacts()
     }
 
-    /// Changes the table, and tells whoever watches. A bucket has room for so many as the last
-    /// argument says.
+    /// Modifies the routing table, and traces the contacts added and removed. The last argument of
+    /// `edit` is the bucket size.
     fn edit<R>(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -351,19 +351,18 @@ impl Recursive {
         })
     }
 
-    /// `peer` has written.
+    /// Records that a message from `peer` has arrived.
     fn heard(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         self.edit(cx, |table, place, most| table.heard(peer, now, most, place));
     }
 
-    /// Somebody has named `peer`. Says whether it is known now and was not before.
+    /// Adds a peer that another peer has reported. Returns true if it is a new contact.
     fn named(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) -> bool {
         self.edit(cx, |table, place, most| table.named(peer, most, place))
     }
 
-    /// Asks the contact of whom it has heard nothing for longest whether it is there, and says again
-    /// what this peer has.
+    /// Pings the least recently seen contact, expires old records, and re-announces due items.
     fn period(&mut self, cx: &mut Cx<'_, Self>) {
         let Config { ping, refresh, .. } = *cx.config();
         cx.wake_in(ping, Timer::Ping);

@@ -61,7 +61,7 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Ring {
     flood: Flood,
-    /// Each with the width of its last ring.
+    /// The pending searches, each with the time to live of its current ring.
     finds: Finds<u32>,
 }
 
@@ -142,8 +142,8 @@ impl Protocol for Ring {
 }
 
 impl Ring {
-    /// Has the flood do something, and acts on what it tells. Its searches are the rings, and are
-    /// called by the numbers of the searches they belong to.
+    /// Runs `run` on the flood and handles its events. Each ring is one search of the flood, whose
+    /// request id is the id of the enclosing search.
     fn flooding(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -177,7 +177,7 @@ impl Ring {
         }
     }
 
-    /// Nothing in this ring: tries the next one, if it was not the widest.
+    /// Starts the next ring, or fails the search after the widest.
     fn widen(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let (wider, widest) = (cx.config().wider, cx.config().flood.ttl);
         let Some(find) = self.finds.get_mut(id) else {

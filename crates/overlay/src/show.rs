@@ -1,4 +1,4 @@
-//! What the protocols of this crate share to show their views in replays.
+//! Helpers that show the protocols' views in replays.
 
 use peerglass_core::{Peer, Show};
 

@@ -120,40 +120,41 @@ impl Default for Config {
 /// One peer's view of the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Swim {
-    /// Raised whenever others believe worse of this peer than that it is alive.
+    /// This peer's incarnation. It increases to refute a suspicion, and on restart.
     incarnation: u64,
-    /// All others that were ever heard of.
+    /// The membership list, including dead members and excluding this peer.
     members: BTreeMap<Peer, Belief>,
     absent: Absent,
-    /// Who is still to be pinged in this round, the next one last.
+    /// The members still to probe in this round, in reverse order.
     round: Vec<Peer>,
     /// The probe of this period, until it is answered.
     probe: Option<Probe>,
-    /// How many probes there were.
+    /// The sequence number of the last probe.
     probes: u32,
     rumours: Vec<Rumour>,
-    /// Whom the application named, to ask for the group.
+    /// The bootstrap contact from the `Join` command.
     contact: Option<Peer>,
-    /// For so many more periods nobody is asked for a list, whoever knows more.
+    /// The number of periods until a higher member count may trigger another list request.
     list_awaited: u32,
-    /// Whether somebody has told of the group.
+    /// True once a membership list has been received.
     is_introduced: bool,
-    /// For so many more periods it introduces nobody: there is a group, and it does not know it yet.
+    /// The number of periods for which this peer still ignores `Join`, because it does not know the
+    /// group yet.
     is_new_for: u32,
 }
 
-/// A newcomer whom nobody has told of the group for so many periods takes itself for the first.
+/// The number of periods after which a new peer without a list assumes it is the first member.
 const NEW: u32 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Probe {
     number: u32,
     target: Peer,
-    /// Whether others were asked to try.
+    /// True once the indirect probe has started.
     helped: bool,
 }
 
-/// A piece of news, and how often it was told. At most one for each member.
+/// An update to piggyback, and the number of times it was sent. There is at most one per member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Rumour {
     news: News,
@@ -191,7 +192,7 @@ impl Protocol for Swim {
         } = message;
         self.hear(News::alive(from, incarnation), cx);
         for news in news.into_iter().take(MOST_NEWS) {
-            // Who has a list can give it to others too: there is no need to pass it on.
+            // Other peers can request the list themselves, so its entries are not gossiped.
             if body == Body::Members {
                 self.believe(news, cx);
             } else {
@@ -266,7 +267,7 @@ impl Protocol for Swim {
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        // A member that made room for another may still be in the round or in a rumour.
+        // An evicted member may still be in the round or in a queued update.
         self.members.keys().copied().for_each(&mut *visit);
         self.round.iter().copied().for_each(&mut *visit);
         let rumours = self.rumours.iter().map(|rumour| rumour.news.peer);
@@ -283,7 +284,7 @@ impl Protocol for Swim {
 
 /// Failure detection: one probe per period.
 impl Swim {
-    /// The period of the last probe is over: whoever has not answered by any way is suspected.
+    /// Ends the last period's probe. Suspects its target if no acknowledgement has arrived.
     fn judge(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(Probe { number, target, .. }) = self.probe.take() else {
             return;
@@ -319,7 +320,7 @@ impl Swim {
         cx.wake_in(cx.config().timeout, Timer::Late { number });
     }
 
-    /// The next of the round. A round is everybody alive, and one of the dead.
+    /// Returns the next member to probe. A round has all live members and one dead member.
     fn next_target(&mut self, cx: &mut Cx<'_, Self>) -> Option<Peer> {
         if self.round.is_empty() {
             let (dead, mut round): (Vec<Peer>, Vec<Peer>) = self
@@ -333,7 +334,7 @@ impl Swim {
         self.round.pop()
     }
 
-    /// No answer yet: a few others try.
+    /// Starts the indirect probe, if probe `number` is still unanswered.
     fn ask_helpers(&mut self, number: u32, cx: &mut Cx<'_, Self>) {
         let waiting = |probe: &&mut Probe| probe.number == number && !probe.helped;
         let Some(open) = self.probe.as_mut().filter(waiting) else {
@@ -368,14 +369,14 @@ impl Swim {
 
 /// Dissemination of membership updates.
 impl Swim {
-    /// Takes a piece of news, if it beats what was believed, and passes it on.
+    /// Applies an update, and queues it for dissemination if it changed the list.
     fn hear(&mut self, news: News, cx: &mut Cx<'_, Self>) {
         if self.believe(news, cx) {
             self.pass_on(news);
         }
     }
 
-    /// Whether a piece of news beats what was believed. Then it is believed from now on.
+    /// Applies an update if it overrides the known state. Returns true if the list changed.
     fn believe(&mut self, News { peer, belief }: News, cx: &mut Cx<'_, Self>) -> bool {
         if peer == cx.me() {
             self.object(belief, cx);
@@ -421,7 +422,7 @@ impl Swim {
         true
     }
 
-    /// Others believe this of me: if it beats what I say myself, I say more.
+    /// Refutes an update about this peer, if it would override this peer's own state.
     fn object(&mut self, belief: Belief, cx: &mut Cx<'_, Self>) {
         if belief > News::alive(cx.me(), self.incarnation).belief {
             self.rise_above(belief.incarnation, cx);
@@ -434,7 +435,7 @@ impl Swim {
         self.pass_on(News::alive(cx.me(), self.incarnation));
     }
 
-    /// Whether one more member can be known. The dead make room.
+    /// Returns true if another member fits. Evicts a dead member if the list is full.
     fn has_room(&mut self, most: usize) -> bool {
         if self.members.len() < most {
             return true;
@@ -448,13 +449,13 @@ impl Swim {
         self.rumours.push(Rumour { news, told: 0 });
     }
 
-    /// How many others were ever heard of.
+    /// Returns the size of the membership list, including dead members.
     fn count(&self) -> u32 {
         u32::try_from(self.members.len()).unwrap_or(u32::MAX)
     }
 
-    /// Sends a message, with what is said against its receiver, with news that cannot wait, and with what
-    /// was told least often.
+    /// Sends a message with piggybacked updates. Any suspicion or death of the receiver comes
+    /// first. Other updates take priority over joins, and then the least often sent are chosen.
     fn send(&mut self, to: Peer, body: Body, cx: &mut Cx<'_, Self>) {
         let against = self.belief(to).filter(|b| b.status != Status::Alive);
         let against = against.map(|belief| News { peer: to, belief });
@@ -488,9 +489,11 @@ impl Swim {
         cx.send(to, message);
     }
 
-    /// Asks who is there, until somebody has told: a newcomer, whose first question may be lost, and
-    /// who comes back after a crash and is pinged. It asks its contact and other members in turn: the
-    /// contact may have gone, and the others may be those who came in by asking this peer.
+    /// Requests the membership list in each period until one arrives.
+    ///
+    /// A new peer's first request may be lost, and a restarted peer learns of members only when it
+    /// is pinged. Requests alternate between the contact and a random member: the contact may have
+    /// left, and the members may all have joined through this peer.
     fn ask_for_group(&mut self, cx: &mut Cx<'_, Self>) {
         if self.is_introduced {
             return;
@@ -508,9 +511,11 @@ impl Swim {
         }
     }
 
-    /// Tells a newcomer of everybody, the dead included: it must not believe old news of them.
-    /// Whoever is new itself says nothing, and is asked again: two who introduced each other would
-    /// be a group of their own.
+    /// Sends the membership list to `newcomer`. It includes dead members, so that stale updates
+    /// cannot revive them.
+    ///
+    /// A peer that is new itself does not answer, and is asked again. Otherwise two new peers could
+    /// form a separate group.
     fn introduce(&mut self, newcomer: Peer, cx: &mut Cx<'_, Self>) {
         if self.is_new_for > 0 {
             return;
@@ -541,12 +546,13 @@ impl Swim {
     }
 }
 
-/// Periods that a rumour needs to reach `members` others, about: log₂, rounded up, at least 1.
+/// Returns about the number of periods that an update needs to reach `members` other peers: log₂ of
+/// the group size, rounded up, and at least 1.
 fn log2(members: usize) -> u32 {
     usize::BITS - members.max(1).leading_zeros()
 }
 
-/// The number of the operation that tells who comes in and goes, for pictures of who knows whom.
+/// The number of the operation under which membership changes are traced, for topology views.
 const UPKEEP: u32 = 0;
 
 fn probe(number: u32) -> Operation {

@@ -78,9 +78,9 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Tracker {
     finds: Finds<()>,
-    /// What this peer has, with the request to announce it as long as the tracker has not answered.
+    /// The items that this peer provides, each with its request id until the tracker acknowledges.
     own: BTreeMap<Key, Option<u64>>,
-    /// At the tracker: who has what, and when it last said so.
+    /// At the tracker: the providers of each item, with the time of their last announcement.
     index: BTreeMap<Key, BTreeMap<Peer, Time>>,
 }
 
@@ -195,7 +195,7 @@ impl Protocol for Tracker {
                     self.finds.found(find, holders, 1, cx);
                 }
             }
-            // Only the tracker is asked, and only it is believed.
+            // Only the tracker handles requests, and only its responses are accepted.
             _ => {}
         }
     }
@@ -210,7 +210,7 @@ impl Protocol for Tracker {
                     self.announce(thing, 1, cx);
                 }
             }
-            // After so many tries it is left to the next refresh.
+            // After `tries` attempts, the next refresh retries.
             Timer::NotNoted { thing, tried } => {
                 let is_open = self.own.get(&thing).is_some_and(Option::is_some);
                 if is_open && tried < cx.config().tries {
@@ -223,7 +223,7 @@ impl Protocol for Tracker {
 
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
-            // Whoever knows the tracker needs to know nobody else.
+            // The tracker is configured, so no bootstrap contacts are needed.
             Command::Join { .. } => {}
             Command::Announce { number, thing } => {
                 if self.own.len() < cx.config().things as usize || self.own.contains_key(&thing) {
@@ -275,7 +275,7 @@ impl Protocol for Tracker {
     }
 }
 
-/// What everybody does.
+/// The client side.
 impl Tracker {
     fn announce(&mut self, thing: Key, tried: u32, cx: &mut Cx<'_, Self>) {
         let Config {
@@ -292,7 +292,7 @@ impl Tracker {
         cx.wake_in(timeout, Timer::NotNoted { thing, tried });
     }
 
-    /// Asks the tracker, if the search is under way and was not tried too often.
+    /// Queries the tracker for a pending search, or fails the search if no attempt is left.
     fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config {
             tracker,
@@ -316,9 +316,9 @@ impl Tracker {
     }
 }
 
-/// What only the tracker does.
+/// The tracker side.
 impl Tracker {
-    /// Writes down who has a thing, if there is room.
+    /// Stores or refreshes a provider record. Returns false if there is no room.
     fn note(&mut self, thing: Key, holder: Peer, cx: &mut Cx<'_, Self>) -> bool {
         let most = cx.config().things as usize;
         if !self.index.contains_key(&thing) && self.index.len() >= most {
@@ -332,7 +332,7 @@ impl Tracker {
         is_room
     }
 
-    /// So many who have a thing, the latest to say so first.
+    /// Returns up to `most` providers of an item, most recently announced first.
     fn holders(&self, thing: Key, most: u32) -> Vec<Peer> {
         let known = self.index.get(&thing).into_iter().flatten();
         let mut known: Vec<(Time, Peer)> = known.map(|(peer, at)| (*at, *peer)).collect();
@@ -350,7 +350,7 @@ impl Tracker {
     }
 }
 
-/// The most holders that an answer may name.
+/// The maximum number of providers in a response.
 const MOST_HOLDERS: u32 = 1_000;
 
 impl Describe for Message {

@@ -82,7 +82,7 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Walk {
     neighbours: Neighbours,
-    /// What this peer has.
+    /// The items that this peer provides.
     own: BTreeSet<Key>,
     finds: Finds<Search>,
     /// The hops that arrived within the last `silence`.
@@ -100,14 +100,14 @@ struct Hop {
     is_go_on: bool,
 }
 
-/// What a peer remembers of a search of its own.
+/// The state of a pending search.
 #[derive(Clone, Debug)]
 struct Search {
-    /// When it began.
+    /// The start time of the search.
     began: Time,
     /// The time and the hop count of each walker's last check, by the walker's number.
     heard: BTreeMap<u32, (Time, u32)>,
-    /// How many have set out.
+    /// The number of walkers started so far.
     sent: u32,
 }
 
@@ -243,7 +243,7 @@ impl Protocol for Walk {
             Command::Join { contacts } => cx.child(&mut Vec::new(), |cx| {
                 self.neighbours.join(contacts, cx);
             }),
-            // Others find it by asking.
+            // No message is needed: other peers find the item by querying.
             Command::Announce { number, thing } => {
                 if self.own.len() < cx.config().things as usize {
                     self.own.insert(thing);
@@ -313,7 +313,7 @@ impl Walk {
         }
     }
 
-    /// A walker has come: it has found the thing, asks whether to go on, or does.
+    /// Handles an arriving walker: reports a hit, checks with the initiator, or forwards it.
     fn visited(&mut self, from: Peer, asker: Peer, walker: Walker, cx: &mut Cx<'_, Self>) {
         let Walker { find, hops, .. } = walker;
         if self.own.contains(&walker.thing) {
@@ -325,7 +325,7 @@ impl Walk {
         }
     }
 
-    /// Sends a walker to a neighbour that the dice choose: not back, if there is another way.
+    /// Forwards a walker to a random neighbour. It goes back to `from` only if there is no other.
     fn pass_on(&self, from: Option<Peer>, asker: Peer, walker: Walker, cx: &mut Cx<'_, Self>) {
         let others = self.neighbours.iter().filter(|peer| Some(*peer) != from);
         let others: Vec<Peer> = others.collect();
@@ -337,7 +337,7 @@ impl Walk {
         }
     }
 
-    /// Sends walkers out that are missing, all of them at first; or gives up.
+    /// Starts walkers until the configured number is active, or fails a search that has timed out.
     fn count(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config {
             walkers,
@@ -352,7 +352,7 @@ impl Walk {
         if now.since(find.way.began) >= timeout {
             return self.finds.not_found(id, "no walker found it in time", cx);
         }
-        // One that is only late asks in vain when it comes: its number is no more.
+        // A walker that is only delayed also loses its id, so its next check gets no response.
         let Search { heard, sent, .. } = &mut find.way;
         heard.retain(|_, (last, _)| now.since(*last) < silence);
         let missing = walkers.min(MOST_WALKERS).saturating_sub(heard.len() as u32);
@@ -378,7 +378,7 @@ impl Walk {
     }
 }
 
-/// No search needs more.
+/// The maximum number of concurrent walkers per search.
 const MOST_WALKERS: u32 = 1_000;
 
 impl Describe for Message {

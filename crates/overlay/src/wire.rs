@@ -1,4 +1,4 @@
-//! What the codecs of several protocols here share.
+//! Helpers shared by this crate's codecs.
 
 use peerglass_core::codec::{put_peer, take_peer};
 use peerglass_core::wire::{Directory, WireError, put_bytes_field};
@@ -9,7 +9,7 @@ pub(crate) fn put_key(out: &mut Vec<u8>, number: u32, key: Key) {
     put_bytes_field(out, number, &key.to_bytes());
 }
 
-/// The key in a field that [`put_key`] has written.
+/// Decodes a key written by [`put_key`].
 pub(crate) fn take_key(bytes: &[u8]) -> Result<Key, WireError> {
     let bytes = bytes.try_into();
     bytes.map_or(Err(WireError::Invalid("a key has 32 bytes")), |bytes| {
@@ -23,7 +23,8 @@ pub(crate) fn put_peers(out: &mut Vec<u8>, number: u32, list: &[Peer], peers: &d
         .for_each(|peer| put_peer(out, number, *peer, peers));
 }
 
-/// Adds the peer in a field that [`put_peers`] has written to `list`, which may have `most`.
+/// Decodes a peer written by [`put_peers`] and appends it to `list`. Fails if the list already has
+/// `most` peers.
 pub(crate) fn add_peer(
     list: &mut Vec<Peer>,
     most: usize,

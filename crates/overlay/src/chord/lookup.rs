@@ -1,53 +1,53 @@
-//! A lookup: one peer asks its way round the ring, until it knows who answers for a key.
+//! The state of an iterative lookup for the peers responsible for a key (its *owners*).
 //!
-//! This is no protocol, only the list of whom to ask: it is fed with answers and says who is next.
+//! A lookup sends nothing itself: the caller feeds it responses and asks for the next peer.
 
 use peerglass_core::{Acquaintances, Key, Peer};
 
 use super::table::Way;
 use crate::place::Place;
 
-/// What a lookup is for.
+/// The reason for a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// To find out who comes after this peer.
+    /// Find this peer's successor.
     Successor,
-    /// To set the finger with this number.
+    /// Update the finger with this index.
     Finger(u32),
-    /// To have those who answer for the key note that this peer has the thing.
+    /// Store a provider record for this peer at the key's owners.
     Announce,
-    /// To find a holder, for the search with this number.
+    /// Find a provider, for the search with this id.
     Find(u32),
 }
 
-/// A lookup that is under way.
+/// A pending lookup.
 #[derive(Clone, Debug)]
 pub(super) struct Lookup {
     pub(super) key: Key,
     pub(super) purpose: Purpose,
-    /// How many were asked.
+    /// The number of queries sent.
     pub(super) asked: u32,
-    /// Who was asked last and has not answered.
+    /// The peer whose response is outstanding.
     pub(super) waiting: Option<Step>,
-    /// Others on the way to the key.
+    /// Candidates for the next hop towards the key.
     nearer: Vec<Step>,
-    /// Those who answer for the key, the last one first; once they are known.
+    /// The key's owners in reverse ring order, once known.
     pub(super) owners: Option<Vec<Step>>,
-    /// Who they are if nobody else stands before the key: by the nearest peer that said so, and how
-    /// far that one is from it.
+    /// Fallback owners, as reported by the closest predecessor of the key so far, with that peer's
+    /// distance to the key.
     after: Option<(u64, Vec<Step>)>,
 }
 
-/// Somebody to ask.
+/// A peer to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) peer: Peer,
-    /// How many steps away from the peer that looks.
+    /// The number of hops from the initiator.
     pub(super) hops: u32,
     is_asked: bool,
 }
 
-/// No lookup remembers more peers on its way.
+/// The maximum number of next-hop candidates per lookup.
 const MOST_NEARER: usize = 100;
 
 impl Lookup {
@@ -63,7 +63,7 @@ impl Lookup {
         }
     }
 
-    /// What `from` has said, who is `hops` steps away. At most `most` owners count.
+    /// Handles the response of `from`, which is `hops` hops away. Keeps at most `most` owners.
     pub(super) fn learn(
         &mut self,
         way: Way,
@@ -77,7 +77,7 @@ impl Lookup {
             hops,
             is_asked: false,
         };
-        // What this peer knows itself was looked at first.
+        // A search has already checked this peer's own records.
         let is_find = matches!(self.purpose, Purpose::Find(_));
         let steps = |owners: Vec<Peer>| {
             let owners = owners.into_iter().take(most as usize);
@@ -86,7 +86,7 @@ impl Lookup {
         };
         match way {
             Way::Owners(owners) if self.owners.is_none() => self.owners = Some(steps(owners)),
-            // An owner has said what it knows. The others are still to be asked.
+            // The owners are already known, and the remaining ones are still to be queried.
             Way::Owners(_) => {}
             Way::Nearer(peers, after) => {
                 let distance = self.before(from, place.known);
@@ -104,8 +104,10 @@ impl Lookup {
         }
     }
 
-    /// Whoever stands last before a key knows best who comes after it. If all have been asked that
-    /// could be this one, and have gone, the word of the next best counts.
+    /// Adopts the fallback owners once every closer candidate has been queried.
+    ///
+    /// The key's closest predecessor knows its successors best. If it has failed, the next closest
+    /// peer's list is used.
     pub(super) fn settle(&mut self, known: Acquaintances<'_>) {
         let Some((told, _)) = self.after else {
             return;
@@ -116,12 +118,13 @@ impl Lookup {
         }
     }
 
-    /// How far before the key somebody stands.
+    /// Returns the clockwise distance from `peer` to the key.
     fn before(&self, peer: Peer, known: Acquaintances<'_>) -> u64 {
         self.key.high().wrapping_sub(known.key_high(peer))
     }
 
-    /// Whom to ask next: an owner if they are known, else who stands nearest before the key.
+    /// Returns the next peer to query: an owner if they are known, otherwise the key's closest
+    /// predecessor that has not been queried.
     pub(super) fn next(&mut self, known: Acquaintances<'_>) -> Option<Step> {
         let next = if let Some(owners) = &mut self.owners {
             owners.pop()

@@ -1,7 +1,6 @@
-//! The ring, as one peer sees it: who comes before it, who after it, and some far away.
+//! A peer's routing table: its predecessor, successors and fingers.
 //!
-//! All distances go clockwise, from 0 up and over the top back to 0, and so does
-//! `u64::wrapping_sub`.
+//! All distances are clockwise and wrap around at 2^64, as `u64::wrapping_sub` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,17 +11,17 @@ use crate::contacts::Contacts;
 use crate::place::{Place, key_at};
 use crate::show::draw_links;
 
-/// A finger for each bit of a position.
+/// The number of fingers: one per bit of a ring position.
 pub(super) const FINGERS: u32 = 64;
 
-/// Whom a peer on the ring knows.
+/// The routing table of one peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
-    /// Who comes before it, and when that one was last heard.
+    /// The predecessor, and the time of its last stabilisation request.
     pub(super) predecessor: Option<(Peer, Time)>,
-    /// Who comes after it, the next one first.
+    /// The successor list, starting with the immediate successor.
     pub(super) successors: Vec<Peer>,
-    /// By their numbers i: who comes after the point that is 2^i away.
+    /// Finger i is the successor of the point at distance 2^i.
     pub(super) fingers: BTreeMap<u32, Peer>,
 }
 
@@ -36,29 +35,30 @@ pub enum Way {
     Nearer(Vec<Peer>, Vec<Peer>),
 }
 
-/// So many that are nearer are named.
+/// The maximum number of closer peers in a response.
 const NEARER: usize = 8;
 
 /// Distances on the ring.
 impl Place<'_> {
-    /// How far a point is from here, clockwise.
+    /// Returns the clockwise distance from this peer to `point`.
     fn to(self, point: u64) -> u64 {
         point.wrapping_sub(self.own())
     }
 
-    /// The same for a peer. Nobody is farther than this one is from itself: once round.
+    /// Returns the clockwise distance to `peer`, minus one. This peer itself is thus the farthest,
+    /// a full circle away.
     fn to_peer(self, peer: Peer) -> u64 {
         self.to(self.point(peer)).wrapping_sub(1)
     }
 
-    /// The point where finger `number` begins.
+    /// Returns the start of finger `number`.
     pub(super) fn finger(self, number: u32) -> Key {
         key_at(self.own().wrapping_add(1 << number))
     }
 }
 
 impl Table {
-    /// Where a question for `key` goes from here.
+    /// Returns the routing decision for `key`.
     pub(super) fn way(&self, key: Key, place: Place<'_>) -> Way {
         let point = place.to(key.high()).wrapping_sub(1);
         let Some(first) = self.successors.first() else {
@@ -83,8 +83,8 @@ impl Table {
         Way::Nearer(nearer, after)
     }
 
-    /// These come after this peer, as far as anybody knows; the nearest `most` of them count.
-    /// Says whether somebody else comes next now.
+    /// Replaces the successor list with the closest `most` of `others`. Returns true if there is a
+    /// new immediate successor.
     pub(super) fn follow(&mut self, mut others: Vec<Peer>, most: u32, place: Place<'_>) -> bool {
         let before = self.successors.first().copied();
         others.retain(|peer| *peer != place.me);
@@ -96,7 +96,7 @@ impl Table {
         now.is_some() && now != before
     }
 
-    /// Somebody thinks that it comes before this peer. It does if nobody stands between.
+    /// Adopts `peer` as the predecessor unless a closer one is known (`notify` in the paper).
     pub(super) fn heard_before(&mut self, peer: Peer, now: Time, place: Place<'_>) {
         let is_nearer =
             |(known, _): (Peer, Time)| known != peer && place.to_peer(peer) <= place.to_peer(known);
@@ -105,15 +105,15 @@ impl Table {
         }
     }
 
-    /// `peer` has gone.
+    /// Removes `peer` from the table.
     pub(super) fn forget(&mut self, peer: Peer) {
         self.successors.retain(|known| *known != peer);
         self.fingers.retain(|_, known| *known != peer);
         self.predecessor = self.predecessor.filter(|(known, _)| *known != peer);
     }
 
-    /// The finger to look after when `last` is done, from the farthest down. `None` when the rest
-    /// points to the next peer, which is known.
+    /// Returns the finger to update after `last`, counting down from the farthest. Returns `None`
+    /// if all remaining fingers point to the immediate successor.
     pub(super) fn next_finger(&self, last: u32, place: Place<'_>) -> Option<u32> {
         let next = place.to_peer(*self.successors.first()?);
         let number = last.min(FINGERS).checked_sub(1)?;
@@ -135,7 +135,7 @@ impl Table {
         });
     }
 
-    /// Everybody after this peer that it knows, some of them twice.
+    /// Iterates over the successors and fingers. A peer may appear more than once.
     pub(super) fn known(&self) -> impl Iterator<Item = Peer> {
         let fingers = self.fingers.values().copied();
         self.successors.iter().copied().chain(fingers)

@@ -6,7 +6,7 @@ use crate::place::Place;
 
 const SEED: u64 = 7;
 
-/// All peers below 20, in the order in which they follow the first of them.
+/// Returns peers 0 to 19 in ring order.
 fn ring() -> (Acquaintances<'static>, Vec<Peer>) {
     let known = Acquaintances::derived(SEED);
     let mut ring: Vec<Peer> = (0..20).map(Peer).collect();
@@ -14,7 +14,7 @@ fn ring() -> (Acquaintances<'static>, Vec<Peer>) {
     (known, ring)
 }
 
-/// A little before where a peer stands.
+/// Returns a key just before the position of `peer`.
 fn before(peer: Peer) -> Key {
     let mut bytes = Acquaintances::derived(SEED).key(peer).to_bytes();
     bytes[7] = bytes[7].wrapping_sub(1);
@@ -72,7 +72,7 @@ fn whoever_stands_between_a_peer_and_the_next_one_is_the_next_one() {
             });
         sent.collect::<Vec<_>>()
     };
-    // Alone until now: whoever comes before it comes next as well.
+    // The peer was alone, so its new predecessor also becomes its successor.
     let [(_, answer), (next, Message::Stabilise)] = &hear(ring[9], Message::Stabilise)[..] else {
         panic!("an answer, and a question of its own");
     };
@@ -87,7 +87,7 @@ fn whoever_stands_between_a_peer_and_the_next_one_is_the_next_one() {
     };
     let asks = |peer: Peer| vec![(peer, Message::Stabilise)];
     assert_eq!(hear(ring[9], neighbours(ring[4])), asks(ring[4]));
-    // Only the next peer is believed.
+    // Only the immediate successor's response is accepted.
     assert_eq!(hear(ring[9], neighbours(ring[2])), []);
     assert_eq!(hear(ring[4], neighbours(ring[0])), []);
     assert_eq!(hear(ring[4], neighbours(ring[3])), asks(ring[3]));

@@ -1,4 +1,4 @@
-//! How the ring is kept together: who comes next, and where the fingers point.
+//! Ring maintenance: stabilisation and finger updates.
 
 use peerglass_core::{Cx, Peer};
 
@@ -7,9 +7,9 @@ use super::table::FINGERS;
 use super::{Chord, Config, Message, Timer};
 use crate::place::Place;
 
-/// Who has left so many questions unanswered has gone.
+/// The number of unanswered stabilisation requests after which the successor is dropped.
 const SILENCE: u32 = 3;
-/// So many things are announced again at a time.
+/// The maximum number of items re-announced per period.
 const AT_ONCE: usize = 50;
 
 impl Chord {
@@ -29,7 +29,7 @@ impl Chord {
         }
     }
 
-    /// Asks the next peer who comes before it. Who knows no next peer looks for one.
+    /// Asks the successor for its predecessor. Without a successor, starts a lookup for one.
     fn stabilise(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(next) = self.table.successors.first() {
             self.silent += 1;
@@ -42,7 +42,8 @@ impl Chord {
         }
     }
 
-    /// Asks the next peer once more; or the one after it, if that was often enough.
+    /// Handles a stabilisation timeout. Retries, and after `SILENCE` attempts moves on to the next
+    /// successor.
     pub(super) fn next_is_silent(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(next) = self.table.successors.first().copied()
             && self.silent >= SILENCE
@@ -64,8 +65,8 @@ impl Chord {
         }
     }
 
-    /// These come next, of all that this peer has heard of. If the first is a new one, it may know
-    /// of one that is nearer still.
+    /// Sets the successor list from `others`. A new immediate successor is queried at once, because
+    /// it may know a closer one.
     pub(super) fn follow(&mut self, others: Vec<Peer>, cx: &mut Cx<'_, Self>) {
         let most = cx.config().successors;
         let is_new = self.edit(cx, |table, place| table.follow(others, most, place));
@@ -82,8 +83,8 @@ impl Chord {
         self.edit(cx, |table, _| table.forget(peer));
     }
 
-    /// Asks somebody from outside who comes next: that may be one whom nobody on this peer's own
-    /// ring knows.
+    /// Looks up this peer's successor through a bootstrap contact, or else through any known peer.
+    /// The result may be a peer that is unknown on this ring, as after a partition.
     pub(super) fn ask_contact(&mut self, cx: &mut Cx<'_, Self>) {
         let known: Vec<Peer> = self.table.known().collect();
         let contact = cx.rng().pick(&self.contacts).copied();
@@ -94,14 +95,14 @@ impl Chord {
         }
     }
 
-    /// Corrects one finger after the other, the farthest first; then it is the next peer's turn.
+    /// Updates the next finger, farthest first. After the last one, looks up the successor.
     pub(super) fn fix_finger(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(number) = self.table.next_finger(self.finger, Place::of(cx)) {
             self.finger = number;
             let key = Place::of(cx).finger(number);
             self.look(key, Purpose::Finger(number), None, cx);
         } else if !self.table.successors.is_empty() {
-            // The ring may have been fuller once. Then there are fingers that nobody needs now.
+            // Drop the fingers left over from when the ring was denser.
             let last = self.finger;
             self.edit(cx, |table, _| {
                 table.fingers = table.fingers.split_off(&last);

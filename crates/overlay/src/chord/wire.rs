@@ -1,4 +1,4 @@
-//! What peers on the ring say to each other.
+//! Chord's messages and their codec.
 
 use peerglass_core::codec::{Codec, PEER};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
@@ -54,7 +54,7 @@ pub enum Message {
     },
 }
 
-/// The most peers of a kind that a message may name.
+/// The maximum length of each list of peers in a message.
 pub(super) const MOST_NAMED: usize = 100;
 
 const NAMES: &[&str] = &[

@@ -1,4 +1,4 @@
-//! A view: some others, and how long ago each of them said that it is there.
+//! A partial view: a few peers, each with the age of its entry.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub struct Entry {
     pub age: u32,
 }
 
-/// Whom a peer knows at the moment: nobody twice, and never itself.
+/// A peer's partial view. It has no duplicates and never contains the peer itself.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View(Vec<Entry>);
 
@@ -32,7 +32,7 @@ impl View {
         self.0.iter().map(|entry| entry.peer)
     }
 
-    /// A period is over. Takes out whoever gave its name away longest ago.
+    /// Ages all entries by one period, then removes the oldest and returns its peer.
     pub(super) fn oldest(&mut self) -> Option<Peer> {
         for entry in &mut self.0 {
             entry.age = entry.age.saturating_add(1);
@@ -42,7 +42,7 @@ impl View {
         Some(self.0.swap_remove(at).peer)
     }
 
-    /// So many that the dice choose.
+    /// Returns up to `most` random entries.
     pub(super) fn sample(&self, most: usize, dice: &mut Rng) -> Vec<Entry> {
         let mut all = self.0.clone();
         dice.shuffle(&mut all);
@@ -50,8 +50,8 @@ impl View {
         all
     }
 
-    /// Takes in what another peer offers. Where there is no room, it comes in the place of what that
-    /// one was `given`: nobody is forgotten by both.
+    /// Merges the entries `offered` by the shuffle partner. In a full view they replace only
+    /// entries that were `given` to the partner, so that those move and are not lost.
     pub(super) fn swap(&mut self, offered: &[Entry], given: &[Entry], most: usize, me: Peer) {
         let is_offered = |peer: Peer| offered.iter().any(|entry| entry.peer == peer);
         let given = given.iter().map(|entry| entry.peer);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     proptest! {
-        /// As in the paper: names change hands, and none gets lost.
+        /// As in the paper, a shuffle moves entries between views and loses none.
         #[test]
         fn when_two_peers_shuffle_nobody_is_forgotten(
             ours in btree_set(1u32..60, 8..=MOST),

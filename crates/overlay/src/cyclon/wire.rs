@@ -1,4 +1,4 @@
-//! What peers with changing views say to each other.
+//! Cyclon's messages and their codec.
 
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
@@ -56,7 +56,7 @@ pub enum Message {
     },
 }
 
-/// The most peers, or things, that a message may name.
+/// The maximum number of peers, and of items, in a message.
 pub(super) const MOST_NAMED: usize = 40;
 
 const NAMES: &[&str] = &["SHUFFLE", "SHUFFLED", "ANNOUNCE", "ASK", "ANSWER"];

@@ -1,4 +1,4 @@
-//! What peers of a broadcast tree say to each other.
+//! Plumtree's messages and their codec.
 
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
@@ -22,8 +22,11 @@ pub struct News {
 }
 
 impl News {
-    /// Its number: the first half was drawn, the second follows from it and from what is said. So
-    /// news whose bits flip on the way is no new news, which would go to everybody, and flip again.
+    /// Returns the message id: the high 32 bits of the random `drawn`, then a 32-bit checksum of
+    /// those bits and the payload.
+    ///
+    /// Without the checksum, a corrupted message would count as a new broadcast, be sent to every
+    /// peer, and be corrupted again.
     pub(super) fn number(&self, drawn: u64, holder: Key) -> u64 {
         let drawn = drawn >> 32;
         let mut said = drawn.to_be_bytes().to_vec();
@@ -75,13 +78,13 @@ pub enum Message {
     },
 }
 
-/// The most things, peers or numbers that a message may name.
+/// The maximum number of items, peers or message ids in a message.
 pub(super) const MOST_NAMED: usize = 40;
 
 const NAMES: &[&str] = &["GOSSIP", "PRUNE", "I_HAVE", "GRAFT", "ASK", "ANSWER"];
 
 impl Message {
-    /// `None` for one about neighbours.
+    /// Returns the index into `NAMES`, or `None` for a membership message.
     fn kind(&self) -> Option<usize> {
         Some(match self {
             Message::View(_) => return None,

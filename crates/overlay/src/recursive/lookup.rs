@@ -1,4 +1,4 @@
-//! What a peer asks, and what it does with the answers.
+//! The initiator's side of a lookup: sending queries and handling responses.
 
 use peerglass_core::{Cx, Key, Peer};
 
@@ -6,33 +6,33 @@ use super::{Config, Message, Question, Recursive, Timer};
 use crate::discovery::{Event, operation};
 use crate::place::Place;
 
-/// What a lookup is for.
+/// The reason for a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// To get to know others near the key.
+    /// Discover peers close to the key.
     Explore,
-    /// To have those nearest to the key note that this peer has the thing.
+    /// Store a provider record for this peer at the peers closest to the key.
     Announce,
-    /// To find a holder, for the search with this number.
+    /// Find a provider, for the search with this id.
     Find(u32),
 }
 
-/// A lookup that is under way.
+/// A pending lookup.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Lookup {
     key: Key,
     purpose: Purpose,
-    /// How often it was asked.
+    /// The number of attempts so far.
     pub(super) tried: u32,
 }
 
-/// Of those near a key in a far bucket, only so many are remembered: they all stand in one corner
-/// of the bucket.
+/// The number of contacts taken from the response to a bucket refresh. It is small because they all
+/// cluster in one part of the bucket's range.
 const OF_A_CORNER: usize = 2;
 
 impl Recursive {
     pub(super) fn look(&mut self, key: Key, purpose: Purpose, cx: &mut Cx<'_, Self>) {
-        // Searches are counted already.
+        // `Finds` already limits the number of searches.
         let is_find = matches!(purpose, Purpose::Find(_));
         if !is_find && self.lookups.len() >= 2 * cx.config().finds as usize {
             return;
@@ -48,7 +48,7 @@ impl Recursive {
         self.ask(self.begun, cx);
     }
 
-    /// Sends the question of a lookup on its way, if that was not done too often.
+    /// Sends a lookup's query, or ends the lookup if no attempt is left.
     pub(super) fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config {
             tries, patience, ..
@@ -78,7 +78,7 @@ impl Recursive {
         self.pass_on(question, cx);
     }
 
-    /// Tells whom a search of this peer's own is sent to.
+    /// Counts and traces a query to `to`, if it belongs to one of this peer's own searches.
     pub(super) fn tell(&mut self, question: &Question, to: Peer, cx: &mut Cx<'_, Self>) {
         let lookup = self.lookups.get(&question.lookup);
         let lookup = lookup.filter(|_| question.asker == cx.me());
@@ -120,7 +120,7 @@ impl Recursive {
         }
     }
 
-    /// Has those who answer for a thing note that this peer has it.
+    /// Announces an item to the `copies` peers closest to its key.
     fn announce(&mut self, thing: Key, mut near: Vec<Peer>, cx: &mut Cx<'_, Self>) {
         let (me, place) = (cx.me(), Place::of(cx));
         near.push(me);
@@ -136,7 +136,7 @@ impl Recursive {
         }
     }
 
-    /// Looks for others in one bucket after the other, and then for those nearest to itself.
+    /// Refreshes the next bucket. After the last far bucket, looks up this peer's own key.
     pub(super) fn explore(&mut self, cx: &mut Cx<'_, Self>) {
         let place = Place::of(cx);
         let last = self.table.last();
@@ -157,7 +157,7 @@ impl Recursive {
         self.look(key, Purpose::Explore, cx);
     }
 
-    /// These are near a key. Those who are new are told that this peer is there.
+    /// Adds the peers found near `key`. Pings the new ones, so that they learn of this peer.
     fn met(&mut self, key: Key, near: Vec<Peer>, cx: &mut Cx<'_, Self>) {
         let is_own = key == cx.key(cx.me());
         let most = if is_own { near.len() } else { OF_A_CORNER };
@@ -169,7 +169,7 @@ impl Recursive {
             }
         }
         if is_own && is_news && self.settled >= 2 {
-            // Where one was missing there may be more.
+            // A close contact was missing, so there may be more.
             self.look(key, Purpose::Explore, cx);
         }
         if self.settled < 2 {

@@ -1,8 +1,8 @@
-//! Whom a peer of the recursive Kademlia knows: a few at each distance.
+//! The routing table of recursive Kademlia (k-buckets).
 //!
-//! The distance of two keys is their XOR. Bucket i holds others that share exactly i leading bits
-//! with this peer, so it has few of the far half of the network, as few of the next quarter, and
-//! everybody near by.
+//! The distance between two keys is their XOR. Bucket i holds peers that share exactly i leading
+//! bits with this peer. The table thus has a few peers from the far half of the key space, as many
+//! from the next quarter, and all nearby peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,43 +12,43 @@ use crate::contacts::Contacts;
 use crate::place::{Place, key_at};
 use crate::show::show_set;
 
-/// Contacts by the bits that they share with this peer.
+/// The contacts, by the length of the prefix that they share with this peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table(BTreeMap<u32, Vec<Contact>>);
 
-/// Somebody who is known.
+/// An entry of a bucket.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
     peer: Peer,
-    /// When it last wrote; the beginning of time if others have only named it.
+    /// The time of the contact's last message, or zero if it was only reported by other peers.
     heard: Time,
-    /// It did not answer the last time.
+    /// True if the last request to the contact timed out.
     is_late: bool,
 }
 
 /// Distances by XOR.
 impl Place<'_> {
-    /// How many leading bits a peer shares with this one.
+    /// Returns the bucket of `peer`: the number of leading bits that it shares with this peer.
     fn bucket(self, peer: Peer) -> u32 {
         (self.own() ^ self.point(peer)).leading_zeros()
     }
 
-    /// A point in a bucket, drawn by the dice.
+    /// Returns a random key in the range of `bucket`.
     pub(super) fn within(self, bucket: u32, dice: &mut Rng) -> Key {
         let other = 1 << 63 >> bucket.min(63);
         let rest = other - 1;
         key_at((self.own() ^ other) & !rest | dice.bits() & rest)
     }
 
-    /// How far a peer is from a key.
+    /// Returns the XOR distance between `key` and `peer`.
     pub(super) fn apart(self, key: Key, peer: Peer) -> u64 {
         key.high() ^ self.point(peer)
     }
 }
 
 impl Table {
-    /// `peer` has written: it is there. It comes in if its bucket has less than `most`, or somebody
-    /// in it who did not answer.
+    /// Records a message from `peer`. A new peer is added if its bucket has fewer than `most`
+    /// contacts, or else replaces a contact that has timed out.
     pub(super) fn heard(&mut self, peer: Peer, now: Time, most: u32, place: Place<'_>) {
         if peer == place.me {
             return;
@@ -68,8 +68,8 @@ impl Table {
         }
     }
 
-    /// Others say that `peer` is there. It comes in if there is room, and is asked itself soon. Says
-    /// whether it came in.
+    /// Adds a peer that another peer has reported, if there is room. It counts as never seen, so it
+    /// is pinged soon. Returns true if it was added.
     pub(super) fn named(&mut self, peer: Peer, most: u32, place: Place<'_>) -> bool {
         if self.knows(peer, place) {
             return false;
@@ -83,7 +83,7 @@ impl Table {
         bucket.any(|contact| contact.peer == peer)
     }
 
-    /// `peer` did not answer in time. After the second time it is forgotten.
+    /// Records a timeout of `peer`. The second consecutive timeout removes it.
     pub(super) fn late(&mut self, peer: Peer, place: Place<'_>) {
         let bucket = self.0.get_mut(&place.bucket(peer));
         let known = bucket.and_then(|all| all.iter_mut().find(|contact| contact.peer == peer));
@@ -99,21 +99,21 @@ impl Table {
         }
     }
 
-    /// The contact nearest to a key that answered the last time and is none of `except`.
+    /// Returns the responsive contact closest to `key`, excluding `except`.
     pub(super) fn nearest(&self, key: Key, except: &[Peer], place: Place<'_>) -> Option<Peer> {
         let distance = |peer: &Peer| place.apart(key, *peer);
         let others = self.answering().filter(|peer| !except.contains(peer));
         others.min_by_key(distance)
     }
 
-    /// The same, if it is nearer to the key than this peer.
+    /// Like `nearest`, but returns the contact only if it is closer to `key` than this peer.
     pub(super) fn nearer(&self, key: Key, except: &[Peer], place: Place<'_>) -> Option<Peer> {
         let distance = |peer: Peer| place.apart(key, peer);
         let nearest = self.nearest(key, except, place);
         nearest.filter(|peer| distance(*peer) < distance(place.me))
     }
 
-    /// So many that are nearest to a key, this peer among them if it is; the nearest first.
+    /// Returns up to `most` responsive peers closest to `key`, closest first. This peer may be one.
     pub(super) fn around(&self, key: Key, most: usize, place: Place<'_>) -> Vec<Peer> {
         let mut all: Vec<Peer> = self.answering().chain([place.me]).collect();
         all.sort_unstable_by_key(|peer| place.apart(key, *peer));
@@ -121,7 +121,7 @@ impl Table {
         all
     }
 
-    /// Who has not written for longest; somebody who did not answer comes before all others.
+    /// Returns the least recently seen contact. Contacts that have timed out come first.
     pub(super) fn quietest(&self) -> Option<Peer> {
         let quietest = self
             .all()
@@ -129,14 +129,14 @@ impl Table {
         quietest.map(|contact| contact.peer)
     }
 
-    /// The bucket with the nearest contacts.
+    /// Returns the index of the closest non-empty bucket.
     pub(super) fn last(&self) -> Option<u32> {
         let mut buckets = self.0.iter().rev();
         let last = buckets.find(|(_, bucket)| !bucket.is_empty());
         last.map(|(shared, _)| *shared)
     }
 
-    /// Those who answered the last time.
+    /// Iterates over the responsive contacts: those not marked as timed out.
     pub(super) fn answering(&self) -> impl Iterator<Item = Peer> {
         let answering = self.all().filter(|contact| !contact.is_late);
         answering.map(|contact| contact.peer)
@@ -173,7 +173,7 @@ mod tests {
 
     const KNOWN: Acquaintances<'static> = Acquaintances::derived(3);
 
-    /// A table of peer 0 that has heard of a hundred others, with so many places in each bucket.
+    /// Returns the table of peer 0, with bucket size `most`, after messages from 100 other peers.
     fn table(most: u32) -> (Table, Place<'static>) {
         let (mut table, me, known) = (Table::default(), Peer(0), KNOWN);
         let place = Place { me, known };

@@ -1,4 +1,4 @@
-//! How a question travels: to somebody nearer, until nobody knows one.
+//! Query forwarding: each hop sends the query to a closer peer, until it knows none.
 
 use peerglass_core::{Cx, Key, Peer};
 
@@ -6,14 +6,14 @@ use super::wire::MOST_NAMED;
 use super::{Config, Message, Question, Recursive, Timer};
 use crate::place::Place;
 
-/// So many at least are named to somebody who wants to know who is near a key.
+/// The number of closest peers in a response, unless `copies` is larger.
 const NAMED: usize = 8;
 
 /// A packet that its receiver has not acknowledged.
 #[derive(Clone, Debug)]
 pub(super) struct Sent {
     pub(super) to: Peer,
-    /// What was in it, as it stood here. `None`: it only asked whether the receiver is there.
+    /// The query as it was before this hop, or `None` for a ping.
     question: Option<Question>,
 }
 
@@ -28,7 +28,7 @@ impl Sent {
 }
 
 impl Recursive {
-    /// Who has a thing, as far as this peer knows.
+    /// Returns the known providers of an item.
     pub(super) fn holders(&self, thing: Key, cx: &Cx<'_, Self>) -> Vec<Peer> {
         if self.own.has(thing) {
             return vec![cx.me()];
@@ -36,7 +36,7 @@ impl Recursive {
         self.index.holders(thing, MOST_NAMED)
     }
 
-    /// A question has come: it is answered, or goes on.
+    /// Handles an incoming query: answers it or forwards it.
     pub(super) fn visited(&mut self, question: Question, cx: &mut Cx<'_, Self>) {
         if question.finds {
             let mut known = self.holders(question.key, cx);
@@ -48,16 +48,16 @@ impl Recursive {
         self.pass_on(question, cx);
     }
 
-    /// Sends a question to the next peer, or back to whoever asked if there is none.
+    /// Forwards a query to the next hop, or answers the initiator if there is none.
     pub(super) fn pass_on(&mut self, mut question: Question, cx: &mut Cx<'_, Self>) {
         let (me, place, key) = (cx.me(), Place::of(cx), question.key);
         let copies = (cx.config().copies as usize).min(MOST_NAMED);
         let mut except = vec![question.asker];
         let mut next = self.table.nearer(key, &except, place);
         if next.is_none() && question.asker == me && !question.finds {
-            // It looks for others where it knows nobody, such as next to itself. Those whom it knows
-            // near by know each other, and whom they lack is found by other ways only: so it asks
-            // somebody who may be anywhere.
+            // The initiator knows no closer peer, as when it looks up its own key. Its close
+            // contacts know each other and lack the same peers, so start at a random contact to
+            // take a different route.
             let known: Vec<Peer> = self.table.answering().collect();
             next = cx.rng().pick(&known).copied();
         }
@@ -70,8 +70,8 @@ impl Recursive {
             let near = self.table.around(key, copies.max(NAMED), place);
             return self.answer(&question, Vec::new(), near, cx);
         }
-        // This peer answers for the key, or is one of the next. They all were told who has the
-        // thing, but some have come in since then.
+        // This peer is among the closest to the key. Those that joined after the announcement lack
+        // the record, so try up to `copies` of them.
         if !question.passed.contains(&me) {
             question.passed.push(me);
         }
@@ -110,7 +110,7 @@ impl Recursive {
         cx.send(asker, answer);
     }
 
-    /// Sends a question, or only asks `to` whether it is there, and waits to hear that it has come.
+    /// Sends a query, or a ping if `question` is `None`, and starts the acknowledgement timer.
     pub(super) fn send(&mut self, to: Peer, question: Option<Question>, cx: &mut Cx<'_, Self>) {
         let Config {
             packets, timeout, ..
@@ -132,7 +132,7 @@ impl Recursive {
         }
     }
 
-    /// The receiver of a packet does not answer.
+    /// Reroutes the query of an unacknowledged packet.
     pub(super) fn send_elsewhere(&mut self, sent: Sent, cx: &mut Cx<'_, Self>) {
         if let Some(question) = sent.question {
             self.pass_on(question, cx);

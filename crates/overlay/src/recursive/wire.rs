@@ -1,4 +1,4 @@
-//! What peers of the recursive Kademlia say to each other.
+//! The messages of recursive Kademlia and their codec.
 
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
@@ -73,7 +73,7 @@ pub enum Message {
     },
 }
 
-/// The most peers of a kind that a message may name.
+/// The maximum length of each list of peers in a message.
 pub(super) const MOST_NAMED: usize = 50;
 
 const NAMES: &[&str] = &[

@@ -1,4 +1,4 @@
-//! What SWIM says, to others and to the local application.
+//! SWIM's messages, timers, commands and events.
 
 use core::fmt;
 
@@ -134,7 +134,7 @@ pub enum Event {
 }
 
 impl Belief {
-    /// What is told of a member that has just come in.
+    /// The state of a member that has just joined for the first time.
     pub(super) const NEWCOMER: Self = Self {
         incarnation: 0,
         status: Status::Alive,

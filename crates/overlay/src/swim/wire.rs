@@ -1,4 +1,4 @@
-//! What SWIM's messages are on the wire: protobuf fields.
+//! The protobuf encoding of SWIM's messages.
 
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Known};
