@@ -123,25 +123,26 @@ impl Config {
 /// The state of one Raft server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Raft {
-    /// The latest term it has heard of. Saved.
+    /// The latest term seen (`currentTerm`). Persistent.
     term: u64,
-    /// Whom it voted for in this term. Saved.
+    /// The candidate voted for in this term (`votedFor`). Persistent.
     vote: Option<Peer>,
-    /// Saved.
+    /// The log and its snapshot. Persistent.
     log: Log,
-    /// Entries up to here are committed, and the application has heard of them.
+    /// The commit index. Commands up to it have been delivered to the application.
     commit: u64,
     role: Role,
-    /// Who leads this term, as far as is known.
+    /// The leader of this term, if known.
     leader: Option<Peer>,
-    /// If no leader is heard of until then, the next term begins.
+    /// The election deadline.
     patience: Time,
-    /// How long the leader counts as alive.
+    /// The time until which the leader is considered alive.
     lease: Lease,
-    /// Saved.
+    /// The CheckQuorum and PreVote settings. Persistent.
     options: Options,
-    /// The servers that have backed this one since its last election timeout, including itself: a
-    /// leader by their responses, and a follower by their pre-votes. Empty without such an option.
+    /// The servers that have supported this one since its last election timeout, including itself.
+    /// A leader counts responses (CheckQuorum), and a follower pre-votes (PreVote). Empty without
+    /// these options.
     support: BTreeSet<Peer>,
 }
 
@@ -180,7 +181,7 @@ impl Protocol for Raft {
         let poll = message.pre_vote_term();
         let Message { term, body } = message;
         if let Body::Propose { command } = body {
-            // From anybody. Whoever proposed it hears of it when it is committed, or tries again.
+            // Any peer may propose. There is no response: the proposer sees the commit or retries.
             if let Err(why) = self.append_command(command, cx) {
                 cx.step(of_term(self.term), |step| {
                     step.named("refuse_command")
@@ -274,7 +275,7 @@ impl Protocol for Raft {
 }
 
 impl Raft {
-    /// Takes a command from the local application to the leader.
+    /// Appends a local command if this server is the leader, and otherwise forwards it there.
     fn propose(&mut self, command: Arc<[u8]>, cx: &mut Cx<'_, Self>) {
         match self.leader {
             _ if self.is_leader() => {
@@ -347,7 +348,7 @@ impl Raft {
     }
 }
 
-/// Each term is an operation: `raft#3` is how the third one went.
+/// Returns the operation under which a term is traced: `raft#3` for term 3.
 fn of_term(term: u64) -> Operation {
     Operation {
         protocol: "raft",

@@ -36,13 +36,13 @@ impl Role {
 }
 
 impl Raft {
-    /// A leader was heard of, or a vote given: nobody else need try for a while.
+    /// Resets the election deadline with a new random timeout.
     pub(super) fn be_patient(&mut self, cx: &mut Cx<'_, Self>) {
         let least = cx.config().election;
         self.patience = cx.now() + cx.rng().duration(least, least.saturating_mul(2));
     }
 
-    /// A later term has begun. Whatever this server was, it has not voted yet and follows.
+    /// Enters a later term as a follower that has not voted.
     pub(super) fn enter(&mut self, term: u64, cx: &mut Cx<'_, Self>) {
         if self.is_leader() {
             cx.step(of_term(self.term), |step| {
@@ -57,7 +57,7 @@ impl Raft {
         self.save_vote(cx);
     }
 
-    /// No leader was heard of for long enough.
+    /// Handles an election timeout: starts a pre-vote or an election. Clients do nothing.
     pub(super) fn stand(&mut self, cx: &mut Cx<'_, Self>) {
         if !cx.config().servers.contains(&cx.me()) {
             return;
@@ -68,7 +68,7 @@ impl Raft {
         }
     }
 
-    /// Begins a term, and requests its votes.
+    /// Starts a new term as a candidate, and requests votes.
     pub(super) fn campaign(&mut self, cx: &mut Cx<'_, Self>) {
         let me = cx.me();
         self.enter(self.term.saturating_add(1), cx);
@@ -90,7 +90,7 @@ impl Raft {
         self.lead_if_elected(cx);
     }
 
-    /// `from` wants to lead `term`, with a log that ends at `last`.
+    /// Handles `RequestVote` from a candidate for `term` whose log ends at `last`.
     pub(super) fn on_vote_request(
         &mut self,
         from: Peer,
@@ -181,7 +181,8 @@ impl Raft {
         cx.wake_in(cx.config().heartbeat, Timer::Heartbeat { term });
     }
 
-    /// Whether `from` leads `term` and this server follows it. If that term is over, it is told so.
+    /// Accepts `from` as the leader of `term` and returns true. If that term is stale or this
+    /// server is the leader, sends a rejection and returns false.
     pub(super) fn follows(&mut self, from: Peer, term: u64, cx: &mut Cx<'_, Self>) -> bool {
         if term < self.term || self.is_leader() {
             let index = self.log.last().index;

@@ -92,17 +92,17 @@ impl fmt::Display for Broken {
 /// A checker of one run against the safety properties. By default it checks all five.
 #[derive(Clone, Debug, Default)]
 pub struct Safety {
-    /// The one property that is watched, if not all are.
+    /// The only property to check, or `None` for all.
     only: Option<Property>,
-    /// Who led each term.
+    /// The leader of each term.
     leaders: BTreeMap<u64, Peer>,
-    /// Where the log of a term's leader ended when it was last seen.
+    /// The last position of each term's leader's log, at the previous check.
     ends: BTreeMap<(u64, Peer), Position>,
-    /// Every entry that any server took for committed, and the least term of a server that did.
+    /// Every entry seen committed, by index, with the term of the first server seen to commit it.
     committed: BTreeMap<u64, (Entry, u64)>,
-    /// Every command that any application was given.
+    /// Every command delivered to an application, by index.
     applied: BTreeMap<u64, Arc<[u8]>>,
-    /// How far each server's committed entries were compared.
+    /// The commit index up to which each server's entries have been compared.
     compared: BTreeMap<Peer, u64>,
 }
 
@@ -125,7 +125,7 @@ impl Safety {
         let servers: Vec<(Peer, &Raft)> = servers.collect();
         for (peer, raft) in &servers {
             self.has_one_leader_that_only_adds(*peer, raft)?;
-            // It also notes what is committed, which leaders must have.
+            // This also records the committed entries, which `LeaderCompleteness` needs.
             if self.watches(Property::StateMachineSafety)
                 || self.watches(Property::LeaderCompleteness)
             {
@@ -216,7 +216,7 @@ impl Safety {
     fn applies_the_same(&mut self, peer: Peer, raft: &Raft) -> Result<(), Broken> {
         let must_agree = self.watches(Property::StateMachineSafety);
         let compared = self.compared.insert(peer, raft.commit()).unwrap_or(0);
-        // A server that restarted applies once more.
+        // A restarted server applies its entries again.
         let from = if compared > raft.commit() {
             0
         } else {
@@ -284,7 +284,7 @@ fn match_logs(peer: Peer, raft: &Raft, other: &Raft) -> Result<(), Broken> {
     Ok(())
 }
 
-/// Returns an entry in words.
+/// Formats an entry for a violation report.
 fn described(entry: Option<&Entry>) -> String {
     let Some(Entry { term, command }) = entry else {
         return "no entry".to_owned();
@@ -295,7 +295,7 @@ fn described(entry: Option<&Entry>) -> String {
     format!("{what} of term {term}")
 }
 
-/// Returns a command in words, with its bytes in hexadecimal as in records.
+/// Formats a command, with its bytes in hexadecimal as in records.
 fn named(command: &[u8]) -> String {
     format!("the command {}", ValueRef::Bytes(command))
 }

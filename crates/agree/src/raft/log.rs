@@ -45,10 +45,10 @@ pub struct Entry {
 /// The log of one server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Log {
-    /// The last entry that the snapshot stands for.
+    /// The position of the last entry that the snapshot includes.
     at: Position,
     snapshot: Arc<[u8]>,
-    /// All after it.
+    /// The entries after the snapshot.
     entries: Vec<Entry>,
 }
 
@@ -106,13 +106,13 @@ impl Log {
         self.get(index).map(|entry| entry.term)
     }
 
-    /// Where entry number `index` stands or would stand among `entries`.
+    /// Converts a log index to an offset into `entries`, which may be past the end.
     fn offset(&self, index: u64) -> Option<usize> {
         usize::try_from(index.checked_sub(self.at.index + 1)?).ok()
     }
 
-    /// Some entries from number `index` on: at most `count`, and no more than `bytes` unless the
-    /// first alone has more.
+    /// Returns at most `count` entries from `index` on, with at most `bytes` bytes of commands. The
+    /// first entry is included even if it is larger.
     pub(super) fn some_from(&self, index: u64, count: usize, bytes: usize) -> Vec<Entry> {
         let from = self.offset(index).unwrap_or_default();
         let mut room = bytes;
@@ -125,8 +125,8 @@ impl Log {
         fitting.map(|(_, entry)| entry.clone()).collect()
     }
 
-    /// What was saved, up to the first gap: entries are written in order, so there is none unless
-    /// an older version wrote them differently.
+    /// Loads the saved log, up to the first gap. Entries are written in order, so a gap can only
+    /// come from an older version that wrote them differently.
     pub(super) fn restore(saved: &Saved) -> Self {
         let snapshot = saved.get("snapshot").and_then(read_snapshot);
         let (at, snapshot) = snapshot.unwrap_or_default();
@@ -146,12 +146,12 @@ impl Log {
 }
 
 impl Entry {
-    /// Bytes of its command.
+    /// Returns the size of the command in bytes.
     fn len(&self) -> usize {
         self.command.as_ref().map_or(0, |command| command.len())
     }
 
-    /// Term, whether there is a command, command.
+    /// Encodes the entry: the term as a varint, a flag for the command's presence, and the command.
     fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.len() + 11);
         put_varint(&mut out, self.term);
@@ -174,7 +174,8 @@ fn read_snapshot(mut bytes: &[u8]) -> Option<(Position, Arc<[u8]>)> {
     Some((Position { term, index }, bytes.into()))
 }
 
-/// The term and the vote in it that were saved. The vote is saved as a key: handles are of one run.
+/// Loads the saved term and vote. The vote is saved as a key, because handles are valid for only
+/// one run.
 pub(super) fn read_vote(saved: &Saved, cx: &Cx<'_, Raft>) -> Option<(u64, Option<Peer>)> {
     let mut bytes = saved.get("vote")?;
     let term = take_varint(&mut bytes).ok()?;
@@ -200,7 +201,7 @@ impl Raft {
         self.log.entries.push(entry);
     }
 
-    /// Drops entry number `index` and all after it.
+    /// Truncates the log: removes the entry at `index` and all later ones.
     pub(super) fn cut(&mut self, index: u64, cx: &mut Cx<'_, Self>) {
         let Some(left) = self.log.offset(index) else {
             return;
@@ -209,8 +210,8 @@ impl Raft {
         self.log.entries.truncate(left);
     }
 
-    /// Puts `state` in the place of all entries up to `at`. Later ones stay if the log has the
-    /// entry at `at`, or else are another history, and go.
+    /// Replaces the entries up to `at` with the snapshot `state`. Later entries are kept if the log
+    /// contains `at`. Otherwise they belong to a conflicting history, and are discarded.
     pub(super) fn compact(&mut self, at: Position, state: Arc<[u8]>, cx: &mut Cx<'_, Self>) {
         let mut bytes = Vec::with_capacity(state.len() + 20);
         put_varint(&mut bytes, at.term);

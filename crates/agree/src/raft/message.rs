@@ -6,7 +6,7 @@ use peerglass_core::{Describe, Fields, Peer};
 
 use super::{Entry, Position};
 
-/// The bit of [`Message::term`] that marks a pre-vote and its request. No real term gets so far.
+/// The bit of [`Message::term`] that marks a pre-vote and its request. No real term reaches it.
 const PRE_VOTE: u64 = 1 << 63;
 
 /// A message between servers. A server that sees a term greater than its own adopts that term and

@@ -12,7 +12,8 @@ use super::{Body, Message, Position, Raft, Role, of_term};
 const UNKNOWN_TERM: u64 = 0;
 const NAME: &str = "options";
 
-/// A server saves them, because [`Config`](super::Config) is all else that a restart gives it.
+/// A server's options. They are persisted, because a restart otherwise provides only
+/// [`Config`](super::Config).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Options {
     pub(super) has_pre_vote: bool,
@@ -154,8 +155,9 @@ impl Raft {
         self.campaign_if_supported(cx);
     }
 
-    /// A pre-vote promises nothing, so it changes no state. A grant repeats the requested term, and
-    /// a refusal has this server's own, so that a requester that is behind catches up.
+    /// Handles a pre-vote request. A pre-vote promises nothing, so no state changes. A grant
+    /// repeats the requested term. A refusal carries this server's term, so that a stale requester
+    /// catches up.
     pub(super) fn on_poll(&self, from: Peer, term: u64, last: Position, cx: &mut Cx<'_, Self>) {
         let is_ahead = term > self.term || term == UNKNOWN_TERM;
         let granted = is_ahead && !self.has_live_leader(cx) && last >= self.log.last();

@@ -6,7 +6,7 @@ use peerglass_core::{Cx, Peer};
 
 use super::{Body, Entry, Event, Position, Raft, Role, of_term};
 
-/// No log ever has more: an index beyond is nonsense, and must not make sums overflow.
+/// The maximum index of a received snapshot. A greater one is invalid, and could overflow sums.
 const MOST_ENTRIES: u64 = 1 << 60;
 
 /// The leader's view of one follower's log.
@@ -26,7 +26,8 @@ impl Progress {
 
 /// The leader's side.
 impl Raft {
-    /// Puts a client's command into the log, if this server leads and there is room.
+    /// Appends and replicates a client's command. Fails if this server is not the leader, the
+    /// command is too long, or the log is full.
     pub(super) fn append_command(
         &mut self,
         command: Arc<[u8]>,
@@ -57,8 +58,8 @@ impl Raft {
         }
     }
 
-    /// Sends a follower the next entries, or the snapshot if they are gone. Without any it is a
-    /// heartbeat.
+    /// Sends a follower its next entries, or the snapshot if they were compacted. A message without
+    /// entries is a heartbeat.
     fn replicate(&mut self, to: Peer, cx: &mut Cx<'_, Self>) {
         let Role::Leader { followers } = &mut self.role else {
             return;
@@ -89,7 +90,8 @@ impl Raft {
         self.send(to, body, cx);
     }
 
-    /// A follower has everything up to `index`, or did not agree and says where to go on.
+    /// Handles a follower's response. Its log matches up to `index`, or the leader must retry after
+    /// `index`.
     pub(super) fn on_appended(
         &mut self,
         from: Peer,
@@ -127,9 +129,10 @@ impl Raft {
         }
     }
 
-    /// An entry of this term that a majority has is committed, and all before it. One of a former
-    /// term is not, however many have it: a leader that lacks it could still be elected
-    /// (figure 8).
+    /// Commits up to the highest entry that a majority has, if that entry is from this term.
+    ///
+    /// An entry of an earlier term is never committed by counting replicas, because a server that
+    /// lacks it could still be elected (figure 8).
     pub(super) fn commit_what_a_majority_has(&mut self, cx: &mut Cx<'_, Self>) {
         let Role::Leader { followers } = &self.role else {
             return;
@@ -154,7 +157,7 @@ impl Raft {
         }
     }
 
-    /// Tells the application of the commands that are committed now.
+    /// Advances the commit index, and delivers the newly committed commands to the application.
     fn commit_up_to(&mut self, index: u64, cx: &mut Cx<'_, Self>) {
         for index in self.commit + 1..=index {
             let Some(entry) = self.log.get(index) else {
@@ -171,11 +174,11 @@ impl Raft {
 
 /// The follower's side.
 impl Raft {
-    /// The leader has `entries`, which follow the one at `before`.
+    /// Handles `Append`: stores `entries`, which follow the entry at `before`.
     ///
-    /// A follower takes them even if its log is full. A new leader commits earlier entries only
-    /// through one of its own term, so refusing that entry would block commits, and with them the
-    /// snapshot that makes room, for ever.
+    /// A follower accepts them even if its log is full. A new leader commits earlier entries only
+    /// through one of its own term. Rejecting that entry would permanently block commits, and thus
+    /// the snapshot that frees space.
     pub(super) fn on_append(
         &mut self,
         leader: Peer,
@@ -186,7 +189,7 @@ impl Raft {
     ) {
         let is_known = before.index <= self.commit;
         if !is_known && self.log.term(before.index) != Some(before.term) {
-            // Committed entries are the same in both logs: from there it can go on for sure.
+            // Committed entries match in both logs, so a retry from there always succeeds.
             let last = self.log.last().index;
             let index = if before.index > last {
                 last
@@ -223,7 +226,7 @@ impl Raft {
         self.send(leader, Body::Appended { agreed, index }, cx);
     }
 
-    /// The leader no longer has the entries that this server needs, and sends what came of them.
+    /// Installs the leader's snapshot, which replaces entries that the leader has compacted.
     pub(super) fn on_snapshot(
         &mut self,
         leader: Peer,
@@ -249,7 +252,7 @@ impl Raft {
         self.send(leader, Body::Appended { agreed, index }, cx);
     }
 
-    /// The application hands back its state after entry number `index`.
+    /// Compacts the log with the application's snapshot of its state after entry `index`.
     pub(super) fn on_own_snapshot(&mut self, index: u64, state: Arc<[u8]>, cx: &mut Cx<'_, Self>) {
         let is_new = index > self.log.snapshot_at().index && index <= self.commit;
         if let Some(term) = self.log.term(index).filter(|_| is_new)

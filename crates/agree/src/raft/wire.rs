@@ -61,7 +61,7 @@ impl Codec for Wire {
             Body::Propose { .. } => 5,
         };
         put_varint_field(out, 1, kind);
-        // Without a term of its own, a pre-vote is also one to a server of version 0.1.3.
+        // A pre-vote omits the `term` field, so that version 0.1.3 also reads it as a pre-vote.
         match message.pre_vote_term() {
             Some(term) => put_varint_field(out, 9, term),
             None => put_varint_field(out, 2, message.term),
