@@ -1,5 +1,5 @@
-//! [`Columns`]: a record's columns as the text formats write them, whether a driver lends a
-//! [`Record`](crate::Record) or a reader gave a [`Row`].
+//! [`Columns`]: the columns that the text formats write, borrowed from either a
+//! [`Record`](crate::Record) or a [`Row`].
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use peerglass_core::{Fields, Peer, Time, Value, ValueRef};
 
 use crate::{Row, View};
 
-/// A record as columns with borrowed texts. They are those of [`View`], and mean the same.
+/// A record as columns with borrowed strings. The columns are the same as in [`View`].
 #[derive(Debug)]
 pub struct Columns<'a> {
     pub(crate) seq: u64,
@@ -25,17 +25,17 @@ pub struct Columns<'a> {
     pub(crate) wire: Option<&'a [u8]>,
 }
 
-/// What a record holds, in one of its two forms.
+/// The fields of a record, in either representation.
 #[derive(Clone, Copy, Debug)]
 pub enum Contents<'a> {
-    /// Those of a [`Record`](crate::Record).
+    /// The fields of a [`Record`](crate::Record).
     Lent(Option<&'a Fields>),
-    /// Those of a [`Row`].
+    /// The fields of a [`Row`].
     Owned(&'a [(String, Value)]),
 }
 
 impl Contents<'_> {
-    /// Whether there are none.
+    /// Returns true if there are no fields.
     #[must_use]
     pub fn is_empty(self) -> bool {
         match self {
@@ -44,7 +44,7 @@ impl Contents<'_> {
         }
     }
 
-    /// Shows every field, in order.
+    /// Calls `see` with the name and value of each field, in order.
     pub fn each(self, mut see: impl FnMut(&str, ValueRef<'_>)) {
         match self {
             Contents::Lent(fields) => fields
@@ -64,7 +64,7 @@ impl Contents<'_> {
 }
 
 impl Columns<'_> {
-    /// The protocol, where the operation does not tell it.
+    /// Returns the protocol, unless the operation's name already contains it.
     pub(crate) fn own_protocol(&self) -> Option<&str> {
         let told = self
             .operation

@@ -1,15 +1,15 @@
-//! [`Csv`]: the records as one table, quoted after RFC 4180.
+//! [`Csv`]: the records as one table, quoted as RFC 4180 specifies.
 //!
 //! ```text
 //! seq,t_ns,peer,cause,kind,other,protocol,name,bytes,why,operation,fields,wire
 //! 8,1500000,1,7,sent,2,kad,FIND_NODE,71,,,"{""target"":{""key"":""e43d…""}}",
 //! ```
 //!
-//! Lines end with a bare line feed, which every reader takes and which keeps files equal on all
-//! systems. `fields` is JSON as in [`crate::json`], `wire` hexadecimal.
+//! Lines end with a bare line feed, which all readers accept and which keeps files identical across
+//! platforms. `fields` is JSON as in [`crate::json`], and `wire` is hexadecimal.
 //!
-//! A text that a spreadsheet would run as a formula gets a leading apostrophe, which [`unguard`]
-//! removes. The header of the run goes to a file of its own:
+//! Text that a spreadsheet would run as a formula gets a leading apostrophe, which [`unguard`]
+//! removes. The run's header goes to a separate file: see
 //! [`RunHeader::write_to`](crate::RunHeader::write_to).
 
 #[doc(hidden)]
@@ -59,14 +59,14 @@ impl<W: Write> Csv<W> {
         }
     }
 
-    /// The recorder, wanting this much.
+    /// Sets the capture level.
     #[must_use]
     pub fn capturing(mut self, capture: Capture) -> Self {
         self.capture = capture;
         self
     }
 
-    /// Finishes, and gives the writer back.
+    /// Flushes the output and returns the writer.
     pub fn into_inner(self) -> io::Result<W> {
         self.out.into_writer()
     }
@@ -77,7 +77,7 @@ pub fn put_names(out: &mut Vec<u8>) {
     Dialect::UNIX.put_row(out, COLUMNS.map(Cell::Text));
 }
 
-/// Appends one row. `scratch` is memory to work in.
+/// Appends one row. `scratch` is a reusable buffer.
 pub fn put_line(out: &mut Vec<u8>, scratch: &mut Vec<u8>, line: &Columns<'_>) {
     scratch.clear();
     if !line.contents.is_empty() {
@@ -126,7 +126,7 @@ impl<W: Write> Recorder for Csv<W> {
     }
 }
 
-/// Takes the guard against formulas off a text cell.
+/// Removes the apostrophe that guards a text cell against formula injection.
 #[must_use]
 pub fn unguard(cell: &str) -> &str {
     cell.strip_prefix('\'')
@@ -134,8 +134,8 @@ pub fn unguard(cell: &str) -> &str {
         .unwrap_or(cell)
 }
 
-/// Guards a text against formulas. Version 0.1.3 of `peerglass-archive` calls this, and accepts
-/// this version.
+/// Guards text against formula injection. Kept for `peerglass-archive` 0.1.3, which calls it and
+/// accepts this version as a dependency.
 #[doc(hidden)]
 #[must_use]
 pub fn guard(text: &str) -> std::borrow::Cow<'_, str> {

@@ -9,14 +9,14 @@ use std::io::{self, Write};
 
 use crate::json::{put_key, put_text};
 
-/// What a run was.
+/// The metadata of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunHeader {
     /// The version of the record schema: [`RunHeader::SCHEMA`].
     pub schema: u32,
-    /// The version of the engine that made the records.
+    /// The version of the engine that produced the records.
     pub engine: String,
-    /// Which driver made them.
+    /// The driver that produced the records.
     pub source: Source,
     /// The seed of a simulated run.
     pub seed: Option<u64>,
@@ -29,7 +29,7 @@ pub struct RunHeader {
     pub epoch_unix_ns: Option<u64>,
 }
 
-/// Which driver made the records.
+/// The kind of driver that produced the records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     /// The simulator.
@@ -39,7 +39,7 @@ pub enum Source {
 }
 
 impl Source {
-    /// Its name in the header.
+    /// Returns the name used in the header.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -53,7 +53,7 @@ impl RunHeader {
     /// The record schema that this crate writes.
     pub const SCHEMA: u32 = 1;
 
-    /// The header of a simulated run.
+    /// Creates the header of a simulated run.
     #[must_use]
     pub fn sim(scenario: &str, seed: u64) -> Self {
         Self {
@@ -67,7 +67,7 @@ impl RunHeader {
         }
     }
 
-    /// The header of a real node's run, whose records' time 0 was at `epoch_unix_ns`.
+    /// Creates the header of a real node's run, whose time 0 is `epoch_unix_ns`.
     #[must_use]
     pub fn node(name: &str, epoch_unix_ns: u64) -> Self {
         Self {
@@ -78,14 +78,14 @@ impl RunHeader {
         }
     }
 
-    /// The header with the hash of the scenario's text.
+    /// Sets the hash of the scenario's text.
     #[must_use]
     pub fn with_scenario_hash(mut self, hash: &str) -> Self {
         hash.clone_into(&mut self.scenario_hash);
         self
     }
 
-    /// The header as one line of JSON, without the line's end.
+    /// Returns the header as one line of JSON, without a newline.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut out = format!(
@@ -114,14 +114,14 @@ impl RunHeader {
         String::from_utf8(out).unwrap_or_default()
     }
 
-    /// Writes the header as a file of its own, as goes next to a CSV table.
+    /// Writes the header as a separate file, to accompany a CSV table.
     pub fn write_to(&self, out: &mut impl Write) -> io::Result<()> {
         out.write_all(self.to_json().as_bytes())?;
         out.write_all(b"\n")?;
         out.flush()
     }
 
-    /// Reads a header back from its line. `None` when it is not one.
+    /// Parses a header line. Returns `None` if it is not a valid header.
     #[must_use]
     pub fn from_json(line: &str) -> Option<Self> {
         let value: serde_json::Value = serde_json::from_str(line).ok()?;

@@ -13,13 +13,13 @@ use peerglass_core::{Describe, Fields, Operation, Peer, Time, Told};
 use crate::operation_times::OperationTimes;
 use crate::{Capture, Described, Record, Recorder, What};
 
-/// A record's number plus one, so that zero can stand for none: pending events carry their cause in
-/// eight bytes.
+/// A record's sequence number plus one, with zero for none, so that a pending event stores its
+/// cause in eight bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cause(u64);
 
 impl Cause {
-    /// Nothing that was recorded.
+    /// No recorded cause.
     pub const NONE: Cause = Cause(0);
 
     /// Returns the number of the record.
@@ -30,9 +30,9 @@ impl Cause {
     }
 }
 
-/// The view for which a run is recorded. Frequent records that it does not need are never built, so
-/// such a run is nearly as fast as an unrecorded one. Its records have other numbers than those of
-/// a whole recording.
+/// The view for which a run is recorded. Frequent records that the view does not need are never
+/// built, so such a run is nearly as fast as an unrecorded one. Its sequence numbers differ from
+/// those of a full recording.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -48,7 +48,7 @@ pub enum Focus {
 }
 
 impl Focus {
-    /// Whether a message between these peers is recorded at both ends, with its contents.
+    /// Returns whether a message between these peers is recorded at both ends, with its contents.
     #[inline]
     fn follows(self, from: Peer, to: Peer) -> bool {
         match self {
@@ -58,26 +58,26 @@ impl Focus {
         }
     }
 
-    /// Whether a command or an event of `peer` is recorded.
+    /// Returns whether a command or an event of `peer` is recorded.
     #[inline]
     fn follows_local(self, peer: Peer, cause: Cause) -> bool {
         self.follows(peer, peer) || (self != Focus::Topology && cause != Cause::NONE)
     }
 }
 
-/// Tells what things are, as fully as is wanted.
+/// Describes messages, commands, events and timers, in as much detail as the capture level needs.
 #[derive(Debug)]
 pub struct Words {
     capture: Capture,
-    /// Memory of earlier contents.
+    /// Field buffers of earlier records, for reuse.
     spare: Vec<Fields>,
 }
 
-/// How many things one record describes at most; more memory is not kept.
+/// The maximum number of spare buffers, which is the most values that one record describes.
 const SPARE: usize = 2;
 
 impl Words {
-    /// `thing` with its contents, or its name alone.
+    /// Describes `thing`: its name, and its fields if contents are captured.
     #[inline]
     pub fn describe(&mut self, thing: &impl Describe) -> Described {
         let mut described = Described {
@@ -91,7 +91,7 @@ impl Words {
         described
     }
 
-    /// `thing` in a line of text: its name and, if wanted, what it holds.
+    /// Formats `thing` as one line: its name, and its fields if contents are captured.
     pub fn in_words(&mut self, thing: &impl Describe) -> String {
         let mut described = self.describe(thing);
         let words = described
@@ -104,14 +104,14 @@ impl Words {
         words
     }
 
-    /// Whether the bytes of messages on the wire are wanted.
+    /// Returns whether the wire bytes of messages are captured.
     #[must_use]
     pub fn wants_wire(&self) -> bool {
         self.capture.wire()
     }
 
-    /// Keeps the memory of `fields`, as they are: they are emptied when they are taken again, long
-    /// after they were written.
+    /// Keeps the buffer of `fields` for reuse. It is not cleared until then, long after it was
+    /// written.
     #[inline]
     fn keep(&mut self, fields: &mut Fields) {
         if self.spare.len() < SPARE {
@@ -123,24 +123,24 @@ impl Words {
 /// Writes records into a recorder.
 #[derive(Debug)]
 pub struct Journal<R: ?Sized> {
-    /// The number of the next record.
+    /// The sequence number of the next record.
     next: u64,
     words: Words,
     focus: Focus,
-    /// By peer, the last argument of [`Journal::note_role`].
+    /// The role last passed to [`Journal::note_role`], indexed by peer.
     roles: Vec<Option<&'static str>>,
     operations: OperationTimes,
-    /// The commonest kinds of record are filled in here, in place, because moving a record takes
-    /// longer than building it.
+    /// The most common kinds of record are filled in place in these fields, because moving a record
+    /// takes longer than building it.
     step: Record,
     sent: Record,
     received: Record,
-    /// Where the records go.
+    /// The sink for the records.
     pub recorder: R,
 }
 
 impl<R: Recorder> Journal<R> {
-    /// A journal that has written nothing yet.
+    /// Creates a journal whose first record has number 0.
     pub fn new(recorder: R) -> Self {
         Self::from(recorder, 0)
     }
@@ -179,7 +179,7 @@ impl<R: Recorder> Journal<R> {
         }
     }
 
-    /// A journal that goes on in another recorder.
+    /// Returns a journal that continues this one's numbering and focus in another recorder.
     pub fn with<S: Recorder>(&self, recorder: S) -> Journal<S> {
         Journal {
             focus: self.focus,
@@ -188,14 +188,15 @@ impl<R: Recorder> Journal<R> {
     }
 }
 
-/// What writes needs no type of the recorder: a simulator's engine is compiled once for all of them.
+/// These methods accept an unsized recorder, so that the simulator's engine is compiled once for
+/// all recorder types.
 impl<R: Recorder + ?Sized> Journal<R> {
-    /// Asks the recorder once more how much it wants, when that may have changed.
+    /// Reads the recorder's capture level again. Call it when the level may have changed.
     pub fn ask_again(&mut self) {
         self.words.capture = self.recorder.wants();
     }
 
-    /// Limits the records from now on.
+    /// Restricts later records to those that `focus` needs.
     #[doc(hidden)]
     pub fn set_focus(&mut self, focus: Focus) {
         self.focus = focus;
@@ -208,36 +209,36 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.focus
     }
 
-    /// How many records were written.
+    /// Returns the number of records written.
     pub fn records(&self) -> u64 {
         self.next
     }
 
-    /// Whether nothing is recorded.
+    /// Returns whether recording is off.
     #[inline]
     pub fn is_off(&self) -> bool {
         self.words.capture == Capture::Off
     }
 
-    /// Whether records have the numbers by which users know them.
+    /// Returns whether recording is on and unfocused, so that sequence numbers are those users see.
     #[doc(hidden)]
     pub fn is_whole(&self) -> bool {
         !self.is_off() && self.focus == Focus::All
     }
 
-    /// Whether the bytes of messages on the wire are wanted.
+    /// Returns whether the wire bytes of messages are captured.
     pub fn watches_wire(&self) -> bool {
         self.words.wants_wire()
     }
 
-    /// Whether the steps of operations are wanted.
+    /// Returns whether the steps of operations are captured.
     #[inline]
     pub fn watches_steps(&self) -> bool {
         self.words.capture.contents() && self.focus != Focus::Topology
     }
 
-    /// Records what `what` builds; builds nothing when recording is off. Gives the cause for what
-    /// follows.
+    /// Writes the record that `what` builds, and returns it as the cause of its effects. Does not
+    /// call `what` if recording is off.
     #[inline]
     pub fn note(
         &mut self,
@@ -253,8 +254,8 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.write(time, peer, cause, what)
     }
 
-    /// The same for messages and timers. Where they are not wanted, what follows has the cause that
-    /// they would have had.
+    /// Like `note`, for messages and timers. If those are not captured, returns `cause`, so that
+    /// their effects inherit it.
     #[inline]
     pub fn note_traffic(
         &mut self,
@@ -296,7 +297,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         })
     }
 
-    /// Records a command or an event, as `kind` says: [`What::Command`] or [`What::Event`].
+    /// Records a command or an event. `kind` is [`What::Command`] or [`What::Event`].
     #[doc(hidden)]
     #[inline]
     pub fn note_local(
@@ -307,7 +308,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         kind: fn(Described) -> What,
         local: &impl Describe,
     ) -> Cause {
-        // The event of that name gives a peer its role in a topology.
+        // The `mode` event is always recorded, because topology views take roles from it.
         if !self.focus.follows_local(peer, cause) && local.name() != "mode" {
             return Cause::NONE;
         }
@@ -410,7 +411,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         Cause(self.next)
     }
 
-    /// Records a step, and leaves no more than its memory.
+    /// Records a step. Leaves `told` with an empty field buffer for reuse.
     pub fn note_step(&mut self, time: Time, peer: Peer, cause: Cause, told: &mut Told) {
         if !self.is_off()
             && let What::Step { operation, step } = &mut self.step.what
@@ -423,7 +424,8 @@ impl<R: Recorder + ?Sized> Journal<R> {
         told.step.fields.clear();
     }
 
-    /// Takes no closure, so that it is compiled once and not for each caller.
+    /// Numbers and writes a record. It takes no closure, so that it is compiled once for all
+    /// callers.
     fn write(&mut self, time: Time, peer: Peer, cause: Cause, what: What) -> Cause {
         let mut record = Record {
             seq: self.next,
@@ -440,7 +442,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         Cause(self.next)
     }
 
-    /// Writes out what is still in memory.
+    /// Flushes the recorder, and returns its first error.
     pub fn finish(&mut self) -> io::Result<()> {
         self.recorder.finish()
     }

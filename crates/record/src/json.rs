@@ -1,14 +1,14 @@
-//! [`JsonLines`]: one JSON object a line, the header first.
+//! [`JsonLines`]: one JSON object per line, starting with the header.
 //!
 //! ```text
 //! {"format":"peerglass-records","schema":1,"engine":"0.1.0","source":"sim","seed":"42","scenario":"first look"}
 //! {"seq":8,"t_ns":"1500000","peer":1,"cause":7,"kind":"sent","other":2,"protocol":"kad","name":"FIND_NODE","bytes":71,"fields":{"target":{"key":"e43d…"}}}
 //! ```
 //!
-//! Columns that have no meaning for a record are left out; the rest stand in a fixed order, so
-//! equal runs give equal bytes. Times are strings, because JavaScript reads integers exactly only
-//! up to 2^53. JSON has fewer types than [`Value`](peerglass_core::Value); those it lacks are
-//! objects with one member that names the type, so that nothing has to be guessed when reading:
+//! Columns that do not apply to a record are omitted. The rest have a fixed order, so identical
+//! runs give identical bytes. Times are strings, because JavaScript reads integers exactly only up
+//! to 2^53. JSON has fewer types than [`Value`](peerglass_core::Value). The missing types are
+//! written as objects with one member that names the type, so that parsing is unambiguous:
 //!
 //! | value | JSON |
 //! |---|---|
@@ -21,8 +21,8 @@
 //! | list of peers | `{"peers":[7,12]}` |
 //! | time, duration | `{"t_ns":"…"}`, `{"ns":"…"}` |
 //!
-//! The serialiser is written by hand: records are written at the rate a simulation makes them, and
-//! a generic one spends more on its own machinery than on the bytes.
+//! The serialiser is written by hand, because it must keep up with the simulator, and a generic one
+//! spends more time on overhead than on the output.
 
 use std::io::{self, Write};
 
@@ -39,7 +39,7 @@ pub use template::Template;
 pub(crate) use values::put_hex;
 pub use values::{EXACT, put_number, put_text, put_value};
 
-/// Bytes gathered before they are written.
+/// The number of bytes buffered before a write.
 pub const BUFFER: usize = 64 * 1024;
 
 /// Writes records as JSON Lines.
@@ -61,14 +61,14 @@ impl<W: Write> JsonLines<W> {
         }
     }
 
-    /// The recorder, wanting this much.
+    /// Sets the capture level.
     #[must_use]
     pub fn capturing(mut self, capture: Capture) -> Self {
         self.capture = capture;
         self
     }
 
-    /// Finishes, and gives the writer back.
+    /// Flushes the output and returns the writer.
     pub fn into_inner(self) -> io::Result<W> {
         self.out.into_writer()
     }
@@ -94,10 +94,10 @@ impl<W: Write> Recorder for JsonLines<W> {
     }
 }
 
-/// A buffer in front of a writer that keeps the first error and drops what follows it.
+/// A buffered writer that keeps its first error and discards all later output.
 #[derive(Debug)]
 pub(crate) struct Buffered<W: Write> {
-    /// None once it was given back.
+    /// `None` after `into_writer`.
     out: Option<W>,
     pub(crate) bytes: Vec<u8>,
     pub(crate) error: Option<io::Error>,
@@ -112,7 +112,7 @@ impl<W: Write> Buffered<W> {
         }
     }
 
-    /// Finishes, and gives the writer back.
+    /// Flushes the output and returns the writer.
     pub(crate) fn into_writer(mut self) -> io::Result<W> {
         self.finish()?;
         self.out
@@ -139,8 +139,8 @@ impl<W: Write> Buffered<W> {
         if let (Some(out), None) = (&mut self.out, &self.error) {
             self.error = out.flush().err();
         }
-        // `io::Error` cannot be cloned: the same kind and text go to the caller, and the first
-        // error stays for `error()`.
+        // `io::Error` is not `Clone`, so the caller gets a copy of its kind and message. The
+        // original stays for `error()`.
         self.error.as_ref().map_or(Ok(()), |error| {
             Err(io::Error::new(error.kind(), error.to_string()))
         })
@@ -148,19 +148,19 @@ impl<W: Write> Buffered<W> {
 }
 
 impl<W: Write> Drop for Buffered<W> {
-    /// Saves what it can when a run ends early. Only [`Recorder::finish`] tells whether that went
-    /// well.
+    /// Flushes on a best-effort basis when a run ends early. Only [`Recorder::finish`] reports
+    /// errors.
     fn drop(&mut self) {
         let _ = self.finish();
     }
 }
 
-/// Appends `record` as one JSON object, without the line's end.
+/// Appends `record` as one JSON object, without a newline.
 pub fn put_record(out: &mut Vec<u8>, record: &Record) {
     put_line(out, &Columns::from(&record.view()));
 }
 
-/// Appends `row` as one JSON object, without the line's end: as the record that it was.
+/// Appends `row` as one JSON object, without a newline, in the same form as its original record.
 pub fn put_row(out: &mut Vec<u8>, row: &Row) {
     put_line(out, &Columns::from(row));
 }
@@ -207,7 +207,7 @@ fn put_optional(out: &mut Vec<u8>, name: &str, number: Option<u64>) {
     }
 }
 
-/// Appends `,"name":`. `name` is one of ours: it needs no escapes.
+/// Appends `,"name":`. `name` must not need escaping.
 pub fn put_key(out: &mut Vec<u8>, name: &str) {
     out.extend_from_slice(b",\"");
     out.extend_from_slice(name.as_bytes());
@@ -315,7 +315,7 @@ mod tests {
         );
     }
 
-    /// Takes so many bytes, then fails.
+    /// A writer that accepts this many bytes, then fails.
     struct Disk(usize);
     impl Write for Disk {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

@@ -4,20 +4,20 @@ use core::fmt;
 
 use crate::What;
 
-/// What kind of record it is. Files have its [name](Kind::name).
+/// The kind of a record. Files store its [name](Kind::name).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// The peer came up.
     Up,
-    /// It went down.
+    /// The peer went down.
     Down,
-    /// The application asked for something.
+    /// The application issued a command.
     Command,
-    /// The application was told something.
+    /// The application received an event.
     Event,
     /// A timer fired.
     Timer,
-    /// A message left.
+    /// A message was sent.
     Sent,
     /// A message arrived.
     Received,
@@ -25,9 +25,9 @@ pub enum Kind {
     Dropped,
     /// A peer cannot be reached.
     Unreachable,
-    /// A connection came up.
+    /// A connection was established.
     LinkUp,
-    /// A connection went away.
+    /// A connection was closed.
     LinkDown,
     /// An algorithm took a step.
     Step,
@@ -36,7 +36,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All of them, in the order of [`What::index`].
+    /// All kinds, in the order of [`What::index`].
     pub const ALL: [Kind; What::KINDS] = [
         Kind::Up,
         Kind::Down,
@@ -53,19 +53,20 @@ impl Kind {
         Kind::Fault,
     ];
 
-    /// Its name: `sent`, `link_up`.
+    /// Returns the kind's name, such as `sent` or `link_up`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         What::NAMES[self as usize]
     }
 
-    /// The kind of this name. `None` for what a later version may have written.
+    /// Returns the kind called `name`, or `None` if it is unknown, as one from a later version may
+    /// be.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// Whether it tells of a message on its way.
+    /// Returns true for `Sent`, `Received` and `Dropped`.
     #[must_use]
     pub const fn is_message(self) -> bool {
         matches!(self, Kind::Sent | Kind::Received | Kind::Dropped)

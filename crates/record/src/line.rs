@@ -16,9 +16,9 @@ use peerglass_core::Value;
 
 use crate::Row;
 
-/// Values of a list that are shown.
+/// The maximum number of list elements or bytes shown.
 const SHOWN: usize = 24;
-/// Characters of a text that are shown.
+/// The maximum number of characters shown of a string.
 const TEXT: usize = 80;
 
 impl fmt::Display for Row {
@@ -62,7 +62,7 @@ impl fmt::Display for Row {
 }
 
 impl Row {
-    /// The record's name and its contents, but for the fields in `but`.
+    /// Formats the record's name and fields, except the fields named in `but`.
     #[must_use]
     pub fn words<'a>(&'a self, but: &'a [&'a str]) -> impl fmt::Display + 'a {
         Words { row: self, but }
@@ -96,8 +96,8 @@ fn put_fields(f: &mut fmt::Formatter<'_>, fields: &[(String, Value)], but: &[&st
     Ok(())
 }
 
-/// A text in one line of bounded length, without what a terminal would obey: names and reasons may
-/// come from hostile peers.
+/// Displays text on one line of bounded length, with terminal control characters escaped. Names and
+/// reasons may come from hostile peers.
 pub struct Shortened<'a>(pub &'a str);
 
 impl fmt::Display for Shortened<'_> {
@@ -117,7 +117,7 @@ impl fmt::Display for Shortened<'_> {
     }
 }
 
-/// Marks that turn the direction of text, and such.
+/// Returns true for invisible characters, such as bidirectional overrides and zero-width spaces.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }

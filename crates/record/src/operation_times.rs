@@ -16,10 +16,10 @@ const MAX_ENTRIES: usize = 1 << 20;
 /// The times of the first and the last step of operations.
 #[derive(Debug, Default)]
 pub struct OperationTimes {
-    /// By peer, in the order of their first steps.
+    /// The entries, indexed by peer and ordered by their first step.
     entries: Vec<Vec<Entry>>,
     len: usize,
-    /// Whether a step has found no room.
+    /// True once a step was dropped because the table was full.
     has_overflowed: bool,
 }
 
@@ -42,13 +42,13 @@ impl OperationTimes {
         Some(first..=if self.has_overflowed { Time::MAX } else { last })
     }
 
-    /// Estimates the bytes that it holds.
+    /// Returns the approximate memory use in bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
         self.len * size_of::<Entry>() + size_of_val(&self.entries[..])
     }
 
-    /// Notes a step, which is not earlier than any before.
+    /// Records a step. Times must not decrease.
     pub(crate) fn add(&mut self, time: Time, peer: Peer, operation: Operation) {
         if self.entries.len() <= peer.index() {
             self.entries.resize_with(peer.index() + 1, Vec::new);

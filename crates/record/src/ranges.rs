@@ -14,20 +14,20 @@ use peerglass_core::Peer;
 pub struct Ranges(Vec<(Peer, Peer)>);
 
 impl Ranges {
-    /// Everybody.
+    /// Returns the set of all peers.
     #[must_use]
     pub fn all() -> Self {
         Self(vec![(Peer(0), Peer(u32::MAX))])
     }
 
-    /// These peers, which are in ascending order.
+    /// Creates a set from `peers`, which must be in ascending order.
     #[must_use]
     pub fn of(peers: &[Peer]) -> Self {
         let runs = peers.chunk_by(|one, next| one.0 + 1 == next.0);
         Self(runs.map(|run| (run[0], run[run.len() - 1])).collect())
     }
 
-    /// Whether `peer` is in it.
+    /// Returns true if the set contains `peer`.
     #[must_use]
     pub fn contains(&self, peer: Peer) -> bool {
         let before = self.0.partition_point(|(first, _)| *first <= peer);
@@ -53,7 +53,7 @@ impl fmt::Display for Ranges {
     }
 }
 
-/// A text that names no peers in this way.
+/// The error for text that is not valid range notation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoRanges;
 

@@ -16,22 +16,22 @@ use thiserror::Error;
 
 use crate::{Kind, Record, RunHeader};
 
-/// The longest line that is read.
+/// The maximum length of a line, in bytes.
 pub const MAX_LINE: u64 = 16 << 20;
 
-/// Why records could not be read.
+/// An error while reading records.
 #[derive(Debug, Error)]
 pub enum ReadError {
     /// The file could not be read.
     #[error("the records cannot be read: check the file and the disk")]
     Io(#[from] io::Error),
-    /// The first line is no header.
+    /// The first line is not a header.
     #[error(
         "the first line is not the header of a record file: give a file that was written as JSON \
          Lines by this program"
     )]
     NoHeader,
-    /// The file is of another schema.
+    /// The file has an unsupported schema version.
     #[error(
         "the records are of schema {found}, this version reads schema {}: read them with the \
          version that wrote them",
@@ -41,14 +41,14 @@ pub enum ReadError {
         /// The schema of the file.
         found: u32,
     },
-    /// A line is no record.
+    /// A line is not a valid record.
     #[error(
         "line {line} is not a record ({why}): the file was changed or damaged after it was written"
     )]
     Malformed {
-        /// Which line, from 1.
+        /// The line number, from 1.
         line: u64,
-        /// What is wrong with it.
+        /// A description of the parse error.
         why: String,
     },
     /// The file ends in the middle of a line.
@@ -57,13 +57,13 @@ pub enum ReadError {
          before it are good"
     )]
     Truncated {
-        /// Which line, from 1.
+        /// The line number, from 1.
         line: u64,
     },
     /// A line is longer than [`MAX_LINE`].
     #[error("line {line} is longer than {MAX_LINE} bytes: this is not a record file")]
     TooLong {
-        /// Which line, from 1.
+        /// The line number, from 1.
         line: u64,
     },
 }
@@ -71,18 +71,18 @@ pub enum ReadError {
 /// A record as read from a file.
 #[derive(Clone, Debug, Default, PartialEq, serde::Deserialize)]
 pub struct Row {
-    /// Its number.
+    /// The sequence number in the run, from 0.
     pub seq: u64,
-    /// When.
+    /// The time since the run's epoch.
     #[serde(rename = "t_ns", deserialize_with = "time")]
     pub time: Time,
-    /// Whose.
+    /// The peer that the record belongs to.
     #[serde(deserialize_with = "peer")]
     pub peer: Peer,
-    /// The record that led to it.
+    /// The sequence number of the record that caused this one.
     #[serde(default)]
     pub cause: Option<u64>,
-    /// What kind: one of [`What::NAMES`](crate::What::NAMES).
+    /// The kind's name: one of [`What::NAMES`](crate::What::NAMES).
     pub kind: String,
     /// The other peer.
     #[serde(default, deserialize_with = "some_peer")]
@@ -102,16 +102,16 @@ pub struct Row {
     /// The operation that a step belongs to, as `protocol#number`.
     #[serde(default)]
     pub operation: Option<String>,
-    /// Contents, in order.
+    /// The named values of the record, in order.
     #[serde(default, deserialize_with = "fields")]
     pub fields: Vec<(String, Value)>,
-    /// A message's bytes on the wire, as far as they were kept.
+    /// The captured part of a message's wire bytes.
     #[serde(default, deserialize_with = "some_hex")]
     pub wire: Option<Vec<u8>>,
 }
 
 impl Row {
-    /// With the protocol that the operation tells.
+    /// Fills in a missing protocol from the operation's name.
     fn whole(mut self) -> Self {
         if self.protocol.is_none() {
             self.protocol = self
@@ -123,37 +123,38 @@ impl Row {
         self
     }
 
-    /// The record on a line of JSON Lines.
+    /// Parses one line of a JSON Lines file.
     ///
     /// # Errors
     ///
-    /// When the line is none; what is wrong with it.
+    /// Returns a description of the problem if the line is not a valid record.
     pub fn from_json(line: &str) -> Result<Self, String> {
         serde_json::from_str(line)
             .map(Row::whole)
             .map_err(|why| why.to_string())
     }
 
-    /// What kind of record it is. `None` for a kind that this version does not know.
+    /// Returns the record's kind, or `None` if this version does not know it.
     #[must_use]
     pub fn which(&self) -> Option<Kind> {
         Kind::named(&self.kind)
     }
 
-    /// Whether it is of this kind.
+    /// Returns true if the record is of this kind.
     #[must_use]
     pub fn is(&self, kind: Kind) -> bool {
         self.kind == kind.name()
     }
 
-    /// Whether it records a field of its peer's state, which belongs to no real operation.
+    /// Returns true if the record holds a field of its peer's state, rather than a step of a real
+    /// operation.
     #[must_use]
     pub fn is_state(&self) -> bool {
         let operation = self.operation.as_deref();
         operation.and_then(|name| name.strip_suffix("#0")) == Some(STATE.protocol)
     }
 
-    /// The value of the field called `name`.
+    /// Returns the value of the field called `name`.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Value> {
         self.fields
@@ -219,7 +220,7 @@ impl<B: BufRead> Reader<B> {
         })
     }
 
-    /// What the run was.
+    /// Returns the run's header.
     pub fn header(&self) -> &RunHeader {
         &self.header
     }
@@ -267,7 +268,7 @@ impl<B: BufRead> Reader<B> {
 impl<B: BufRead> Iterator for Reader<B> {
     type Item = Result<Row, ReadError>;
 
-    /// The next record. Nothing follows an error.
+    /// Returns the next record. Iteration ends after an error.
     fn next(&mut self) -> Option<Self::Item> {
         if self.over {
             return None;
@@ -278,11 +279,11 @@ impl<B: BufRead> Iterator for Reader<B> {
     }
 }
 
-/// The header on the first line of a record file, of the schema that this version reads.
+/// Parses the first line of a record file, and checks its schema version.
 ///
 /// # Errors
 ///
-/// When the line is no header, or of another schema.
+/// Fails if the line is not a header, or the schema version is unsupported.
 pub fn header_from_json(line: &str) -> Result<RunHeader, ReadError> {
     let header = RunHeader::from_json(line).ok_or(ReadError::NoHeader)?;
     if header.schema == RunHeader::SCHEMA {
@@ -294,8 +295,8 @@ pub fn header_from_json(line: &str) -> Result<RunHeader, ReadError> {
     }
 }
 
-/// Contents from the JSON object that [`crate::json::put_fields`] writes; `None` when it is
-/// something else.
+/// Parses the JSON object that [`crate::json::put_fields`] writes. Returns `None` for any other
+/// text.
 #[must_use]
 pub fn fields_from_json(text: &str) -> Option<Vec<(String, Value)>> {
     fields(&mut serde_json::Deserializer::from_str(text)).ok()

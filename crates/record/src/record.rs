@@ -23,37 +23,38 @@ use peerglass_core::describe::Step;
 use peerglass_core::show::STATE;
 use peerglass_core::{Describe, Fields, Operation, Peer, Time};
 
-/// One thing that happened to one peer.
+/// One event at one peer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
-    /// Its number in the run, from 0.
+    /// The sequence number in the run, from 0.
     pub seq: u64,
-    /// When, in nanoseconds since the run's epoch (see [`RunHeader`](crate::RunHeader)).
+    /// The time in nanoseconds since the run's epoch (see [`RunHeader`](crate::RunHeader)).
     pub time: Time,
-    /// Whose record it is. A dropped message's record is its sender's.
+    /// The peer that the record belongs to. For a dropped message, this is the sender.
     pub peer: Peer,
-    /// The number of the record that led to this one.
+    /// The sequence number of the record that caused this one.
     pub cause: Option<u64>,
-    /// What happened.
+    /// The kind of event and its data.
     pub what: What,
 }
 
-/// A message, command, event or timer as its [`Describe`] told it.
+/// A message, command, event or timer, as captured through [`Describe`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Described {
-    /// The protocol it belongs to: `kad`. Empty where there is only one.
+    /// The protocol's name, such as `kad`. Empty if there is only one protocol.
     pub protocol: &'static str,
-    /// Its name in the field's words.
+    /// The name in the protocol's own terms, such as `FIND_NODE`.
     pub name: &'static str,
-    /// What it holds. Empty unless [`Capture::Full`](crate::Capture::Full) was wanted.
+    /// The contents. Empty unless the capture level includes them, as
+    /// [`Capture::Full`](crate::Capture::Full) does.
     pub fields: Fields,
-    /// A message's bytes on the wire, as far as they are kept: its frame, or all of it before the
-    /// data of blocks. Empty unless [`Capture::Wire`](crate::Capture::Wire) was wanted.
+    /// The captured part of a message's wire bytes: its frame, up to any block data. Empty unless
+    /// the capture level is [`Capture::Wire`](crate::Capture::Wire).
     pub wire: Vec<u8>,
 }
 
 impl Described {
-    /// The name alone.
+    /// Describes `thing` by its protocol and name only.
     #[must_use]
     pub fn name_of(thing: &impl Describe) -> Self {
         Self {
@@ -64,88 +65,88 @@ impl Described {
     }
 }
 
-/// What happened.
+/// The kind and data of a record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum What {
     /// The peer came up.
     Up,
     /// The peer went down.
     Down {
-        /// Why: `crash`, `leave`, or the message of a panic.
+        /// The reason: `crash`, `leave`, or the message of a panic.
         why: Cow<'static, str>,
     },
-    /// The local application asked for something.
+    /// The local application issued a command.
     Command(Described),
-    /// The local application was told something.
+    /// The local application received an event.
     Event(Described),
     /// A timer fired.
     Timer(Described),
-    /// A message left the protocol.
+    /// The protocol sent a message.
     Sent {
-        /// For whom.
+        /// The receiver.
         to: Peer,
-        /// What.
+        /// The message sent.
         message: Described,
-        /// Its size on the wire.
+        /// The size on the wire, in bytes.
         bytes: u64,
     },
-    /// A message reached the protocol.
+    /// The protocol received a message.
     Received {
-        /// From whom.
+        /// The sender.
         from: Peer,
-        /// What. Its fields may be empty: they stand in the sent record, its cause.
+        /// The message. Its fields may be empty, because the sent record (its cause) has them.
         message: Described,
-        /// Its size on the wire.
+        /// The size on the wire, in bytes.
         bytes: u64,
     },
-    /// A message was lost on its way.
+    /// A message was lost in transit.
     Dropped {
-        /// For whom it was.
+        /// The intended receiver.
         to: Peer,
-        /// Which, without contents: they stand in the sent record, its cause.
+        /// The message, without its fields. The sent record (its cause) has them.
         message: Described,
-        /// Its size on the wire.
+        /// The size on the wire, in bytes.
         bytes: u64,
-        /// Why.
+        /// The reason for the loss.
         why: DropCause,
     },
     /// The driver told the protocol that a peer cannot be reached.
     Unreachable {
-        /// Which.
+        /// The unreachable peer.
         peer: Peer,
     },
-    /// A connection came up.
+    /// A connection was established.
     LinkUp {
-        /// To whom.
+        /// The remote peer.
         peer: Peer,
-        /// Over what: transport, address, direction.
+        /// The transport, address and direction.
         detail: Cow<'static, str>,
     },
-    /// A connection went away.
+    /// A connection was closed.
     LinkDown {
-        /// To whom.
+        /// The remote peer.
         peer: Peer,
-        /// Why.
+        /// The reason for closing.
         detail: Cow<'static, str>,
     },
     /// An algorithm took a step.
     Step {
-        /// Of which operation.
+        /// The operation that the step belongs to.
         operation: Operation,
-        /// What it did.
+        /// The step's name and fields.
         step: Step,
     },
     /// A fault took effect.
     Fault {
-        /// Which kind.
+        /// The kind of fault.
         name: &'static str,
-        /// Its parameters.
+        /// The fault's parameters.
         detail: Cow<'static, str>,
     },
 }
 
 impl What {
-    /// How many kinds of records there are.
+    /// The number of record kinds.
     pub const KINDS: usize = 13;
 
     /// The names of the kinds, in the order of [`What::index`].
@@ -165,7 +166,7 @@ impl What {
         "fault",
     ];
 
-    /// The kind as a number below [`What::KINDS`].
+    /// Returns the kind as an index below [`What::KINDS`].
     #[must_use]
     #[inline]
     pub const fn index(&self) -> usize {
@@ -186,7 +187,7 @@ impl What {
         }
     }
 
-    /// The thing that it tells of, if there is one.
+    /// Returns the record's message, command, event or timer, if any.
     #[inline]
     pub(crate) fn described_mut(&mut self) -> Option<&mut Described> {
         match self {
@@ -200,8 +201,8 @@ impl What {
         }
     }
 
-    /// The contents, for a driver that fills the same memory again. They are lent, not given: a
-    /// processor waits for a record that was just written and is moved at once.
+    /// Returns the fields, so that a driver can reuse their buffer. They are borrowed, because
+    /// moving a record right after writing it stalls the CPU.
     #[must_use]
     #[inline]
     pub fn fields_mut(&mut self) -> Option<&mut Fields> {
@@ -211,7 +212,7 @@ impl What {
         }
     }
 
-    /// The kind's name: `sent`, `received`, `link_up`, …
+    /// Returns the kind's name, such as `sent`, `received` or `link_up`.
     #[must_use]
     #[inline]
     pub const fn kind(&self) -> &'static str {
@@ -219,26 +220,26 @@ impl What {
     }
 }
 
-/// Why a message did not arrive.
+/// The reason why a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DropCause {
-    /// The network lost it.
+    /// The network lost the message.
     Loss,
     /// The buffer of the sender's access link was full.
     UplinkFull,
     /// The buffer of the receiver's access link was full.
     DownlinkFull,
-    /// The receiver was down when it arrived.
+    /// The receiver was down when the message arrived.
     PeerDown,
     /// No such peer ever existed.
     NoSuchPeer,
-    /// It was longer than the transport takes.
+    /// The message exceeded the transport's size limit.
     TooLong,
-    /// A fault (a partition, a Byzantine peer) kept it back.
+    /// An injected fault, such as a partition or a Byzantine peer, blocked the message.
     Fault,
-    /// Bits had flipped on the way, and the codec rejected it.
+    /// The message was corrupted in transit, and the codec rejected it.
     Corrupt,
-    /// The receiver's NAT let nothing in from its sender.
+    /// The receiver's NAT blocked inbound traffic from the sender.
     Filtered,
     /// No connection to the receiver could be made.
     NotConnected,
@@ -265,7 +266,7 @@ impl DropCause {
         DropCause::QueueFull,
     ];
 
-    /// The cause's name in records and reports.
+    /// Returns the name used in records and reports.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -288,18 +289,18 @@ impl DropCause {
 /// A record as the columns that every table shares. A column is `None` where it has no meaning.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Its number.
+    /// The sequence number in the run, from 0.
     pub seq: u64,
-    /// When.
+    /// The time since the run's epoch.
     pub time: Time,
-    /// Whose.
+    /// The peer that the record belongs to.
     pub peer: Peer,
-    /// The record that led to it.
+    /// The sequence number of the record that caused this one.
     pub cause: Option<u64>,
-    /// What kind: one of [`What::NAMES`].
+    /// The kind's name: one of [`What::NAMES`].
     pub kind: &'static str,
-    /// The other peer: receiver, sender, who is unreachable, or whom a step is about (its field
-    /// `peer`).
+    /// The other peer: the receiver, the sender, the unreachable or connected peer, or a step's
+    /// field `peer`.
     pub other: Option<Peer>,
     /// The protocol of the message, command, event, timer or step.
     pub protocol: Option<&'static str>,
@@ -311,20 +312,21 @@ pub struct View<'a> {
     pub why: Option<&'a str>,
     /// The operation that a step belongs to.
     pub operation: Option<Operation>,
-    /// Contents.
+    /// The named values of the record.
     pub fields: Option<&'a Fields>,
-    /// A message's bytes on the wire, as far as they are kept.
+    /// The captured part of a message's wire bytes.
     pub wire: Option<&'a [u8]>,
 }
 
 impl Record {
-    /// Whether it records a field of its peer's state, which belongs to no real operation.
+    /// Returns true if the record holds a field of its peer's state, rather than a step of a real
+    /// operation.
     #[must_use]
     pub fn is_state(&self) -> bool {
         matches!(self.what, What::Step { operation, .. } if operation == STATE)
     }
 
-    /// The record as columns.
+    /// Returns the record as columns.
     #[must_use]
     #[inline]
     pub fn view(&self) -> View<'_> {

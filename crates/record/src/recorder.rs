@@ -29,19 +29,19 @@ pub enum Capture {
 }
 
 impl Capture {
-    /// Whether messages and timers are recorded.
+    /// Returns whether messages and timers are recorded.
     #[must_use]
     pub const fn messages(self) -> bool {
         matches!(self, Capture::Summary | Capture::Full | Capture::Wire)
     }
 
-    /// Whether steps are recorded, and contents wherever something is.
+    /// Returns whether steps are recorded, and records include their fields.
     #[must_use]
     pub const fn contents(self) -> bool {
         matches!(self, Capture::Operations | Capture::Full | Capture::Wire)
     }
 
-    /// Whether the bytes of messages are recorded.
+    /// Returns whether the wire bytes of messages are recorded.
     #[must_use]
     pub const fn wire(self) -> bool {
         matches!(self, Capture::Wire)
@@ -99,22 +99,21 @@ impl Capture {
     }
 }
 
-/// Takes records, in the order of their numbers.
+/// A sink that receives records in sequence order.
 pub trait Recorder {
-    /// How much to build. Asked once, when the run starts.
+    /// Returns the capture level. The driver calls it once, when the run starts.
     fn wants(&self) -> Capture;
 
-    /// Takes one record. It is lent: its driver uses the memory of its contents again for the next
-    /// one.
+    /// Handles one record. It is borrowed, because the driver reuses its buffers for the next one.
     fn record(&mut self, record: &Record);
 
-    /// The first error met, if any. Records after it were not kept.
+    /// Returns the first error, if any. Later records were discarded.
     fn error(&self) -> Option<&io::Error> {
         None
     }
 
-    /// Writes out what is still in memory. Returns the first error met, now or before; call it
-    /// before the recorder is dropped.
+    /// Flushes buffered records, and returns the first error, including an earlier one. Call it
+    /// before dropping the recorder.
     fn finish(&mut self) -> io::Result<()> {
         Ok(())
     }
@@ -156,8 +155,8 @@ impl Recorder for Vec<Record> {
     }
 }
 
-/// Gives every record to two recorders. A recorder that wants less than the other simply gets more
-/// than it asked for, except [`Capture::Off`].
+/// Passes every record to two recorders. Both receive records at the combined capture level, except
+/// that a recorder at [`Capture::Off`] receives none.
 #[derive(Clone, Debug, Default)]
 pub struct Tee<A, B>(pub A, pub B);
 
@@ -180,7 +179,7 @@ impl<A: Recorder, B: Recorder> Recorder for Tee<A, B> {
     }
 
     fn finish(&mut self) -> io::Result<()> {
-        // Both are finished, whichever fails.
+        // Finish both, even if the first fails.
         let first = self.0.finish();
         first.and(self.1.finish())
     }
@@ -194,7 +193,7 @@ pub struct Counting {
 }
 
 impl Counting {
-    /// A counter that has the driver build as much as `capture` says.
+    /// Creates a counter that requests the level `capture` from the driver.
     #[must_use]
     pub fn new(capture: Capture) -> Self {
         Self {
@@ -203,8 +202,7 @@ impl Counting {
         }
     }
 
-    /// How many records of the kind called `kind` there were: `sent`, `received`, … 0 for a name
-    /// that is no kind.
+    /// Returns the number of records of a kind, such as `sent`, or 0 for an unknown name.
     #[must_use]
     pub fn count(&self, kind: &str) -> u64 {
         What::NAMES
@@ -213,7 +211,7 @@ impl Counting {
             .map_or(0, |i| self.counts[i])
     }
 
-    /// How many records there were.
+    /// Returns the total number of records.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.counts.iter().sum()

@@ -16,22 +16,22 @@ use peerglass_core::Value;
 use crate::internal::{MESSAGE, corrected};
 use crate::{DropCause, What};
 
-/// The number of a message's name within one [`Totals`].
+/// The index of a message name within one [`Totals`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageKind(u16);
 
-/// What became of the messages of one name.
+/// The counters for the messages of one name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MessageTotal {
-    /// How many left a protocol.
+    /// The number of messages sent.
     pub sent: u64,
-    /// How many reached one.
+    /// The number of messages delivered.
     pub delivered: u64,
-    /// How many were lost on the way.
+    /// The number of messages lost in transit.
     pub dropped: u64,
-    /// Bytes on the wire of those sent. In a simulation, only those that have left their link.
+    /// The wire bytes sent. A simulation counts only the bytes that have left the sender's link.
     pub bytes_sent: u64,
-    /// Bytes on the wire of those delivered.
+    /// The wire bytes delivered.
     pub bytes_delivered: u64,
 }
 
@@ -45,7 +45,7 @@ impl MessageTotal {
     }
 }
 
-/// Counts of a run.
+/// The counters of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
     names: Vec<&'static str>,
@@ -54,20 +54,20 @@ pub struct Totals {
     events: Vec<(&'static str, u64)>,
 }
 
-/// Names beyond this are counted together: a protocol whose names are not a small fixed set must
-/// not eat the memory.
+/// The maximum number of distinct names. Further names are counted together, which bounds memory if
+/// a protocol's names are not a small fixed set.
 const MAX_NAMES: usize = 1024;
-/// What the names beyond the limit are counted as.
+/// The name under which names beyond the limit are counted.
 const OTHER: &str = "(other)";
 
 impl Totals {
-    /// Nothing counted yet.
+    /// Creates empty counters.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The kind of the messages called `name`.
+    /// Returns the kind of the messages called `name`, and registers the name if it is new.
     #[inline]
     pub fn kind(&mut self, name: &'static str) -> MessageKind {
         match self
@@ -99,7 +99,7 @@ impl Totals {
         MessageKind(at as u16)
     }
 
-    /// The name of `kind`.
+    /// Returns the name of `kind`.
     #[must_use]
     pub fn name(&self, kind: MessageKind) -> &'static str {
         self.names
@@ -108,7 +108,7 @@ impl Totals {
             .unwrap_or(OTHER)
     }
 
-    /// Counts a message that left a protocol.
+    /// Counts a sent message.
     #[inline]
     pub fn sent(&mut self, kind: MessageKind, bytes: u64) {
         if let Some(total) = self.messages.get_mut(usize::from(kind.0)) {
@@ -126,7 +126,7 @@ impl Totals {
         }
     }
 
-    /// Counts a message that reached a protocol.
+    /// Counts a delivered message.
     #[inline]
     pub fn delivered(&mut self, kind: MessageKind, bytes: u64) {
         if let Some(total) = self.messages.get_mut(usize::from(kind.0)) {
@@ -170,7 +170,7 @@ impl Totals {
         }
     }
 
-    /// Counts what a record tells, so that totals can be had from records alone.
+    /// Counts a record, so that totals can be computed from records alone.
     pub fn observe(&mut self, what: &What) {
         match what {
             What::Sent { message, bytes, .. } => {
@@ -218,7 +218,7 @@ impl Totals {
         }
     }
 
-    /// The counts of every message name, sorted by name.
+    /// Returns the counters of each message name, sorted by name.
     #[must_use]
     pub fn messages(&self) -> Vec<(&'static str, MessageTotal)> {
         let mut rows: Vec<_> = self
@@ -231,7 +231,7 @@ impl Totals {
         rows
     }
 
-    /// The counts of the messages called `name`.
+    /// Returns the counters of the messages called `name`.
     #[must_use]
     pub fn message(&self, name: &str) -> MessageTotal {
         self.names
@@ -240,7 +240,7 @@ impl Totals {
             .map_or_else(MessageTotal::default, |at| self.messages[at])
     }
 
-    /// The counts over all messages.
+    /// Returns the sums over all messages.
     #[must_use]
     pub fn all(&self) -> MessageTotal {
         let mut sum = MessageTotal::default();
@@ -248,13 +248,13 @@ impl Totals {
         sum
     }
 
-    /// How many messages were lost for this reason.
+    /// Returns the number of messages lost for this reason.
     #[must_use]
     pub fn drops(&self, why: DropCause) -> u64 {
         self.drops[why as usize]
     }
 
-    /// The reasons for which any message was lost, with their counts.
+    /// Iterates over the drop causes that occurred, with their counts.
     pub fn drop_causes(&self) -> impl Iterator<Item = (DropCause, u64)> + '_ {
         DropCause::ALL
             .into_iter()
@@ -262,7 +262,7 @@ impl Totals {
             .filter(|(_, count)| *count > 0)
     }
 
-    /// The counts of every event name, sorted by name.
+    /// Returns the count of each event name, sorted by name.
     #[must_use]
     pub fn events(&self) -> Vec<(&'static str, u64)> {
         let mut rows = self.events.clone();
@@ -270,7 +270,7 @@ impl Totals {
         rows
     }
 
-    /// How many events of this name there were.
+    /// Returns the number of events called `name`.
     #[must_use]
     pub fn events_of(&self, name: &str) -> u64 {
         self.events
@@ -281,7 +281,7 @@ impl Totals {
 }
 
 impl PartialEq for Totals {
-    /// Equal counts, in whatever order the names were met.
+    /// Compares the counts, regardless of the order in which names were first seen.
     fn eq(&self, other: &Self) -> bool {
         self.messages() == other.messages()
             && self.drops == other.drops
@@ -290,7 +290,7 @@ impl PartialEq for Totals {
 }
 
 impl fmt::Display for Totals {
-    /// A table for people, sorted by name.
+    /// Formats a human-readable table, sorted by name.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -320,7 +320,7 @@ mod tests {
     use crate::Described;
     use peerglass_core::Peer;
 
-    /// The same text at another address.
+    /// Returns a copy of `text` at another address.
     fn copy_of(text: &str) -> &'static str {
         Box::leak(text.to_owned().into_boxed_str())
     }

@@ -25,7 +25,7 @@ pub enum Cell<'a> {
     Bytes(&'a [u8]),
 }
 
-/// The choices that leave the values of a table unchanged.
+/// Formatting options, which do not affect the values in a table.
 #[derive(Clone, Copy, Debug)]
 pub struct Dialect {
     line_end: &'static str,
@@ -59,7 +59,7 @@ impl Dialect {
             self.put_cell(out, cell);
             count += 1;
         }
-        // Readers skip a blank line.
+        // Readers skip blank lines, so a single empty cell must be quoted.
         if count == 1 && out.len() == start {
             out.extend_from_slice(b"\"\"");
         }
@@ -91,7 +91,8 @@ impl Dialect {
     }
 }
 
-/// A text that begins with an apostrophe gets another, so that the guard can be removed again.
+/// Returns true if `text` needs a leading apostrophe. Text that already begins with one gets
+/// another, so that the guard is reversible.
 pub(super) fn needs_guard(text: &str) -> bool {
     text.starts_with(['\t', '\r', '\'']) || text.trim_start().starts_with(['=', '+', '-', '@'])
 }

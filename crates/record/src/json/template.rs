@@ -6,13 +6,13 @@ use peerglass_core::{Peer, ValueRef};
 
 use super::values::{put_inlined, put_text};
 
-/// Text is copied in blocks of this many bytes, which takes no call of `memcpy`.
+/// Text is copied in blocks of this many bytes, which avoids calls to `memcpy`.
 const BLOCK: usize = 16;
 
 /// An object without its values.
 #[derive(Debug)]
 pub struct Template {
-    /// What precedes each value, such as `,"bucket":`, and its length without padding.
+    /// The text before each value, such as `,"bucket":`, and its length without padding.
     before: Vec<(Vec<u8>, usize)>,
     /// The index of the member `peer`.
     peer: Option<usize>,

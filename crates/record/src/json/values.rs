@@ -1,8 +1,8 @@
-//! Values as JSON.
+//! JSON encoding of values.
 //!
-//! This is most of what recording a simulation costs the thread that writes: a lookup tells of
-//! twenty peers at every step, by their numbers. So nothing here goes digit by digit. Four digits
-//! are made at once, as the bytes of one word:
+//! This dominates the writer thread's cost when a simulation is recorded: each step of a lookup
+//! lists twenty peer numbers. Numbers are therefore not formatted digit by digit. Four digits are
+//! computed at once, as the bytes of one word:
 //!
 //! ```text
 //!   1307 ──/ 100──▶ 13 │ 07 ──/ 10──▶ 1 3 0 7 ──+ "0000"──▶ "1307"
@@ -64,7 +64,7 @@ fn put_list(out: &mut Vec<u8>, values: Values<'_>) {
     out.push(b']');
 }
 
-/// Appends what `content` does between `tag` and its end.
+/// Appends `tag`, the output of `content`, and the closing quote and brace.
 #[inline]
 fn put_tagged<const N: usize>(
     out: &mut Vec<u8>,
@@ -87,11 +87,11 @@ pub(crate) fn put_hex(out: &mut Vec<u8>, bytes: &[u8]) {
     );
 }
 
-/// The four digits of a number below 10,000, the first in the lowest byte.
+/// Returns the four ASCII digits of a number below 10,000, the first in the lowest byte.
 #[inline]
 const fn four_digits(number: u32) -> u32 {
     let pairs = (number / 100) | ((number % 100) << 16);
-    // A tenth of each pair: 103 / 1024 is near enough for two digits.
+    // Divide each pair by 10: multiplying by 103 / 1024 is exact for two digits.
     let tens = ((pairs * 103) >> 10) & 0x000f_000f;
     (tens | (pairs - tens * 10) << 8) + 0x3030_3030
 }
@@ -115,9 +115,9 @@ pub fn put_number(out: &mut Vec<u8>, number: u64) {
     out.truncate(end);
 }
 
-/// Appends the numbers of peers with commas between them: the bulk of what a lookup tells.
+/// Appends comma-separated peer numbers, which make up most of a lookup's records.
 fn put_peers(out: &mut Vec<u8>, peers: Values<'_>) {
-    // Room for all at once: ten digits and a comma for each.
+    // Reserve the worst case once: ten digits and a comma per peer.
     let (least, most) = peers.size_hint();
     let start = out.len();
     out.resize(start + 11 * most.unwrap_or(least), 0);
@@ -130,7 +130,7 @@ fn put_peers(out: &mut Vec<u8>, peers: Values<'_>) {
         room[end] = b',';
         end += 1;
     }
-    // The last comma is one too many.
+    // Drop the trailing comma.
     out.truncate(end.max(start + 1) - 1);
 }
 
@@ -153,13 +153,13 @@ fn write_long(out: &mut [u8], at: usize, number: u64) -> usize {
     at + 4
 }
 
-/// Appends `text` as a JSON string. Quotes, backslashes and control characters are escaped;
-/// everything else is UTF-8 as it stands.
+/// Appends `text` as a JSON string. Escapes quotes, backslashes and control characters, and copies
+/// all other UTF-8 unchanged.
 pub fn put_text(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
     let mut rest = text.as_bytes();
     let (eights, last) = rest.as_chunks::<8>();
-    // Nearly always there is nothing to escape, which eight bytes tell at once.
+    // Fast path: most text needs no escapes. Check it eight bytes at a time.
     if eights.iter().all(|eight| {
         !eight
             .iter()
