@@ -14,52 +14,53 @@ use peerglass_record::Cause;
 use crate::runtime::{Batch, Environment, Output, Runtime};
 use crate::world::{Frame, Note, World};
 
-/// What a call led to, as far as the driver has to see to it.
+/// The result of a call, which tells the driver what to do next.
 #[derive(Debug, PartialEq)]
 #[must_use = "the peer makes no progress until its saves are written"]
 pub enum Turn {
-    /// All effects have taken hold.
+    /// All effects have been carried out.
     Done,
-    /// This has to be on disk before any effect takes hold: write it, then call
-    /// [`AnyPeer::saved`]. Nothing else may be called in between.
+    /// These saves must be on disk before any effect is carried out. Write them, then call
+    /// [`AnyPeer::saved`]. No other method may be called in between.
     Save(Vec<Save>),
-    /// The frame holds no message of this protocol.
+    /// The frame is not a valid message of this protocol.
     Invalid(WireError),
-    /// A handler panicked: the peer is as dead as after a crash. Its state can only be looked at.
+    /// A handler panicked with this message. The peer counts as crashed, and its state may only be
+    /// inspected.
     Panicked(String),
 }
 
-/// One peer of some protocol.
+/// A peer whose protocol type is erased.
 pub trait AnyPeer: Send {
-    /// The protocol's name, as in its records.
+    /// Returns the protocol's name, as used in records.
     fn name(&self) -> &'static str;
 
-    /// It comes up: anew, or after a crash with what it had saved.
+    /// Starts the peer. After a crash, restores it from `saved`.
     fn start(&mut self, saved: &Saved, world: &mut dyn World, cause: Cause) -> Turn;
 
-    /// A frame arrived, of which this is the body.
+    /// Handles the body of a received frame.
     fn on_frame(&mut self, from: Peer, body: &[u8], world: &mut dyn World) -> Turn;
 
-    /// The first timer that is due fires.
+    /// Fires the earliest timer, if it is due.
     fn on_timer(&mut self, world: &mut dyn World) -> Turn;
 
-    /// The local application asks. A command of another protocol is a mistake of the caller, and
-    /// nothing happens.
+    /// Handles a command from the local application. A command of another protocol's type is a bug
+    /// in the caller, and is ignored.
     fn on_command(&mut self, command: Box<dyn Any + Send>, world: &mut dyn World) -> Turn;
 
-    /// A peer cannot be reached, or was lost.
+    /// Notifies the protocol that `peer` is unreachable or was disconnected.
     fn on_unreachable(&mut self, peer: Peer, world: &mut dyn World, cause: Cause) -> Turn;
 
-    /// What it wanted saved is on disk: its effects take hold.
+    /// Carries out the held effects. Call it once the requested saves are on disk.
     fn saved(&mut self, world: &mut dyn World);
 
-    /// When the next timer is due.
+    /// Returns the deadline of the next timer.
     fn next_timer(&self) -> Option<Time>;
 
-    /// Shows every peer that it holds a handle of.
+    /// Visits every peer handle that is still in use.
     fn peers(&self, visit: &mut dyn FnMut(Peer));
 
-    /// The protocol's state, to be looked at by who knows its type.
+    /// Returns the protocol's state, which the caller can downcast to inspect.
     fn into_state(self: Box<Self>) -> Box<dyn Any + Send>;
 }
 
@@ -69,10 +70,10 @@ impl fmt::Debug for dyn AnyPeer {
     }
 }
 
-/// Hears what a peer tells its local application.
+/// A callback for the events that a peer emits to its local application.
 pub type Listener<E> = Box<dyn FnMut(Time, E) + Send>;
 
-/// A call of any handler, so that the code around it is compiled once and not for each handler.
+/// A type-erased handler call, so that the code around it is compiled once for all handlers.
 type Call<'a, P> = Box<dyn FnOnce(&mut P, &mut Cx<'_, P>) + 'a>;
 
 /// A peer of the protocol `P`.
@@ -86,7 +87,7 @@ pub struct Wired<P: Protocol> {
 }
 
 impl<P: Protocol> Wired<P> {
-    /// A peer on its first day, which tells `listener` of its events.
+    /// Creates a peer that has not been started, and passes its events to `listener`.
     pub fn new(
         protocol: P,
         config: Arc<P::Config>,
@@ -102,7 +103,7 @@ impl<P: Protocol> Wired<P> {
         }
     }
 
-    /// Calls a handler. Its effects take hold at once, if nothing is to be saved before.
+    /// Calls a handler. Carries out its effects immediately if there is nothing to save first.
     fn call(
         &mut self,
         world: &mut dyn World,
@@ -245,7 +246,7 @@ where
     }
 }
 
-/// What a panic said.
+/// Returns the message of a panic.
 fn words_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned())

@@ -25,11 +25,11 @@ use crate::timers::Timers;
 pub struct Runtime<P: Protocol> {
     protocol: P,
     timers: Timers<P::Timer>,
-    /// What the protocol showed last, while steps are wanted.
+    /// The fields that the protocol last showed, while steps are recorded.
     shown: Option<Shown>,
 }
 
-/// What the driver supplies for one call of a handler.
+/// The inputs that the driver supplies for one call of a handler.
 pub struct Environment<'a, P: Protocol> {
     /// The time on the peer's clock.
     pub now: Time,
@@ -43,7 +43,7 @@ pub struct Environment<'a, P: Protocol> {
     pub rng: &'a mut Rng,
     /// The record that caused the call. Its outputs and timers inherit it.
     pub cause: Cause,
-    /// Whether the steps of algorithms are wanted.
+    /// Whether the steps of algorithms are recorded.
     pub watches_steps: bool,
 }
 
@@ -73,8 +73,8 @@ impl<P: Protocol> Runtime<P> {
         }
     }
 
-    /// Calls `handler`, and appends its saves and effects to `batch`. If steps are wanted, those
-    /// for the fields that it changed ([`Protocol::show`]) follow.
+    /// Calls `handler`, and appends its saves and effects to `batch`. If steps are recorded, it
+    /// then appends a step for each changed field ([`Protocol::show`]).
     pub fn call<R>(
         &mut self,
         batch: &mut Batch<P>,
@@ -99,7 +99,7 @@ impl<P: Protocol> Runtime<P> {
         if env.watches_steps {
             self.show(env.me, env.config, env.acquaintances, &mut sink);
         } else {
-            // The next watcher needs all fields, not the changes since the last one left.
+            // When recording resumes, it must start with all fields, not only the changed ones.
             self.shown = None;
         }
         result

@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use peerglass_core::Time;
 use peerglass_record::Cause;
 
-/// What waits for its time.
+/// A pending timer, ordered by deadline and then by sequence number.
 #[derive(Debug)]
 struct Waiting<T> {
     at: (Time, u64),
@@ -48,13 +48,13 @@ impl<T> Default for Timers<T> {
 }
 
 impl<T> Timers<T> {
-    /// None yet.
+    /// Creates an empty queue.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Has `timer` come back at `time`, because of `cause`.
+    /// Schedules `timer` for `time`. `cause` is returned with it when it fires.
     pub fn set(&mut self, time: Time, timer: T, cause: Cause) {
         self.set += 1;
         self.heap.push(Reverse(Waiting {
@@ -64,13 +64,13 @@ impl<T> Timers<T> {
         }));
     }
 
-    /// When the next timer fires.
+    /// Returns the deadline of the earliest timer.
     #[must_use]
     pub fn next(&self) -> Option<Time> {
         self.heap.peek().map(|Reverse(waiting)| waiting.at.0)
     }
 
-    /// The next timer whose time has come.
+    /// Removes and returns the earliest timer that is due at `now`, with its cause.
     pub fn due(&mut self, now: Time) -> Option<(T, Cause)> {
         if self.next()? > now {
             return None;

@@ -10,65 +10,65 @@ pub trait Peers: Directory + Known {}
 
 impl<T: Directory + Known> Peers for T {}
 
-/// What a driver lends a peer for one call.
+/// The environment that a driver provides to a peer for one call.
 pub trait World {
-    /// The time by the peer's own clock.
+    /// Returns the time on the peer's own clock.
     fn now(&self) -> Time;
 
-    /// The peer itself.
+    /// Returns the peer's own handle.
     fn me(&self) -> Peer;
 
-    /// Dice for this call. Each call has others.
+    /// Returns the RNG for this call. Each call gets a different one.
     fn dice(&mut self) -> Rng;
 
-    /// Whom it knows.
+    /// Returns the address book.
     fn peers(&self) -> &dyn Peers;
 
-    /// The same, to learn of more.
+    /// Returns the address book mutably, so that peers can be added.
     fn peers_mut(&mut self) -> &mut dyn Peers;
 
-    /// Whether steps of operations are wanted.
+    /// Returns whether the steps of operations are recorded.
     fn watches_steps(&self) -> bool;
 
-    /// Records something, and gives the cause for what follows from it.
+    /// Records `note`, and returns the cause for its effects.
     fn note(&mut self, cause: Cause, note: Note<'_>) -> Cause;
 
-    /// Sends a frame, and records that.
+    /// Sends a frame and records it as sent.
     fn send(&mut self, frame: Frame<'_>, cause: Cause);
 
-    /// Records a frame as sent and lost: for trials of how a protocol takes it.
+    /// Records a frame as sent and dropped, without sending it. This is for fault injection.
     fn lose(&mut self, frame: Frame<'_>, cause: Cause, why: DropCause);
 }
 
-/// Something to be recorded.
+/// An input or output of a peer, to be recorded.
 pub enum Note<'a> {
-    /// The local application asks.
+    /// A command from the local application.
     Command(&'a dyn Describe),
-    /// The local application is told.
+    /// An event for the local application.
     Event(&'a dyn Describe),
     /// A timer fired.
     Timer(&'a dyn Describe),
     /// A message arrived.
     Received {
-        /// From whom.
+        /// The sender.
         from: Peer,
         /// The message.
         message: &'a dyn Describe,
-        /// Its frame, without the length in front.
+        /// The frame's body, without the length prefix.
         body: &'a [u8],
     },
-    /// A peer cannot be reached, or was lost.
+    /// A peer is unreachable or was disconnected.
     Unreachable(Peer),
     /// A step of an operation.
     Step(&'a mut Told),
 }
 
-/// A message on its way out.
+/// An outgoing message.
 pub struct Frame<'a> {
-    /// To whom.
+    /// The receiver.
     pub to: Peer,
-    /// What the message tells of itself.
+    /// The message, for describing it in records.
     pub message: &'a dyn Describe,
-    /// The message on the wire, with its length in front.
+    /// The encoded message, with its length prefix.
     pub bytes: Vec<u8>,
 }

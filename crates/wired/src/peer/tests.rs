@@ -10,7 +10,7 @@ use peerglass_record::DropCause;
 use super::*;
 use crate::world::Peers;
 
-/// Counts what it is told, and saves the sum before it says it.
+/// A protocol that sums the numbers it receives, and saves the sum before replying with it.
 #[derive(Debug, Default, PartialEq)]
 struct Sum(u64);
 
@@ -89,7 +89,7 @@ impl Codec for Wire {
     }
 }
 
-/// Two peers who know each other.
+/// An address book of simulated peers.
 #[derive(Default)]
 struct Book(SimulatedPeers);
 
@@ -113,7 +113,7 @@ impl Directory for Book {
     }
 }
 
-/// A world at a time, which keeps what is sent.
+/// A mock `World` with a manual clock, which stores the sent messages.
 #[derive(Default)]
 struct Table {
     now: Time,
