@@ -6,8 +6,8 @@
 //! announcements and queries:
 //!
 //! ```text
-//!   A ══HERE film══▶ everybody     announced at once, and again in each period: B remembers it
-//!   C ══WANTED song══▶ everybody   C has no announcement of the song, so it asks
+//!   A ══HERE film══▶ all hosts     announced at once, and again in each period: B remembers it
+//!   C ══WANTED song══▶ all hosts   C has no announcement of the song, so it asks
 //!   D ──ANSWER song──▶ C           a peer that has it responds
 //! ```
 //!
