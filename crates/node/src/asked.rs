@@ -1,4 +1,4 @@
-//! [`Asked`]: which blocks were asked of whom, so that only those are stored.
+//! [`Asked`]: the blocks requested from each peer, so that unsolicited ones are not stored.
 //!
 //! The driver sees every message that the stack sends, and notes its wants. Whether a block that is
 //! not stored counts against its sender is for the protocol to decide.
@@ -12,19 +12,19 @@ use peerglass_store::Cid;
 
 /// Cancelled wants that are remembered for one peer, because a cancel can cross its block.
 const REMEMBERED: usize = 1024;
-/// Peers of whom more is remembered than what they are asked for now.
+/// Number of tracked peers above which a lost peer's state is dropped at once.
 const PEERS: usize = 256;
-/// How many blocks a peer may send that a run before this one, which was killed, may have asked for.
+/// Maximum number of unsolicited blocks per peer that are attributed to a previous, killed run.
 const LEFTOVERS: usize = REMEMBERED;
 /// Calls of [`Asked::age`] after which an absent peer is forgotten.
 const MAX_AGE: u32 = 10;
 
-/// What to do with a block that arrived.
+/// The classification of a received block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It was asked of this peer: store it.
+    /// It was requested from this peer: store it.
     Wanted,
-    /// Its want was moved, or lost with a connection: store it unless it is here.
+    /// Its want was moved, or lost with a connection: store it unless it is present.
     Late,
     /// It may answer an earlier run under the same identity, whose wants the protocol does not
     /// know: drop it.
@@ -36,16 +36,17 @@ pub(crate) enum Fate {
 #[derive(Debug, Default)]
 struct OfPeer {
     wanted: HashSet<Cid>,
-    /// Wants that it has refused. They stay on its list, and it sends a small block once it has it.
+    /// Wants that the peer answered with *don't have*. They stay on its wantlist, and it sends a
+    /// small block once it has it.
     refused: HashSet<Cid>,
     late: VecDeque<Cid>,
-    /// Blocks that nobody here asked for, but an earlier run may have.
+    /// The number of unsolicited blocks attributed to an earlier run.
     leftovers: usize,
     /// Calls of [`Asked::age`] since the peer was last connected or asked.
     age: u32,
 }
 
-/// What was asked of whom.
+/// The outstanding wants, by peer.
 #[derive(Debug, Default)]
 pub(crate) struct Asked {
     peers: HashMap<Peer, OfPeer>,
@@ -54,12 +55,14 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    /// There was a run before this one under the same identity: what it asked for may still come.
+    /// Records that an earlier run had the same identity, so blocks that it requested may still
+    /// arrive.
     pub(crate) fn expect_leftovers(&mut self) {
         self.is_back = true;
     }
 
-    /// A message goes to `to`. `giving_up` says that what it takes back was given up by the user.
+    /// Records the wants in a message sent to `to`. `giving_up` means that the user caused its
+    /// cancels.
     pub(crate) fn sent(&mut self, to: Peer, message: &Message, giving_up: bool) {
         if message.wants.is_empty() && !message.full {
             return;
@@ -83,7 +86,7 @@ impl Asked {
         }
     }
 
-    /// `from` said what it has not: that is no longer awaited.
+    /// Records the *don't have* responses of `from`. Those blocks are no longer awaited.
     pub(crate) fn answered(&mut self, from: Peer, message: &Message) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -93,7 +96,7 @@ impl Asked {
         }
     }
 
-    /// A block came from `from`. It is not expected again.
+    /// Classifies a block received from `from`, and stops expecting it.
     pub(crate) fn arrived(&mut self, from: Peer, cid: &Cid) -> Fate {
         if !self.is_back && !self.peers.contains_key(&from) {
             return Fate::Unwanted;
@@ -112,14 +115,14 @@ impl Asked {
         }
     }
 
-    /// Whether anything asked of `peer` has not come.
+    /// Returns whether any want to `peer` is outstanding.
     pub(crate) fn is_asked(&self, peer: Peer) -> bool {
         self.peers
             .get(&peer)
             .is_some_and(|peer| !peer.wanted.is_empty())
     }
 
-    /// Whether this was asked of `peer` and has not come.
+    /// Returns whether a want for `cid` to `peer` is outstanding.
     pub(crate) fn is_wanted(&self, peer: Peer, cid: &Cid) -> bool {
         let of_peer = self.peers.get(&peer);
         of_peer.is_some_and(|of_peer| of_peer.wanted.contains(cid))
@@ -133,8 +136,8 @@ impl Asked {
         });
     }
 
-    /// `peer`, or a stream to it, was lost. Whether anything had been asked of it: that may still come, over
-    /// another connection or once the peer has started again.
+    /// Handles the loss of `peer`, or of a stream to it. Returns whether wants were outstanding.
+    /// Their blocks may still arrive, on another connection or after the peer restarts.
     pub(crate) fn lost(&mut self, peer: Peer) -> bool {
         if self.peers.len() > PEERS {
             return self

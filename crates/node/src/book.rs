@@ -39,17 +39,17 @@ use crate::way::{is_relayed, relay_of};
 /// This node's own handle, unless it is one of a group ([`Book::of_group`]).
 pub const ME: Peer = Peer(0);
 
-/// Failed dials in a row after which an address counts as outdated.
+/// Number of consecutive failed dials after which an address counts as outdated.
 const FAILURES: u32 = 3;
 
-/// Bounds of the book.
+/// The size limits of the address book.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// Peers at most, ourselves included.
+    /// Maximum number of peers, including this node.
     pub peers: usize,
-    /// Addresses of one peer at most.
+    /// Maximum number of addresses per peer.
     pub addresses: usize,
-    /// Bytes of one address at most.
+    /// Maximum length of an address, in bytes.
     pub address_bytes: usize,
 }
 
@@ -63,10 +63,10 @@ impl Default for Bounds {
     }
 }
 
-/// Who says that a peer has an address. The greater is believed over the lesser.
+/// The origin of an address. Greater values are more trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
-    /// Another peer.
+    /// A third party's report.
     Hearsay,
     /// The peer itself, in identify.
     Itself,
@@ -74,7 +74,7 @@ pub enum Source {
     Multicast,
     /// The local user.
     User,
-    /// A connection that worked.
+    /// A successful connection.
     Connection,
 }
 
@@ -100,16 +100,16 @@ struct Row {
 pub struct Book {
     bounds: Bounds,
     scope: Scope,
-    /// Our addresses that the user named.
+    /// The external addresses that the user configured.
     announced: Vec<Multiaddr>,
-    /// Where a ticket of ours leads.
+    /// The addresses included in our tickets.
     invitation: Vec<Multiaddr>,
-    /// The machine's own, without loopback.
+    /// This machine's IP addresses, without loopback.
     ips: Vec<IpAddr>,
-    /// Those of them that belong to container bridges.
+    /// This machine's IP addresses that belong to container bridges.
     internal: Vec<IpAddr>,
     me: Peer,
-    /// Peers that the application has handles of.
+    /// Peers whose handles the application holds.
     met: BTreeSet<Peer>,
     /// The peers that were entered last, the latest first.
     entered: VecDeque<Peer>,
@@ -120,7 +120,7 @@ pub struct Book {
 }
 
 impl Book {
-    /// A book that knows only ourselves, as [`ME`].
+    /// Creates a book that contains only this node, as [`ME`].
     #[must_use]
     pub fn new(me: PeerId, scope: Scope, bounds: Bounds) -> Self {
         let mut book = Self {
@@ -142,8 +142,8 @@ impl Book {
         book
     }
 
-    /// A book that knows a group of peers from the start, by handles in their order. Books of all
-    /// who know the same group agree on these.
+    /// Creates a book that contains the peers of `group`, with handles assigned in order. All books
+    /// with the same group agree on these handles.
     #[must_use]
     pub fn of_group(me: PeerId, group: &[PeerInfo], scope: Scope, bounds: Bounds) -> Self {
         let mut book = Self::new(me, scope, bounds);
@@ -159,14 +159,14 @@ impl Book {
         book
     }
 
-    /// This node's own handle.
+    /// Returns this node's own handle.
     #[must_use]
     pub fn me(&self) -> Peer {
         self.me
     }
 
-    /// The handle of a peer whom the user names. It stays valid as long as the node runs. `None`
-    /// when the book is full.
+    /// Returns the handle of a peer that the user specified, or `None` if the book is full. The
+    /// handle stays valid as long as the node runs.
     pub fn meet(&mut self, info: &PeerInfo) -> Option<Peer> {
         let peer = self.enter(info)?;
         self.met.insert(peer);
@@ -185,7 +185,7 @@ impl Book {
         Some(peer)
     }
 
-    /// The handle of `id`, with a new row if there is none. `None` when the book is full.
+    /// Returns the handle of `id`, adding a row if necessary. Returns `None` if the book is full.
     pub fn peer(&mut self, id: PeerId) -> Option<Peer> {
         if let Some(peer) = self.handles.get(&id) {
             return Some(*peer);
@@ -194,7 +194,7 @@ impl Book {
     }
 
     fn insert(&mut self, id: PeerId) -> Peer {
-        // After four billion peers the count starts again, past those still known.
+        // The counter wraps after four billion peers, skipping the handles still in use.
         while self.rows.contains_key(&Peer(self.next)) {
             self.next = self.next.wrapping_add(1);
         }
@@ -216,19 +216,19 @@ impl Book {
         peer
     }
 
-    /// The handle of `id`, if it has one.
+    /// Returns the handle of `id`, if it has one.
     #[must_use]
     pub fn find(&self, id: &PeerId) -> Option<Peer> {
         self.handles.get(id).copied()
     }
 
-    /// The libp2p id behind a handle.
+    /// Returns the libp2p peer ID for a handle.
     #[must_use]
     pub fn id_of(&self, peer: Peer) -> Option<PeerId> {
         self.rows.get(&peer).map(|row| row.id)
     }
 
-    /// A peer with its id and its addresses, for the outside.
+    /// Returns the peer ID and addresses for a handle.
     #[must_use]
     pub fn info(&self, peer: Peer) -> Option<PeerInfo> {
         Some(PeerInfo {
@@ -237,19 +237,19 @@ impl Book {
         })
     }
 
-    /// How many peers have a row.
+    /// Returns the number of peers, including this node.
     #[must_use]
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// Whether there is nobody, not even ourselves.
+    /// Returns whether the book is empty. It always contains this node.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// Remembers that `peer` can be reached at `address`. Whether it is new.
+    /// Records an address of `peer`. Returns whether it was added as a new address.
     pub fn learn(&mut self, peer: Peer, address: &Multiaddr, source: Source) -> bool {
         let most = self.bounds.addresses;
         let Some(row) = self.rows.get(&peer) else {
@@ -288,14 +288,15 @@ impl Book {
         true
     }
 
-    /// `peer` connected from `address`. It does not listen there, but this tells whose it may be.
+    /// Sets the group of `peer` from the source address of its inbound connection. That is not a
+    /// listen address, so it is not stored.
     pub fn seen_from(&mut self, peer: Peer, address: &Multiaddr) {
         if let (Some(row), Some(ip)) = (self.rows.get_mut(&peer), ip_of(address)) {
             row.group = group(ip);
         }
     }
 
-    /// A connection to `peer` at `address` worked, or did not.
+    /// Records the outcome of dialling `peer` at `address`.
     pub fn tried(&mut self, peer: Peer, address: &Multiaddr, worked: bool) {
         let Some(row) = self.rows.get_mut(&peer) else {
             return;
@@ -317,13 +318,13 @@ impl Book {
                 known.source = known.source.max(Source::Connection);
             }
         }
-        // What only others said and what never worked is not worth its place.
+        // Drop third-party addresses that keep failing.
         row.addresses
             .retain(|known| known.failures < FAILURES || known.source > Source::Hearsay);
         row.sort();
     }
 
-    /// Where `peer` may be reached, best first.
+    /// Returns the addresses of `peer`, best first.
     #[must_use]
     pub fn addresses_of(&self, peer: Peer) -> Vec<Multiaddr> {
         self.rows
@@ -337,7 +338,7 @@ impl Book {
             .unwrap_or_default()
     }
 
-    /// The relays through which `peer` may be reached. They get rows, where they have none.
+    /// Returns the relays through which `peer` may be reached, adding rows for unknown ones.
     pub fn relays_of(&mut self, peer: Peer) -> Vec<Peer> {
         let Some(row) = self.rows.get(&peer) else {
             return Vec::new();
@@ -352,7 +353,7 @@ impl Book {
             if [peer, self.me].contains(&relay) {
                 continue;
             }
-            // Whoever named the way has named the relay, and proved nothing of it.
+            // The relay's address has the same source as the relayed one, but counts as untested.
             self.learn(relay, &address, source.min(Source::User));
             if !relays.contains(&relay) {
                 relays.push(relay);
@@ -361,13 +362,13 @@ impl Book {
         relays
     }
 
-    /// Whether `address` may be told to others on this network, and taken from them.
+    /// Returns whether `address` may be advertised and accepted on this network.
     fn admits(&self, address: &Multiaddr) -> bool {
         self.scope.admits(address)
             || (self.scope == Scope::Local && Scope::Any.admits(address) && self.is_beside(address))
     }
 
-    /// Whether the machine at `address` is most likely on our own network.
+    /// Returns whether `address` is in the same /24 or /64 as one of our own addresses.
     fn is_beside(&self, address: &Multiaddr) -> bool {
         ip_of(address).is_some_and(|ip| {
             self.ips.iter().any(|own| match (own, ip) {
@@ -378,8 +379,8 @@ impl Book {
         })
     }
 
-    /// Others reach us at these addresses too, the user says. They come first wherever ours are
-    /// told, from the next [`set_own`](Self::set_own) on.
+    /// Sets the external addresses that the user configured. They are advertised first, from the
+    /// next [`set_own`](Self::set_own) on.
     pub fn announce(&mut self, addresses: Vec<Multiaddr>) {
         self.announced = addresses;
     }
@@ -393,8 +394,8 @@ impl Book {
         self.internal = ips;
     }
 
-    /// Replaces our own addresses, as given to others. Loopback addresses mean nothing to other
-    /// machines: they count only if there is nothing else.
+    /// Replaces our advertised addresses. Loopback addresses are useless to other machines, so they
+    /// are included only if there are no others.
     pub fn set_own(&mut self, addresses: &[Multiaddr]) {
         let ips = addresses.iter().filter(|address| !is_loopback(address));
         self.ips = ips.filter_map(ip_of).collect();
@@ -406,7 +407,7 @@ impl Book {
         let told = worth
             .iter()
             .filter(|address| {
-                // We asked that relay, so it is for everybody who looks for us.
+                // We hold a reservation at that relay, so its address is advertised in any scope.
                 let own = self.announced.contains(address) || is_relayed(address);
                 own || self.admits(address)
             })
@@ -424,20 +425,21 @@ impl Book {
         self.invitation.truncate(MAX_ADDRESSES);
     }
 
-    /// Our addresses for somebody whom the user invites: also those that mean nothing to most of
-    /// the network, because this one may be next door.
+    /// Returns our addresses for tickets and invitations. They include addresses outside the
+    /// network's scope, because the recipient may be on the same LAN.
     #[must_use]
     pub fn invitation(&self) -> &[Multiaddr] {
         &self.invitation
     }
 
-    /// Whether it is time to [`sweep`](Self::sweep).
+    /// Returns whether a [`sweep`](Self::sweep) is due.
     #[must_use]
     pub fn wants_sweep(&self) -> bool {
         self.rows.len() >= self.sweep_at
     }
 
-    /// Forgets all peers that `mark` does not show. How many went.
+    /// Removes the peers that `mark` does not visit, except this node and those that the
+    /// application holds or entered recently. Returns the number removed.
     pub fn sweep(&mut self, mark: impl FnOnce(&mut dyn FnMut(Peer))) -> usize {
         let mut held = std::collections::HashSet::from([self.me]);
         held.extend(self.met.iter().chain(&self.entered));
@@ -447,7 +449,7 @@ impl Book {
         let before = self.rows.len();
         self.rows.retain(|peer, _| held.contains(peer));
         self.handles.retain(|_, peer| held.contains(peer));
-        // Sweeping walks all rows, so it waits until a good part of them is new.
+        // A sweep visits all rows, so the next one waits until many are new.
         self.sweep_at = (self.rows.len() + self.bounds.peers / 4)
             .max(self.bounds.peers / 2)
             .min(self.bounds.peers);
@@ -456,10 +458,10 @@ impl Book {
 }
 
 impl Row {
-    /// Drops the worst address if it is worth less than one from `source`.
+    /// Evicts the worst address if one from `source` is preferable. Returns whether it did.
     fn make_room(&mut self, source: Source) -> bool {
         let worst = self.addresses.last().is_some_and(|worst| {
-            // A peer that moves often would otherwise be known only where it once was.
+            // Otherwise a peer that moves often would be known only at its old addresses.
             let is_outdated = source > Source::Hearsay && worst.failures >= FAILURES;
             is_outdated || worst.source < source || (worst.source == source && worst.failures > 0)
         });
@@ -523,7 +525,7 @@ impl Directory for Book {
     }
 }
 
-/// `address` without its `/p2p` suffix. `None` if the suffix names another peer.
+/// Returns `address` without its `/p2p` suffix, or `None` if the suffix names another peer.
 fn bare(address: &Multiaddr, id: &PeerId) -> Option<Multiaddr> {
     let mut bare = address.clone();
     match bare.pop() {
@@ -532,14 +534,14 @@ fn bare(address: &Multiaddr, id: &PeerId) -> Option<Multiaddr> {
     }
 }
 
-/// Whether `address` is of this machine only.
+/// Returns whether `address` is a loopback address.
 #[must_use]
 pub fn is_loopback(address: &Multiaddr) -> bool {
     ip_of(address).is_some_and(|ip| ip.is_loopback())
 }
 
-/// Peers that may be one person's: an IPv4 /16 or an IPv6 /32. Addresses that are not global are
-/// one's own machines, which are never capped.
+/// Returns the group of addresses that one operator may control: an IPv4 /16 or an IPv6 /32.
+/// Non-global addresses are the user's own machines, which are never capped.
 fn group(ip: IpAddr) -> Group {
     if !is_global(ip) {
         return Group::NONE;

@@ -52,19 +52,19 @@ use crate::driver::requests::{Answer, Ask};
 use crate::error::{CodeError, RunError, Stopped};
 use crate::node::{Node, PeerInfo};
 
-/// Codes that are open at once. The oldest gives way.
+/// Maximum number of open codes. Beyond it, the oldest is closed.
 const MOST_OPEN: usize = 64;
-/// The longest pause before the DHT is asked again who has a number.
+/// Maximum backoff between DHT searches for a code's providers.
 const SEARCH: Duration = Duration::from_secs(5);
-/// How long before a new hour a sender's clock is expected to be in it already, in seconds.
+/// The tolerance for a sender's clock that runs ahead into the next hour, in seconds.
 const AHEAD: u64 = 600;
-/// How long a record in the DHT is good for.
+/// The period for which a code's DHT key is valid, in seconds.
 const HOUR: u64 = 3600;
-/// The codec of bytes that are nothing but bytes.
+/// The multicodec code for raw bytes.
 const RAW: u64 = 0x55;
 
-/// The codes of a node: those that it gave out, and those that it looks for. Clones are handles to
-/// the same; when the last is dropped, all codes are closed.
+/// A handle for creating and redeeming transfer codes. Clones share their state; when the last is
+/// dropped, all codes are closed.
 #[derive(Clone, Debug)]
 pub struct Codes {
     node: Node,
@@ -80,17 +80,17 @@ struct Open(Arc<Mutex<Vec<Numbered>>>);
 
 type Numbered = (u32, Arc<Announcement>);
 
-/// What a code was for.
+/// The result of redeeming a code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Taken {
-    /// Who made it, as far as that is still known.
+    /// The peer that created the code, if it is still in the address book.
     pub from: Option<PeerInfo>,
-    /// What they share.
+    /// The shared items.
     pub parcel: Parcel,
 }
 
 impl Node {
-    /// Begins with codes on this node. Once is enough: the result can be cloned.
+    /// Starts the transfer code protocol on this node. Call it once, and clone the result.
     pub async fn codes(&self) -> Result<Codes, RunError> {
         let open = Open::default();
         let known = open.clone();
@@ -112,7 +112,7 @@ impl Node {
         })
     }
 
-    /// Announces this node at `rendezvous` in the way of a code, until the node stops.
+    /// Announces this node at `rendezvous` as a code would, until the node stops.
     #[doc(hidden)]
     pub fn announce_at(&self, rendezvous: String) {
         let (node, announcement) = (Arc::downgrade(&self.inner), Arc::default());
@@ -143,8 +143,8 @@ impl Node {
 }
 
 impl Codes {
-    /// Makes a code with so many words, for so many who may have what it is for. It works at once;
-    /// what it is for may follow ([`Codes::fill`]).
+    /// Creates a code with `words` words that can be redeemed `times` times. It is valid
+    /// immediately; its content may follow later ([`Codes::fill`]).
     pub async fn give(&self, words: usize, times: u32) -> Result<Code, CodeError> {
         let mut dice = [0; 4 + 2 * MOST_WORDS];
         let code = loop {
@@ -175,7 +175,7 @@ impl Codes {
         Ok(code)
     }
 
-    /// Tells who waits for what a code is for how many bytes of it were read.
+    /// Reports to the waiting receivers of a code how many bytes of its content have been read.
     pub async fn reading(&self, code: &Code, done: u64, total: u64) -> Result<(), Stopped> {
         let number = code.number();
         let reading = Command::Reading {
@@ -186,7 +186,7 @@ impl Codes {
         self.desk.order(reading).await
     }
 
-    /// Says what a code is for.
+    /// Sets the content of a code.
     pub async fn fill(&self, code: &Code, parcel: Parcel) -> Result<(), Stopped> {
         let number = code.number();
         self.desk.order(Command::Fill { number, parcel }).await
@@ -199,14 +199,14 @@ impl Codes {
         self.desk.order(Command::Close { number }).await
     }
 
-    /// What becomes of codes from now on.
+    /// Subscribes to events about codes.
     #[must_use]
     pub fn news(&self) -> broadcast::Receiver<Event> {
         self.desk.news()
     }
 
-    /// Finds out what a code is for. `reading` is told how far its owner is, who may still be reading
-    /// the files. A node looks for one code at a time.
+    /// Redeems a code. `reading` receives the progress of the sender, which may still be reading
+    /// the files. A node redeems one code at a time.
     pub async fn take(
         &self,
         code: &Code,
@@ -256,7 +256,7 @@ impl Codes {
         self.has_record.load(Ordering::Relaxed)
     }
 
-    /// Returns its node.
+    /// Returns the node on which the codes run.
     #[doc(hidden)]
     #[must_use]
     pub fn node(&self) -> &Node {
@@ -270,9 +270,10 @@ impl Codes {
         Some(announcement.leads_to(&self.node.info().await.ok()?.addresses))
     }
 
-    /// Asks the peers that announced the code so many `hours` from now. Never ends by itself.
+    /// Repeatedly queries the peers that announced the code for the hour at offset `hours`. Never
+    /// returns.
     async fn search(&self, code: &Code, hours: i64) {
-        // At first there is nobody to ask: a relay is still being dialled.
+        // Retry quickly at first: while a relay is still being dialled, there is no peer to ask.
         let first = SEARCH / 16;
         for searches in 0.. {
             if hours <= 0 || unix_time().as_secs() % HOUR >= HOUR - AHEAD {
@@ -313,7 +314,7 @@ impl Open {
         found.map(|(_, announcement)| Arc::clone(announcement))
     }
 
-    /// Takes one in, and gives back the one that has to go for it.
+    /// Adds a code's number. Returns the oldest one if it had to be evicted.
     fn add(&self, number: u32) -> Option<u32> {
         let mut all = self.all();
         all.push((number, Arc::default()));
@@ -336,8 +337,8 @@ fn wrong_tries(words: usize, people: u32) -> u32 {
     }
 }
 
-/// Returns the DHT key of a code. Records cannot be taken back, so each names the hour since the
-/// Unix epoch that it is good for.
+/// Returns the DHT key of a code. Records cannot be withdrawn, so each key includes the hour since
+/// the Unix epoch for which it is valid.
 fn place(rendezvous: &str, hour: u64) -> Cid {
     let name = format!("peerglass/code/1/{rendezvous}/{hour}");
     cid_of(RAW, HashKind::Sha256, name.as_bytes())

@@ -1,4 +1,4 @@
-//! Sharing and fetching: where the store, the stack and the user's files meet.
+//! Sharing and fetching content: connects the store, the protocol stack and the user's files.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -24,36 +24,38 @@ use crate::ticket::Ticket;
 use crate::way::Way;
 use crate::within::RAW;
 
-/// How often a fetch goes back for what another program has changed in its output meanwhile.
+/// Maximum number of times a fetch repairs output that another program has changed meanwhile.
 const ROUNDS: u32 = 10;
 
-/// What was shared.
+/// The result of sharing a file or directory.
 #[derive(Clone, Debug)]
 pub struct Shared {
-    /// The root and what it took.
+    /// The root CID and the import's statistics.
     pub imported: Imported,
-    /// Root, this peer and its addresses as one word.
+    /// A ticket with the root, this peer's ID and its addresses.
     pub ticket: Ticket,
 }
 
-/// What to fetch, from whom, and where to put it.
+/// The parameters of a download.
 #[derive(Clone, Debug)]
 pub struct Get {
     /// The root of the content.
     pub root: Cid,
-    /// Peers said to have it. If there are none, or none of them can be reached, the DHT is asked.
+    /// Peers expected to have the content. If there are none, or none is reachable, the DHT is
+    /// queried.
     ///
     /// Without sources, every connected peer is asked and learns the CID. With sources, the fetch
     /// is as private as one through [`Node::within`].
     pub sources: Vec<PeerInfo>,
-    /// Where it goes. What is there already is this content, or a part of it, or the fetch fails.
+    /// The output path. Anything already there must be this content or a part of it, or the fetch
+    /// fails.
     pub out: PathBuf,
-    /// Whether other files there may be replaced, once all has arrived.
+    /// Whether to replace other files at the output path, once the download is complete.
     pub overwrite: bool,
 }
 
 impl Get {
-    /// Content by its name alone. The fetch discloses `root` to other peers.
+    /// Creates a download by CID alone. The fetch discloses `root` to other peers.
     #[must_use]
     pub fn new(root: Cid, out: impl Into<PathBuf>) -> Self {
         Self {
@@ -64,7 +66,7 @@ impl Get {
         }
     }
 
-    /// Content by a ticket, from the peer that made it or from peers that prove they know it.
+    /// Creates a download from a ticket's peer, or from peers that prove they know its CID.
     #[must_use]
     pub fn by_ticket(ticket: &Ticket, out: impl Into<PathBuf>) -> Self {
         let source = PeerInfo {
@@ -78,23 +80,23 @@ impl Get {
     }
 }
 
-/// How far a fetch is.
+/// The progress of a fetch.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Progress {
-    /// What is in place, and what is to come.
+    /// The amount of content that is written, and that remains.
     pub download: DownloadProgress,
-    /// Blocks that arrived.
+    /// The number of blocks received.
     pub arrived: u64,
-    /// Who sent the last of them.
+    /// The sender of the latest block.
     pub from: Option<PeerId>,
 }
 
-/// What was fetched.
+/// The result of a download.
 #[derive(Clone, Debug)]
 pub struct Fetched {
-    /// Where it is, and how it came there.
+    /// The output location and the final state of the download.
     pub finished: Finished,
-    /// What it took.
+    /// The transfer's statistics.
     pub summary: FetchSummary,
 }
 
@@ -102,9 +104,9 @@ pub struct Fetched {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Shortfall {
-    /// Where they belong.
+    /// The output paths of the missing entries.
     pub missing: Vec<PathBuf>,
-    /// How the fetch ended.
+    /// The error that ended the fetch.
     pub reason: FetchError,
 }
 
@@ -113,17 +115,17 @@ pub struct Shortfall {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Available {
-    /// What was fetched.
+    /// The content that was fetched.
     pub fetched: Fetched,
-    /// What was not.
+    /// The entries that are missing, if any.
     pub shortfall: Option<Shortfall>,
     /// The sources, and how each was connected when its last block arrived.
     pub ways: BTreeMap<PeerId, Option<Way>>,
-    /// Where a file or link was overwritten.
+    /// The paths at which a file or link was overwritten.
     pub overwritten: Vec<PathBuf>,
 }
 
-/// How a download runs: see [`Node::get_available`].
+/// The options of a download: see [`Node::get_available`].
 #[derive(Default)]
 struct Manner {
     scope: Scope,
@@ -132,10 +134,11 @@ struct Manner {
 }
 
 impl Node {
-    /// Shares the file or directory at `path` where it lies: it is read once and not copied. Others
-    /// can have it from now on.
+    /// Shares the file or directory at `path` in place: it is read once and not copied. Other peers
+    /// can fetch it from then on.
     ///
-    /// `progress` is told the bytes read so far. [`Node::announce`] makes it known to the network.
+    /// `progress` receives the number of bytes read so far. [`Node::announce`] publishes the share
+    /// in the DHT.
     pub async fn share(
         &self,
         path: &Path,
@@ -174,10 +177,10 @@ impl Node {
         Ok(Shared { imported, ticket })
     }
 
-    /// Makes parity for what is shared as `root`: a little more than the content, from which lost
-    /// blocks are made again. It is kept, and given to others, as long as that is shared.
+    /// Creates parity (erasure-coded data) for the share `root`, from which lost blocks can be
+    /// reconstructed. It is kept and served as long as `root` is shared.
     ///
-    /// `progress` is told the bytes read so far.
+    /// `progress` receives the number of bytes read so far.
     pub async fn protect(
         &self,
         root: Cid,
@@ -218,11 +221,10 @@ impl Node {
         }
     }
 
-    /// Fetches content into a file or directory; goes on where an earlier fetch to the same place
-    /// was interrupted.
+    /// Fetches content into a file or directory. Resumes an interrupted fetch to the same path.
     ///
-    /// `progress` is told of every block. Dropping the future stops the fetch; what has arrived is
-    /// kept.
+    /// `progress` is called for every block. Dropping the future stops the fetch; the received
+    /// blocks are kept.
     pub async fn get(&self, get: Get, progress: impl FnMut(Progress)) -> Result<Fetched, GetError> {
         let available = self.download(get, Manner::default(), progress).await?;
         Ok(available.fetched)
@@ -277,7 +279,7 @@ impl Node {
                 Err(error) => return Err(error),
             }
             match self.finish(&running, Download::finish).await? {
-                // Another program has changed what had arrived: that is fetched again.
+                // Another program has changed the output, so fetch the affected blocks again.
                 Err(DownloadError::Incomplete { .. }) if rounds.next().is_some() => {}
                 finished => break (finished?, None),
             }
@@ -329,7 +331,7 @@ impl Node {
         let (active, disk) = (Arc::clone(running.active()), Arc::clone(&self.inner.disk));
         let finish = move || {
             let finished = finish(&active.download)?;
-            // It may have been kept here before, and for nobody else.
+            // The root may have been stored before as private, and so be withheld.
             disk.offer().add(active.download.root(), disk.store());
             Ok(finished)
         };
@@ -383,7 +385,7 @@ impl Node {
         }
     }
 
-    /// Gives out the blocks of `root` that the store has.
+    /// Starts serving the blocks of `root` that the store has.
     #[doc(hidden)]
     pub async fn offer(&self, root: Cid) -> Result<(), Stopped> {
         let disk = Arc::clone(&self.inner.disk);
@@ -393,13 +395,13 @@ impl Node {
             .map_err(|_| Stopped)
     }
 
-    /// Whether others get `root` from here: a store may remember more than a node gives out.
+    /// Returns whether this node may serve `root`. A store can hold more than its node serves.
     #[must_use]
     pub fn gives(&self, root: &Cid) -> bool {
         self.inner.disk.offer().has(root)
     }
 
-    /// The closed group that all peers of this node are in: see [`Invitation::group`].
+    /// Returns the ID of this node's closed group, if any: see [`Invitation::group`].
     ///
     /// [`Invitation::group`]: crate::Invitation::group
     #[must_use]
@@ -407,8 +409,8 @@ impl Node {
         self.inner.disk.offer().group()
     }
 
-    /// Looks again at what is kept for whom. To be called when the store was told to keep something
-    /// for nobody else while this node runs.
+    /// Recomputes which blocks are withheld from peers. Call this after making a root private in
+    /// the store while the node runs.
     pub async fn look_at_audiences(&self) -> Result<(), ShareError> {
         let disk = Arc::clone(&self.inner.disk);
         let look = move || disk.offer().look(disk.store());
@@ -416,8 +418,8 @@ impl Node {
         Ok(looked.map_err(|_| Stopped)??)
     }
 
-    /// A ticket for `root` at this peer. Behind a router, that waits until a relay passes others on, if
-    /// there is one.
+    /// Returns a ticket for `root` at this peer. Behind a NAT, it first waits for a relay
+    /// reservation, if a relay is available.
     pub async fn ticket(&self, root: Cid) -> Result<Ticket, Stopped> {
         self.settled().await?;
         Ok(Ticket {
@@ -427,13 +429,14 @@ impl Node {
         })
     }
 
-    /// Tells the network that `root` can be had here, and goes on telling it. Returns how many
-    /// peers were told first. Only on the network `ipfs` do they learn `root` from it.
+    /// Announces this node as a provider of `root`, and republishes that periodically. Returns the
+    /// number of peers that the first announcement reached. They learn `root` from it only on the
+    /// `ipfs` network.
     pub async fn announce(&self, root: Cid) -> Result<usize, ShareError> {
         self.provide(Ask::Share { root }).await
     }
 
-    /// Runs an announcement, and returns how many peers were told first.
+    /// Runs an announcement, and returns the number of peers that it first reached.
     pub(crate) async fn provide(&self, announcement: Ask) -> Result<usize, ShareError> {
         let mut operation = self.ask(announcement).await?;
         match operation.next().await? {
@@ -442,8 +445,8 @@ impl Node {
         }
     }
 
-    /// Shares `root` no longer: its blocks are not given out any more, unless they belong to other
-    /// shares too. The files stay. Whether it was shared.
+    /// Stops sharing `root`. Its blocks are no longer served, unless other shares contain them. The
+    /// files are not deleted. Returns whether `root` was shared.
     pub async fn unshare(&self, root: Cid) -> Result<bool, ShareError> {
         let disk = Arc::clone(&self.inner.disk);
         let unshare = move || {
@@ -459,13 +462,13 @@ impl Node {
         Ok(!gone.is_empty())
     }
 
-    /// Tells the network of `root` no more.
+    /// Stops announcing `root`.
     pub async fn withdraw(&self, root: Cid) -> Result<(), Stopped> {
         self.send(Request::Unshare { root }).await
     }
 }
 
-/// What has arrived for a download. A fetch that fails reports no summary of its own.
+/// Counts what a download has received, because a failed fetch reports no summary.
 struct Tally {
     blocks: u64,
     senders: BTreeMap<PeerId, Option<Way>>,
@@ -493,7 +496,8 @@ impl Tally {
     }
 }
 
-/// What two fetches of the same content took. What the first found or got, the second found again.
+/// Merges the summaries of two fetches of the same content. The second one's count of blocks found
+/// locally is ignored, because it includes what the first found or received.
 fn together(first: FetchSummary, second: FetchSummary) -> FetchSummary {
     if first == FetchSummary::default() {
         return second;
@@ -508,7 +512,7 @@ fn together(first: FetchSummary, second: FetchSummary) -> FetchSummary {
     }
 }
 
-/// Asks blocking work to stop when nobody waits for it any more.
+/// Cancels blocking work when the future that waits for it is dropped.
 #[derive(Default)]
 struct StopOnDrop(Arc<AtomicBool>);
 

@@ -1,4 +1,4 @@
-//! [`Desk`]: a protocol that runs on a node, with many who give it orders and hear its news.
+//! [`Desk`]: a shared handle to a hosted protocol, with many command senders and event subscribers.
 
 use peerglass_core::codec::Codec;
 use peerglass_core::{Peer, Protocol};
@@ -8,12 +8,12 @@ use crate::error::{RunError, Stopped};
 use crate::node::Node;
 use crate::run::{News, Running};
 
-/// Orders that may wait.
+/// Capacity of the command queue.
 const ORDERS: usize = 64;
-/// News that a slow listener may lag behind.
+/// Maximum number of events by which a slow subscriber may lag.
 const NEWS: usize = 256;
 
-/// Clones are handles to the same. When the last is dropped, the protocol ends.
+/// A handle to a hosted protocol. The protocol ends when the last clone is dropped.
 #[derive(Debug)]
 pub(crate) struct Desk<P: Protocol> {
     orders: mpsc::Sender<P::Command>,
@@ -41,8 +41,8 @@ where
         + Send
         + 'static,
 {
-    /// Runs the protocol on `node`. It is told of peers who run it too in an order that `met` makes;
-    /// `heard` hears all news first.
+    /// Runs the protocol on `node`. `met` builds the command that announces a peer running the same
+    /// protocol. `heard` sees each event before the subscribers do.
     pub(crate) async fn open(
         node: &Node,
         codec: impl Codec<Message = P::Message> + 'static,
@@ -61,7 +61,7 @@ where
                         Ok(News::Met(peer)) => Some(met(peer)),
                         Ok(News::Event(event)) => {
                             heard(&event);
-                            // Nobody has to listen.
+                            // There may be no subscribers.
                             let _ = told.send(event);
                             continue;
                         }
@@ -77,12 +77,12 @@ where
         Ok(Self { orders, news })
     }
 
-    /// Has the protocol do something.
+    /// Sends a command to the protocol.
     pub(crate) async fn order(&self, order: P::Command) -> Result<(), Stopped> {
         self.orders.send(order).await.map_err(|_| Stopped)
     }
 
-    /// What it tells from now on.
+    /// Subscribes to the protocol's events.
     pub(crate) fn news(&self) -> broadcast::Receiver<P::Event> {
         self.news.subscribe()
     }

@@ -1,7 +1,7 @@
-//! The node's side of the store: where an arriving block belongs, and threads for work that blocks.
+//! The node's access to the store: routes arriving blocks, and runs blocking work.
 //!
-//! Everything that touches the disk or hashes a block runs on tokio's threads for blocking work,
-//! and only a few at once: more threads would not make one disk faster, and each has a stack.
+//! Disk access and hashing run on tokio's blocking threads, with limited concurrency: more threads
+//! would not make one disk faster, and each needs a stack.
 
 mod read_ahead;
 
@@ -22,19 +22,19 @@ use crate::driver::inputs::Input;
 use crate::offer::Offer;
 use crate::streams::frame::Budget;
 
-/// Pieces of blocking work at once.
+/// Maximum number of concurrent blocking jobs.
 const THREADS: usize = 4;
-/// What all peers together may hold of blocks that were read and are not written yet.
+/// Memory budget, in bytes across all peers, for blocks that were read but not yet sent.
 const SENDING: usize = 32 << 20;
-/// Lookups that may wait.
+/// Capacity of the queue of block lookups.
 const LOOKUPS: usize = 4096;
-/// Lookups answered in one go.
+/// Maximum number of lookups per blocking job.
 const BATCH: usize = 128;
 
 /// The store, as stream tasks and the driver use it.
 pub(crate) struct Disk {
     store: DiskStore,
-    /// Where blocks come from that others ask for, if not from the store.
+    /// An alternative to the store as the source of served blocks.
     source: Option<Arc<dyn BlockSource>>,
     sending: Budget,
     threads: Arc<Semaphore>,
@@ -62,8 +62,8 @@ impl Disk {
         }
     }
 
-    /// Memory for blocks on their way out. Apart from that of frames on their way in, so that peers
-    /// who do not read cannot keep us from reading.
+    /// Returns the memory budget for outgoing blocks. It is separate from that for incoming frames,
+    /// so that peers that do not read cannot stall our reads.
     pub(crate) fn sending(&self) -> &Budget {
         &self.sending
     }
@@ -72,7 +72,7 @@ impl Disk {
         &self.store
     }
 
-    /// What is given to others.
+    /// Returns the set of blocks that may be served.
     pub(crate) fn offer(&self) -> &Offer {
         &self.offer
     }
@@ -82,7 +82,7 @@ impl Disk {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
-        // The semaphore is never closed; work without a place would only be slower.
+        // The semaphore is never closed. Running without a permit would only be slower.
         let place = Arc::clone(&self.threads).acquire_owned().await.ok();
         tokio::task::spawn_blocking(move || {
             let _place = place;
@@ -91,16 +91,16 @@ impl Disk {
         .await
     }
 
-    /// What was asked of whom.
+    /// Locks the record of outstanding wants.
     pub(crate) fn asked(&self) -> MutexGuard<'_, Asked> {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is known of a block, if it is here and can be served, or why not. A download that it
-    /// belongs to takes it in, wherever it was. Blocks.
+    /// Returns a block's metadata if it is present and can be served. A download that needs the
+    /// block copies it from wherever it is stored. This call blocks.
     ///
-    /// The word of such a download counts: it has looked at the disk, while the index only
-    /// remembers what was there. A block that one of them lacks has to be fetched.
+    /// An active download takes precedence over the index, because it has checked the disk. A block
+    /// that any such download lacks must be fetched.
     pub(crate) fn local(&self, cid: &Cid) -> Result<Local, ReadError> {
         let active = self.active_for(cid);
         if active.is_empty() {
@@ -114,7 +114,7 @@ impl Disk {
         for active in active {
             match active.download.local(cid) {
                 Ok(Some(local)) => {
-                    // One that leaves an entry out does not tell what is below it.
+                    // A download that skips an entry omits its links, so keep the longest list.
                     found = found.map(|best| match best.links.len() > local.links.len() {
                         true => best,
                         false => local,
@@ -139,7 +139,7 @@ impl Disk {
         Ok(local)
     }
 
-    /// The bytes of a block for others, verified if they come from the store. Blocks.
+    /// Reads a block to serve, and verifies it if it comes from the store. This call blocks.
     pub(crate) fn read(&self, cid: &Cid) -> Result<Bytes, ReadError> {
         if let Some(source) = &self.source {
             return source.read(cid);
@@ -156,7 +156,7 @@ impl Disk {
         }
     }
 
-    /// Whether the block is here, so that another copy of it is of no use. Blocks.
+    /// Returns whether the block is present, so that another copy is redundant. This call blocks.
     pub(crate) fn has(&self, cid: &Cid) -> bool {
         let active = self.active_for(cid);
         match active.is_empty() {
@@ -165,8 +165,7 @@ impl Disk {
         }
     }
 
-    /// Puts a block where it belongs: into the files that are being downloaded, or else into the
-    /// store. Blocks.
+    /// Writes a block to the downloads that need it, or else to the store. This call blocks.
     pub(crate) fn keep(&self, block: &Block) -> Result<(), StorageError> {
         self.offer.add_block(block.cid());
         let active = self.active_for(block.cid());
@@ -181,7 +180,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Blocks that belong to `download` go there until what this returns is dropped.
+    /// Routes the blocks of `download` to it until the returned guard is dropped.
     pub(crate) fn begin(self: &Arc<Self>, download: Download) -> Running {
         let active = Arc::new(Active {
             download,
@@ -219,7 +218,7 @@ impl fmt::Debug for Disk {
     }
 }
 
-/// A download that blocks are put into.
+/// A download that is receiving blocks.
 #[derive(Debug)]
 pub(crate) struct Active {
     pub(crate) download: Download,
@@ -237,7 +236,7 @@ impl Active {
     }
 }
 
-/// A download, as long as blocks may come for it.
+/// A guard that keeps a download registered.
 pub(crate) struct Running {
     disk: Arc<Disk>,
     active: Arc<Active>,
@@ -248,7 +247,7 @@ impl Running {
         &self.active
     }
 
-    /// Waits until something goes wrong with it.
+    /// Waits until the download fails.
     pub(crate) async fn failed(&self) -> DownloadError {
         loop {
             if let Some(error) = self
@@ -276,8 +275,8 @@ impl Drop for Running {
     }
 }
 
-/// Starts the task that answers "is this block here?", many questions in one go. Each comes with
-/// what led to it, which goes back with its answer.
+/// Starts the task that looks up local blocks in batches. Each lookup carries its cause, which is
+/// returned with the result.
 pub(crate) fn librarian(
     disk: Arc<Disk>,
     inputs: mpsc::Sender<Input>,
@@ -298,7 +297,7 @@ pub(crate) fn librarian(
             let Ok(looked) = disk.blocking(look).await else {
                 return;
             };
-            // Whose file it was should hear that it changed, even if nobody comes to read it.
+            // Report a changed file to the user even if no peer goes on to read the block.
             for input in looked
                 .iter()
                 .filter_map(|(cid, found, _)| Input::unreadable(*cid, found.as_ref().err()?))

@@ -16,18 +16,18 @@ use crate::swarm::transport::BuildError;
 /// Why a node could not be started.
 #[derive(Debug, Error)]
 pub enum StartError {
-    /// The data directory cannot be made.
+    /// The data directory cannot be created.
     #[error(
         "the data directory {} cannot be created ({source}): choose another with --data-dir",
         path.display()
     )]
     DataDir {
-        /// Which.
+        /// The path of the data directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The key cannot be used.
+    /// The node's identity key cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The store cannot be opened.
@@ -39,57 +39,57 @@ pub enum StartError {
     /// The transports cannot be set up.
     #[error(transparent)]
     Transport(#[from] BuildError),
-    /// Somebody else listens there.
+    /// Another program is listening on the address.
     #[error(
         "{address} is in use by another program: stop it, choose another port, or let the system \
          choose one with port 0"
     )]
     PortInUse {
-        /// Where.
+        /// The listen address that is in use.
         address: Multiaddr,
     },
-    /// The address is not one to listen on.
+    /// The node cannot listen on the address.
     #[error(
         "cannot listen on {address}: {why}. Addresses look like /ip4/0.0.0.0/tcp/0 or \
          /ip4/0.0.0.0/udp/0/quic-v1"
     )]
     Listen {
-        /// Where.
+        /// The requested listen address.
         address: Multiaddr,
-        /// What is wrong.
+        /// The reason for the failure.
         why: String,
     },
-    /// An address that is of no use to others.
+    /// An address to announce is unusable for other peers.
     #[error(
         "{address} cannot be announced: {why}. A valid address looks like \
          /ip4/203.0.113.7/tcp/4001 or /dns4/home.example.org/tcp/4001"
     )]
     Announce {
-        /// Which.
+        /// The rejected address.
         address: Multiaddr,
-        /// What is wrong.
+        /// The reason for the rejection.
         why: &'static str,
     },
-    /// A bootstrap address that cannot be dialled.
+    /// A bootstrap address is malformed or does not fit the network.
     #[error(
         "{address} is not a valid bootstrap address: it must look like \
          /ip4/192.0.2.1/tcp/4001/p2p/12D3… and fit the network `{network}`"
     )]
     Bootstrap {
-        /// Which.
+        /// The rejected address.
         address: Multiaddr,
-        /// The network it does not fit.
+        /// The network that the node was configured to join.
         network: crate::profile::Network,
     },
-    /// A relay that cannot be asked.
+    /// An address cannot be used as a relay.
     #[error(
         "{address} cannot be a relay: {why}. Use an address that the relay prints when it starts, \
          such as /ip4/203.0.113.7/udp/4001/quic-v1/p2p/12D3…"
     )]
     Relay {
-        /// Where.
+        /// The rejected address.
         address: Multiaddr,
-        /// What is wrong.
+        /// The reason for the rejection.
         why: &'static str,
     },
 }
@@ -99,63 +99,63 @@ pub enum StartError {
 #[error("the node has stopped: start it again")]
 pub struct Stopped;
 
-/// Why something could not be shared.
+/// An error from sharing content.
 #[derive(Debug, Error)]
 pub enum ShareError {
-    /// The files could not be read or noted.
+    /// The files could not be read or indexed.
     #[error(transparent)]
     Import(#[from] ImportError),
-    /// The store refused.
+    /// A store operation failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The network refused.
+    /// The protocol stack rejected the request.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The node is gone.
+    /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
 }
 
-/// Why something could not be fetched.
+/// An error from fetching content.
 #[derive(Debug, Error)]
 pub enum GetError {
     /// The output cannot be written.
     #[error(transparent)]
     Download(#[from] DownloadError),
-    /// The blocks could not be had.
+    /// The blocks could not be fetched.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The path below the CID leads nowhere.
+    /// The path below the CID cannot be resolved.
     #[error("there is nothing at {path:?}: {source}")]
     Path {
-        /// The path.
+        /// The requested path.
         path: String,
-        /// Where it ends.
+        /// The reason why resolution failed.
         source: ExportError,
     },
     /// A block arrived and could not be stored.
     #[error("a block arrived but could not be stored: {0}")]
     Disk(String),
-    /// The network refused.
+    /// The protocol stack rejected the request.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The node is gone.
+    /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
 }
 
-/// Why a question to the DHT has no answer.
+/// An error from a DHT query.
 #[derive(Debug, Error)]
 pub enum AskError {
-    /// The question was refused, or no peer has answered it.
+    /// The query was rejected, or no peer answered it.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The node is gone.
+    /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
 }
 
-/// Why [`Node::find_value`](crate::Node::find_value) cannot tell whether a key has a value.
+/// An error from [`Node::find_value`](crate::Node::find_value). The key may still have a value.
 #[derive(Debug, Error)]
 #[error(transparent)]
 pub struct FindValueError(pub(crate) AskError);
@@ -194,69 +194,69 @@ impl From<FindValueError> for AskError {
     }
 }
 
-/// Why a protocol could not be run on a node.
+/// An error from starting a protocol on a node.
 #[derive(Debug, Error)]
 pub enum RunError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
-    /// It runs already.
+    /// The protocol is already running on this node.
     #[error("`{0}` runs on this node already: a node runs one instance of each protocol")]
     Twice(&'static str),
-    /// Its name cannot be that of a stream.
+    /// The protocol's name is not valid in a stream protocol ID.
     #[error("`{0}` is not a valid protocol name: use letters and digits")]
     Name(&'static str),
-    /// There is no place for what it saves.
+    /// The directory for the protocol's saved state cannot be created.
     #[error(
         "the directory {path} for saved protocol state cannot be created: {source}",
         path = path.display()
     )]
     Directory {
-        /// Which.
+        /// The path of the directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// What it had saved cannot be used.
+    /// The protocol's saved state cannot be used.
     #[error(transparent)]
     Saved(#[from] SavedError),
 }
 
-/// Why a code led to nothing.
+/// An error from creating or redeeming a transfer code.
 #[derive(Debug, Error)]
 pub enum CodeError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
-    /// There are no codes without randomness.
+    /// The system's random number generator (RNG) failed.
     #[error("the system's random number generator failed: {0}")]
     Dice(#[from] getrandom::Error),
-    /// The words are wrong.
+    /// A code with this number exists, but its words differ.
     #[error(
         "the words are wrong: a code with this number exists, but has other words. {}",
         advice(*.left)
     )]
     Refused {
-        /// How many wrong tries are left.
+        /// The number of wrong attempts left before the code is closed.
         left: u32,
     },
-    /// Somebody else is trying it.
+    /// Another peer's attempt on the code is in progress.
     #[error(
         "the code with the number {number} is busy with another peer's attempt: try again in a \
          moment"
     )]
     Busy {
-        /// Of the code.
+        /// The code's number.
         number: u32,
     },
-    /// Nobody answers to the number.
+    /// No peer was found that has a code with this number.
     #[error("nobody has a code with the number {number} ({}): check the number, whether the other side \
              still shares, and whether both are on the same network. If somebody else has used the code, \
              ask for the ticket", reached(*.asked))]
     NotFound {
-        /// Of the code.
+        /// The code's number.
         number: u32,
-        /// How many were asked.
+        /// The number of peers that were asked.
         asked: u32,
     },
 }
@@ -277,18 +277,18 @@ fn reached(asked: u32) -> String {
     }
 }
 
-/// Why a protocol runs no longer.
+/// The reason why a protocol stopped running.
 #[derive(Debug, Error)]
 pub enum Ended {
-    /// The node has stopped, or was told to end it.
+    /// The node has stopped, or was asked to stop the protocol.
     #[error("the node no longer runs this protocol")]
     Stopped,
-    /// What it wanted saved could not be written, so it may not go on.
+    /// The protocol's state could not be saved, so it cannot safely continue.
     #[error(
         "the protocol stopped because it could not save state that other peers would rely on: {0}"
     )]
     Disk(#[source] SavedError),
-    /// One of its handlers panicked.
+    /// One of the protocol's handlers panicked.
     #[error("the protocol panicked: {0}")]
     Panicked(String),
 }

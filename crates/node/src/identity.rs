@@ -18,26 +18,26 @@ use thiserror::Error;
 
 /// The name of the key file within the data directory.
 pub const FILE: &str = "identity.key";
-/// No encoded key of ours is longer: a longer file is not one.
+/// Maximum size of a key file, in bytes. No valid key is longer.
 const LONGEST: u64 = 1024;
 
-/// Why the identity could not be read or made.
+/// An error from loading or creating the identity key.
 #[derive(Debug, Error)]
 pub enum IdentityError {
     /// The file cannot be read.
     #[error("the identity key {} cannot be read ({source}): give this user read access to it, or \
              choose another data directory", path.display())]
     Unreadable {
-        /// Which file.
+        /// The path of the key file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// Others may read the private key.
+    /// Other users can read the private key.
     #[error("the identity key {} can be read by other users (mode {mode:03o}): run `chmod 600 \
              {}`; if others may have read it, delete it to get a new identity", path.display(), path.display())]
     Exposed {
-        /// Which file.
+        /// The path of the key file.
         path: PathBuf,
         /// Its permission bits.
         mode: u32,
@@ -46,21 +46,21 @@ pub enum IdentityError {
     #[error("{} is not an Ed25519 key in libp2p's encoding: restore it from a backup, or delete \
              it to get a new identity", path.display())]
     Malformed {
-        /// Which file.
+        /// The path of the key file.
         path: PathBuf,
     },
     /// A new key could not be written.
     #[error("a new identity key could not be written to {} ({source}): check that the directory \
              is writable and the disk not full", path.display())]
     Unwritable {
-        /// Which file.
+        /// The path of the key file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
-/// The key kept in `directory`, which exists; made if there is none yet.
+/// Loads the key in `directory`, or creates one if there is none. The directory must exist.
 pub fn load_or_create(directory: &Path) -> Result<Keypair, IdentityError> {
     let path = directory.join(FILE);
     match load(&path) {
@@ -69,7 +69,7 @@ pub fn load_or_create(directory: &Path) -> Result<Keypair, IdentityError> {
         result => return result,
     }
     match create(&path) {
-        // Another process may have been faster: the key on disk is the one.
+        // Another process may have won the race, so always use the key on disk.
         Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
             Err(IdentityError::Unwritable { path, source })
         }
@@ -111,7 +111,7 @@ fn create(path: &Path) -> io::Result<()> {
     private::create(path, &bytes)
 }
 
-/// The permission bits, if they let others in.
+/// Returns the permission bits if they give other users access.
 #[cfg(unix)]
 fn exposed(metadata: &fs::Metadata) -> Option<u32> {
     let mode = std::os::unix::fs::PermissionsExt::mode(&metadata.permissions()) & 0o777;

@@ -21,11 +21,11 @@ use peerglass_core::{pasted, text};
 use peerglass_store::private;
 use thiserror::Error;
 
-/// What the file begins with.
+/// The prefix of an invitation file.
 const PREFIX: &str = peerglass_store::INVITATION;
-/// What stands before the code in the name of a peer's software.
+/// The separator before the MAC in an agent string.
 const MARK: &str = " invited/";
-/// What codes are made for, so that the secret can be of use for other things too.
+/// Domain separation for the membership MAC, so that the secret can serve other purposes too.
 const PURPOSE: &[u8] = b"peerglass invitation 1: member ";
 const MESSAGING: &[u8] = b"peerglass invitation 1: messaging";
 const GROUP: &[u8] = b"peerglass invitation 1: group";
@@ -34,7 +34,7 @@ const GROUP: &[u8] = b"peerglass invitation 1: group";
 #[derive(Clone)]
 pub struct Invitation([u8; 32]);
 
-/// Why there is no invitation.
+/// An error from loading or creating an invitation.
 #[derive(Debug, Error)]
 pub enum InvitationError {
     /// The file cannot be read.
@@ -43,33 +43,33 @@ pub enum InvitationError {
          one for a group of your own with `peerglass invite FILE`", path.display()
     )]
     Unreadable {
-        /// Which.
+        /// The path of the invitation file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// Something else is in it.
+    /// The file does not contain a valid invitation.
     #[error("{} is not an invitation, or is damaged: copy the file again", path.display())]
     Malformed {
-        /// Which.
+        /// The path of the invitation file.
         path: PathBuf,
     },
-    /// It cannot be written.
+    /// The file cannot be written.
     #[error(
         "the invitation cannot be written to {} ({source}): choose a name that is not taken, in a \
          writable directory",
         path.display()
     )]
     Unwritable {
-        /// Where.
+        /// The path of the invitation file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
 impl Invitation {
-    /// Makes a new one, in a file that only its owner can read.
+    /// Creates an invitation, and writes it to a new file that only its owner can read.
     pub fn create(path: &Path) -> Result<Self, InvitationError> {
         let unwritable = |source| InvitationError::Unwritable {
             path: path.to_owned(),
@@ -83,7 +83,7 @@ impl Invitation {
         Ok(Self(secret))
     }
 
-    /// The one in this file, which is narrowed so that only its owner can read it.
+    /// Loads an invitation, and restricts the file's permissions to its owner.
     pub fn load(path: &Path) -> Result<Self, InvitationError> {
         let text = match File::open(path).and_then(|file| text::read(file.take(1024))) {
             Err(source) if source.kind() != io::ErrorKind::InvalidData => {
@@ -104,7 +104,7 @@ impl Invitation {
         Ok(Self(*secret.as_bytes()))
     }
 
-    /// Tells this group from others, and nobody how to get in.
+    /// Returns the group's identifier, which does not reveal the secret.
     #[must_use]
     pub fn group(&self) -> [u8; 16] {
         let mut group = [0; 16];
@@ -120,16 +120,16 @@ impl Invitation {
         blake3::keyed_hash(&self.0, MESSAGING).into()
     }
 
-    /// The name of a member's software, with its code.
+    /// Returns `agent` with the membership MAC of `id` appended.
     pub(crate) fn sign(&self, agent: &str, id: PeerId) -> String {
         format!("{agent}{MARK}{}", self.code(id).to_hex())
     }
 
-    /// Whether the peer `id`, which says that this is its software, has the same invitation.
+    /// Returns whether `agent` contains a valid membership MAC for the peer `id`.
     pub(crate) fn admits(&self, id: PeerId, agent: &str) -> bool {
         let code = agent.rsplit_once(MARK);
         let code = code.and_then(|(_, code)| blake3::Hash::from_hex(code).ok());
-        // This comparison takes the same time for all codes.
+        // This comparison runs in constant time.
         code.is_some_and(|code| code == self.code(id))
     }
 

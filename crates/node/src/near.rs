@@ -13,28 +13,27 @@ use crate::desk::Desk;
 use crate::error::{RunError, Stopped};
 use crate::node::{Node, PeerInfo};
 
-/// What is offered around. Clones are handles to the same; when the last is dropped, this node offers
-/// nothing any more.
+/// A handle for listing shares among nearby peers. When the last clone is dropped, this node's
+/// listing is withdrawn.
 #[derive(Clone, Debug)]
 pub struct Near {
     node: Node,
     desk: Desk<Listing>,
 }
 
-/// What somebody offers.
+/// A nearby peer's listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
-    /// Who.
+    /// The peer that lists the shares.
     pub peer: PeerInfo,
-    /// What they call their machine. It is a stranger's text.
+    /// The host name that the peer reports. It is untrusted text.
     pub host: String,
-    /// What there is.
+    /// The listed shares.
     pub parcel: Parcel,
 }
 
 impl Node {
-    /// Begins to look around, and to be seen if there is something to offer. Once is enough: the
-    /// result can be cloned.
+    /// Starts the listing protocol on this node. Call it once, and clone the result.
     pub async fn near(&self) -> Result<Near, RunError> {
         let met = |peer| Command::Met { peer };
         Ok(Near {
@@ -45,13 +44,13 @@ impl Node {
 }
 
 impl Near {
-    /// Offers this to everybody around, and nothing else any more.
+    /// Lists `parcel` for all nearby peers, replacing the previous listing.
     pub async fn offer(&self, host: String, parcel: Parcel) -> Result<(), Stopped> {
         self.desk.order(Command::Offer { host, parcel }).await
     }
 
-    /// Asks everybody around, for so long. `seen` is told of each who offers something. Returns how many
-    /// were asked.
+    /// Queries the nearby peers, with the timeout `patience`. Calls `seen` for each peer that lists
+    /// shares. Returns the number of peers queried.
     pub async fn look(
         &self,
         patience: Duration,

@@ -32,21 +32,21 @@ pub use crate::status::{
     ConnectionInfo, ContactInfo, JoinReport, PeerInfo, RecordingStatus, Status,
 };
 
-/// How long a ticket waits for a relay.
+/// Maximum time that creating a ticket waits for a relay reservation.
 const SETTLING: Duration = Duration::from_secs(10);
 
-/// What a search found, and what it took.
+/// The result and cost of a DHT search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
-    /// The peers.
+    /// The peers that were found.
     pub peers: Vec<PeerInfo>,
-    /// The length of the path of answers that led to them.
+    /// The length of the chain of responses that led to them.
     pub hops: u32,
-    /// How many requests it took, where that is counted.
+    /// The number of requests sent, or 0 if the search does not count them.
     pub requests: u32,
 }
 
-/// A running peer. Clones are handles to the same one; when the last is dropped, it stops.
+/// A handle to a running peer. Clones refer to the same peer, which stops when the last is dropped.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
@@ -82,7 +82,7 @@ impl Node {
         node.upgrade().map(|inner| Self { inner, share: None })
     }
 
-    /// Its libp2p id.
+    /// Returns the node's libp2p peer ID.
     #[must_use]
     pub fn id(&self) -> PeerId {
         self.inner.id
@@ -95,43 +95,43 @@ impl Node {
         self.inner.anywhere
     }
 
-    /// Its store.
+    /// Returns the node's block store.
     #[must_use]
     pub fn store(&self) -> &DiskStore {
         self.inner.disk.store()
     }
 
-    /// How fast it sends and takes blocks. What is set there holds at once.
+    /// Returns the upload and download rate limits. Changes take effect immediately.
     #[must_use]
     pub fn rates(&self) -> &Rates {
         &self.inner.rates
     }
 
-    /// Waits until the join that began at the start is over, and tells how it went.
+    /// Waits for the initial join to finish, and returns its report.
     pub async fn joined(&self) -> JoinReport {
         self.inner.joined.clone().await
     }
 
-    /// Joins through further peers.
+    /// Joins the network through additional bootstrap peers.
     pub async fn join(&self, addresses: Vec<Multiaddr>) -> Result<JoinReport, Stopped> {
         self.request(|reply| Request::Join { addresses, reply })
             .await
     }
 
-    /// Waits until it is known how others reach this node: whether there is a router in between, and
-    /// whether a relay passes them on. Not longer than some seconds.
+    /// Waits until the node knows whether it is behind a NAT and whether it has a relay
+    /// reservation. Waits at most 10 seconds.
     pub async fn settled(&self) -> Result<(), Stopped> {
         let settled = self.request(|reply| Request::Settle { reply });
-        // What comes later stands in the next ticket.
+        // A timeout is not an error: later tickets include the addresses that arrive later.
         (tokio::time::timeout(SETTLING, settled).await).unwrap_or(Ok(()))
     }
 
-    /// How it stands.
+    /// Returns a snapshot of the node's status.
     pub async fn status(&self) -> Result<Status, Stopped> {
         self.request(|reply| Request::Status { reply }).await
     }
 
-    /// Returns what other peers take from it.
+    /// Returns upload statistics.
     #[doc(hidden)]
     pub async fn uploads(&self) -> Result<crate::status::Uploads, Stopped> {
         self.request(|reply| Request::Uploads { reply }).await
@@ -158,30 +158,30 @@ impl Node {
         crate::blocking(move || disk.offer().add_if_kept(&root, disk.store())).await
     }
 
-    /// What was counted since it started.
+    /// Returns the message and event counters since the node started.
     pub async fn totals(&self) -> Result<Totals, Stopped> {
         self.request(|reply| Request::Totals { reply }).await
     }
 
-    /// Who is in the routing table.
+    /// Returns the contacts in the routing table.
     pub async fn contacts(&self) -> Result<Vec<ContactInfo>, Stopped> {
         self.request(|reply| Request::Contacts { reply }).await
     }
 
-    /// Every record from now on, as much of each as is wanted, until the receiver is dropped or the
-    /// node stops. Who is slow misses some and is told how many; the node never waits. `None` when
-    /// too many watch already.
+    /// Subscribes to records at the capture level `wants`, until the receiver is dropped or the
+    /// node stops. The node never waits for a slow subscriber: it drops records and reports their
+    /// number. Returns `None` if there are too many subscribers.
     pub async fn watch(&self, wants: Capture) -> Result<Option<mpsc::Receiver<Watched>>, Stopped> {
         self.request(|reply| Request::Watch { wants, reply }).await
     }
 
-    /// What happens from now on. A listener that is slow misses some, and is told how many.
+    /// Subscribes to notices. A slow subscriber misses some, and is told how many.
     #[must_use]
     pub fn notices(&self) -> broadcast::Receiver<Notice> {
         self.inner.notices.subscribe()
     }
 
-    /// Whether the router at home lets others in, now and from now on.
+    /// Returns a watch channel with the status of port forwarding on the local router.
     #[must_use]
     pub fn forwarding(&self) -> watch::Receiver<Forwarding> {
         self.inner.forwarding.clone()
@@ -232,13 +232,13 @@ impl Node {
         self.inner.nat.permanent_mapping.load(Ordering::Relaxed)
     }
 
-    /// What came of reaching the peers that it was told of: to join through, and as sources.
-    /// Beyond 64 peers, the sources that were named longest ago are left out.
+    /// Returns the outcomes of dialling the specified bootstrap peers, sources and relays. Beyond
+    /// 64 peers, the least recently specified sources are omitted.
     pub async fn attempts(&self) -> Result<Vec<Attempt>, Stopped> {
         self.request(|reply| Request::Attempts { reply }).await
     }
 
-    /// This node, as others can reach it.
+    /// Returns this node's peer ID and advertised addresses.
     pub async fn info(&self) -> Result<PeerInfo, Stopped> {
         Ok(PeerInfo {
             id: self.id(),
@@ -246,8 +246,7 @@ impl Node {
         })
     }
 
-    /// Finds peers that provide `cid`: as many as are `wanted`, or all that can be found if that is
-    /// 0.
+    /// Finds up to `wanted` providers of `cid`, or all that can be found if `wanted` is 0.
     ///
     /// On the networks `lan` and `private` the search does not disclose `cid`. Any peer can claim
     /// to be a provider, so a fetch that names the result as its sources may: use [`Node::within`].
@@ -298,7 +297,7 @@ impl Node {
         matches!(self.request(open).await, Ok(Ok(_)))
     }
 
-    /// Stores a value in the DHT; at how many peers.
+    /// Stores a value in the DHT. Returns the number of peers that stored it.
     pub async fn put_value(&self, key: Vec<u8>, value: Vec<u8>) -> Result<usize, AskError> {
         match self.ask(Ask::PutValue { key, value }).await?.next().await? {
             Answer::Stored { replicas } => Ok(replicas),
@@ -324,11 +323,11 @@ impl Node {
         }
     }
 
-    /// Stops: closes connections, ends all tasks, writes the records out. Returns whether they
-    /// could all be written.
+    /// Stops the node: closes connections, ends all tasks and flushes the records. Returns an error
+    /// if the records could not be written.
     pub async fn shutdown(&self) -> std::io::Result<()> {
         self.remember_contacts().await;
-        // If the driver is gone already, there is only its result to fetch.
+        // If the driver has already stopped, only its result remains to be collected.
         let _ = self.send(Request::Shutdown).await;
         let task = self
             .inner
@@ -377,7 +376,7 @@ impl std::fmt::Debug for Node {
     }
 }
 
-/// An operation under way. When it is dropped before its last answer, it is cancelled.
+/// A running operation. Dropping it before its final answer cancels it.
 #[derive(Debug)]
 pub(crate) struct Operation {
     tag: Tag,
@@ -393,24 +392,24 @@ impl Operation {
 
 impl Drop for Operation {
     fn drop(&mut self) {
-        // The driver ignores tags it does not know. If its queue is full, the operation runs to its
-        // own end, which nobody hears of.
+        // The driver ignores unknown tags. If its queue is full, the operation runs to completion
+        // and its result is discarded.
         let _ = self.requests.try_send(Request::Cancel { tag: self.tag });
     }
 }
 
 impl Answer {
-    /// An answer that ends an operation otherwise than hoped.
+    /// Converts an answer of an unexpected kind to the operation's error.
     pub(crate) fn refusal<E: From<Rejection> + From<Stopped>>(self) -> E {
         match self {
             Answer::Rejected { why } => why.into(),
-            // The driver answers each question in its own kind.
+            // Not expected: the driver answers each operation with the matching variant.
             _ => Stopped.into(),
         }
     }
 }
 
-/// The report of a join whose driver may go before it is over.
+/// Returns a shared future of the join's report, which is empty if the driver stops first.
 pub(crate) fn report(
     answer: oneshot::Receiver<JoinReport>,
 ) -> Shared<BoxFuture<'static, JoinReport>> {

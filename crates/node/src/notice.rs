@@ -6,41 +6,41 @@ use libp2p::{Multiaddr, PeerId};
 use peerglass_kad::Mode;
 use peerglass_store::Cid;
 
-/// Something worth knowing.
+/// A notification from a node.
 #[derive(Clone, Debug)]
 pub enum Notice {
-    /// A connection to a peer is up.
+    /// A connection to a peer was established.
     Connected {
-        /// Whom.
+        /// The connected peer.
         peer: PeerId,
     },
-    /// The last connection to a peer is gone.
+    /// The last connection to a peer was closed.
     Disconnected {
-        /// Whom.
+        /// The disconnected peer.
         peer: PeerId,
     },
-    /// A peer said what it is.
+    /// A peer sent its identify message.
     Identified {
-        /// Who.
+        /// The identified peer.
         peer: PeerId,
-        /// Its software, as it says.
+        /// The agent string that the peer reported.
         agent: String,
     },
-    /// A join is done, as far as it went.
+    /// A join has finished, successfully or not.
     Joined {
-        /// Contacts in the routing table. None means that nobody answered.
+        /// The number of contacts in the routing table. Zero means that no peer answered.
         contacts: usize,
     },
-    /// A part of what is shared was announced again.
+    /// A batch of shares was announced again.
     Republished {
-        /// How many roots.
+        /// The number of roots announced.
         keys: usize,
-        /// How many peers were told something.
+        /// The number of peers that received an announcement.
         peers: usize,
     },
-    /// The node began or ceased to serve Kademlia.
+    /// Kademlia switched between client and server mode.
     Mode {
-        /// Which it is now.
+        /// The new mode.
         mode: Mode,
     },
     /// A block that was shared cannot be served any more: its file was changed or removed.
@@ -49,33 +49,33 @@ pub enum Notice {
         cid: Cid,
         /// The file it was shared from.
         file: Option<PathBuf>,
-        /// What happened and what to do, as a sentence.
+        /// A sentence with the failure and its remedy.
         why: String,
     },
     /// A block that arrived could not be stored.
     Unstorable {
         /// The block.
         cid: Cid,
-        /// What happened and what to do, as a sentence.
+        /// A sentence with the failure and its remedy.
         why: String,
     },
-    /// A peer broke the rules and is cut off for a while.
+    /// A peer violated a protocol and is banned temporarily.
     ShutOut {
-        /// Who.
+        /// The banned peer.
         peer: PeerId,
-        /// What it did.
+        /// The reason for the ban.
         why: String,
     },
-    /// Nothing more is recorded; the node goes on.
+    /// Recording has stopped. The node keeps running.
     RecordingEnded {
-        /// What happened.
+        /// The error that ended the recording.
         why: String,
     },
-    /// The node does not listen there any more.
+    /// A listener was closed.
     ListenerClosed {
-        /// Where.
+        /// The addresses that it listened on.
         addresses: Vec<Multiaddr>,
-        /// Why.
+        /// The reason why it closed.
         why: String,
     },
 }

@@ -1,12 +1,11 @@
-//! What a node gives to others: all that its store has for them, or only what was shared since it
-//! started.
+//! The blocks that a node serves: all that its store allows, or only those shared since it started.
 //!
-//! A store remembers earlier shares, and a node serves them again. Who shares one file until Ctrl-C
-//! has ended the earlier ones, and does not expect them to come back with it: then blocks are given
-//! out only if they belong to something that was offered.
+//! A store remembers earlier shares, and by default a node serves them again. A user who shares one
+//! file until Ctrl-C does not expect earlier shares to return with it. In that mode, only the
+//! blocks of explicitly offered roots are served.
 //!
-//! Some of what is kept is for a closed group, or for nobody else. Its blocks are withheld, unless
-//! they belong to something that this node's peers may have too.
+//! Some roots are private, or restricted to a closed group. Their blocks are withheld, unless they
+//! also belong to a root that this node's peers may fetch.
 
 use std::collections::HashSet;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -14,22 +13,21 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::{Cid, DiskStore, StorageError};
 
-/// The first bytes of the hashes of blocks.
+/// A set of blocks, identified by the first eight bytes of their hashes.
 type Blocks = HashSet<u64>;
 
-/// Which blocks are given out.
+/// The set of blocks that may be served.
 #[derive(Debug, Default)]
 pub(crate) struct Offer {
-    /// `None`: all that are not withheld.
+    /// The allowlist. With `None`, all blocks that are not withheld are served.
     only: Option<RwLock<Blocks>>,
     withheld: RwLock<Blocks>,
-    /// The closed group that all peers are in.
+    /// The ID of this node's closed group, if any.
     group: Option<[u8; 16]>,
 }
 
 impl Offer {
-    /// To the peers of a node that talks only to `group`, if there is one: what is in the store, or
-    /// nothing but what is added.
+    /// Creates the offer of a node in `group`, if any. Without `earlier_shares`, it starts empty.
     pub(crate) fn new(group: Option<[u8; 16]>, earlier_shares: bool) -> Self {
         Self {
             only: (!earlier_shares).then(RwLock::default),
@@ -38,25 +36,25 @@ impl Offer {
         }
     }
 
-    /// The closed group that all peers are in.
+    /// Returns the ID of this node's closed group, if any.
     pub(crate) fn group(&self) -> Option<[u8; 16]> {
         self.group
     }
 
-    /// Whether peers may have what is kept as `root`.
+    /// Returns whether this node's peers may fetch `root`.
     pub(crate) fn admits(&self, root: &Root) -> bool {
         root.kind != RootKind::Downloading && root.audience.admits(self.group)
     }
 
-    /// Returns the roots that peers may have. Blocks.
+    /// Returns the roots that peers may fetch. This call blocks.
     pub(crate) fn roots(&self, store: &DiskStore) -> Result<Vec<Cid>, StorageError> {
         let roots = store.roots()?.into_iter();
         let given = roots.filter(|root| self.admits(root) && self.has(&root.cid));
         Ok(given.map(|root| root.cid).collect())
     }
 
-    /// Looks again at what is kept for whom: after the start, and whenever that has changed.
-    /// Blocks.
+    /// Recomputes the withheld blocks. Called at start-up, and whenever a root's audience has
+    /// changed. This call blocks.
     pub(crate) fn look(&self, store: &DiskStore) -> Result<(), StorageError> {
         let roots = store.roots()?;
         let is_kept_back = |root: &&Root| root.kind != RootKind::Downloading && !self.admits(root);
@@ -74,7 +72,7 @@ impl Offer {
         Ok(())
     }
 
-    /// Offers all blocks of `root`, as far as they are known here. Blocks.
+    /// Offers all locally known blocks of `root`. This call blocks.
     pub(crate) fn add(&self, root: &Cid, store: &DiskStore) {
         if self.only.is_none() && read(&self.withheld).is_empty() {
             return;
@@ -89,8 +87,8 @@ impl Offer {
         }
     }
 
-    /// Offers `root` if the store keeps it for this node's peers, and returns whether it does.
-    /// Blocks.
+    /// Offers `root` if the store keeps it for this node's peers, and returns whether it does. This
+    /// call blocks.
     pub(crate) fn add_if_kept(&self, root: &Cid, store: &DiskStore) -> Result<bool, StorageError> {
         let is_kept = (store.roots()?.iter()).any(|it| it.cid == *root && self.admits(it));
         if is_kept {
@@ -106,7 +104,7 @@ impl Offer {
         }
     }
 
-    /// Whether the block may be given out.
+    /// Returns whether the block may be served.
     pub(crate) fn has(&self, cid: &Cid) -> bool {
         let block = short(cid);
         let only = self.only.as_ref();
@@ -115,7 +113,7 @@ impl Offer {
     }
 }
 
-/// All blocks of what is kept, and of its parity.
+/// Returns all blocks of `root` and of its parity.
 fn blocks(root: &Root, store: &DiskStore) -> Result<Blocks, StorageError> {
     let mut blocks = Blocks::new();
     let parity = store.manifest_of(&root.cid)?;
@@ -135,7 +133,7 @@ fn write(blocks: &RwLock<Blocks>) -> RwLockWriteGuard<'_, Blocks> {
     blocks.write().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Enough of the hash to tell a user's own blocks apart.
+/// Returns a prefix of the hash that is long enough to tell a user's own blocks apart.
 fn short(cid: &Cid) -> u64 {
     let mut first = [0; 8];
     let digest = cid.hash().digest();

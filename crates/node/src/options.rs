@@ -1,4 +1,4 @@
-//! [`Options`]: how to start a node.
+//! [`Options`]: the configuration of a node.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -15,61 +15,64 @@ use crate::profile::Network;
 use crate::rate::Rates;
 use crate::status::PeerInfo;
 
-/// Where records go, from the driver's task.
+/// A recorder that the driver's task can own.
 pub type BoxedRecorder = Box<dyn peerglass_trace::Recorder + Send>;
 
-/// How to start a node.
+/// The configuration with which a node starts.
 pub struct Options {
-    /// Where its key and its store are. Made if it is not there.
+    /// The directory of the node's key and store. It is created if it does not exist.
     pub data_dir: PathBuf,
-    /// Which network to join.
+    /// The network to join.
     pub network: Network,
-    /// Where to listen, port 0 for any that is free. Empty: TCP and QUIC on all interfaces, IPv4
-    /// and IPv6 as far as the machine has them, any port.
+    /// The listen addresses; port 0 means any free port. If empty, the node listens with TCP and
+    /// QUIC on all IPv4 and IPv6 interfaces, on a port derived from its peer ID, or on any free
+    /// port if that is taken.
     pub listen: Vec<Multiaddr>,
-    /// Addresses that others reach the node at although the machine does not have them: a port that
-    /// the router forwards, or a name. They are told to others, and stand in tickets.
+    /// External addresses that the machine does not have itself, such as a forwarded port or a DNS
+    /// name. They are advertised to peers and included in tickets.
     pub announce: Vec<Multiaddr>,
-    /// Peers to join through. Empty: those of the network.
+    /// The bootstrap peers. If empty, the network's defaults are used.
     pub bootstrap: Vec<Multiaddr>,
-    /// Peers that pass others on to this node while its router lets nobody in. Also asked, if there is
-    /// a router: those joined through, and those of the group.
+    /// Relays through which other peers can reach this node when a NAT blocks inbound connections.
+    /// Behind a NAT, the bootstrap peers are asked too.
     pub relays: Vec<Multiaddr>,
-    /// Whether to ask the router at home for a port mapping (UPnP, PCP or NAT-PMP). Not on `lan`.
+    /// Whether to ask the local router for a port mapping (UPnP, PCP or NAT-PMP). Not on `lan`.
     pub forwarding: bool,
-    /// Whether to pass others on in turn, on the network `private`, as long as they reach this node.
+    /// Whether to act as a relay on the `private` network while this node is reachable.
     pub helps: bool,
-    /// Peers that protocols know from the start, by handles in this order. Parameters that name
-    /// peers mean the same ones on all nodes with the same group. The node itself may be among them.
+    /// Peers that protocols know from the start, with handles assigned in this order. A parameter
+    /// that names a peer then means the same peer on all nodes with the same group. The node itself
+    /// may be a member.
     pub group: Vec<PeerInfo>,
-    /// Where records of what happens go. Their times count from the Unix epoch.
+    /// The destination of trace records. Their timestamps count from the Unix epoch.
     pub recorder: Option<BoxedRecorder>,
-    /// Whether to find peers by mDNS; as the network says if not set.
+    /// Whether to discover peers by mDNS. `None` uses the network's default.
     pub mdns: Option<bool>,
-    /// Whether to serve Kademlia to others; as the network says if not set, on `private` as long as
-    /// others can reach the node.
+    /// Whether to run Kademlia in server mode. `None` uses the network's default: on `private`,
+    /// server mode while the node is reachable.
     pub server: Option<bool>,
     /// A key instead of the one in the data directory.
     pub identity: Option<Keypair>,
     /// Protocol parameters, instead of those of the network.
     pub stack: Option<peerglass_stack::Config>,
-    /// Where the blocks come from that others ask for, instead of the store. What arrives still
-    /// goes into the store. For peers that serve something else than files, and for tests with
-    /// peers that lie: what comes from here is sent without a look at its hash.
+    /// A source that replaces the store for serving blocks. Received blocks still go into the
+    /// store. This is for peers that serve something other than files, and for tests with dishonest
+    /// peers: its blocks are sent without verifying their hashes.
     pub source: Option<Arc<dyn BlockSource>>,
-    /// Whether to serve and announce again what was shared before. If not, only what is shared from
-    /// now on is given out; the rest stays noted in the data directory.
+    /// Whether to serve and announce earlier shares. If not, only new shares are served; the
+    /// earlier ones stay recorded in the data directory.
     pub earlier_shares: bool,
-    /// A closed group: only peers with the same invitation are talked to. `None`: everybody.
+    /// Restricts the node to a closed group: peers with the same invitation. `None` admits all
+    /// peers.
     pub invitation: Option<Invitation>,
-    /// How fast blocks are sent and taken. That can be changed while the node runs.
+    /// The upload and download rate limits. They can be changed while the node runs.
     pub rates: Rates,
-    /// Bounds.
+    /// The resource limits.
     pub limits: Limits,
 }
 
 impl Options {
-    /// A node of the network `private` with its data in `data_dir`.
+    /// Returns the default options: the `private` network, with data in `data_dir`.
     #[must_use]
     pub fn new(data_dir: impl Into<PathBuf>) -> Self {
         Self {
@@ -107,16 +110,16 @@ impl fmt::Debug for Options {
     }
 }
 
-/// Bounds of a node.
+/// The resource limits of a node.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Connections at most.
+    /// Maximum number of connections.
     pub connections: u32,
     /// How long a connection without streams stays open.
     pub idle: Duration,
-    /// What all streams together may hold in memory of messages that are arriving.
+    /// The memory budget for incoming messages across all streams, in bytes.
     pub stream_memory: usize,
-    /// Of the address book.
+    /// The limits of the address book.
     pub book: Bounds,
 }
 

@@ -43,13 +43,13 @@ pub enum Network {
     Ipfs,
 }
 
-/// A network by a name that there is not.
+/// The error for an unknown network name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("there is no network called `{0}`: choose lan, private or ipfs")]
 pub struct UnknownNetwork(pub String);
 
 impl Network {
-    /// The protocol id of its Kademlia.
+    /// Returns the network's Kademlia protocol ID.
     #[must_use]
     pub const fn kad_protocol(self) -> StreamProtocol {
         match self {
@@ -59,7 +59,7 @@ impl Network {
         }
     }
 
-    /// What identify says this network is.
+    /// Returns the protocol version that identify reports on this network.
     #[must_use]
     pub const fn identify_version(self) -> &'static str {
         match self {
@@ -69,13 +69,13 @@ impl Network {
         }
     }
 
-    /// Whether peers are looked for by mDNS.
+    /// Returns whether mDNS discovery is enabled by default.
     #[must_use]
     pub const fn mdns(self) -> bool {
         matches!(self, Network::Lan)
     }
 
-    /// Which addresses count.
+    /// Returns the scope of the addresses that are valid on this network.
     #[must_use]
     pub const fn scope(self) -> Scope {
         match self {
@@ -85,7 +85,7 @@ impl Network {
         }
     }
 
-    /// Whether a node serves Kademlia to others from the start.
+    /// Returns Kademlia's initial mode.
     #[must_use]
     pub const fn mode(self) -> kad::Mode {
         match self {
@@ -103,7 +103,7 @@ impl Network {
         }
     }
 
-    /// The peers to start from when none are named.
+    /// Returns the default bootstrap peers.
     ///
     /// If `PEERGLASS_IPFS_BOOTSTRAP` is set, the valid multiaddrs in it, separated by spaces or
     /// commas, replace those of the public network.

@@ -34,21 +34,21 @@ pub use crate::nat::HostPort;
 use crate::scope::{Scope, ip_of, is_global};
 use crate::way::relay_of;
 
-/// How far an address leads, or several together.
+/// The scope from which an address, or a set of addresses, is reachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reach {
-    /// Nobody can connect.
+    /// No peer can connect.
     Nobody,
     /// Programs on the same machine.
     Machine,
     /// Machines on the same network.
     Network,
-    /// Everybody, as far as an address can tell.
+    /// The whole Internet, as far as the address shows.
     Everybody,
 }
 
 impl Reach {
-    /// How far `address` leads.
+    /// Returns the scope from which `address` is reachable.
     #[must_use]
     pub fn of(address: &Multiaddr) -> Self {
         if !Scope::Any.admits(address) {
@@ -64,7 +64,7 @@ impl Reach {
         }
     }
 
-    /// How far the best of `addresses` leads.
+    /// Returns the widest scope from which any of `addresses` is reachable.
     #[must_use]
     pub fn of_all(addresses: &[Multiaddr]) -> Self {
         addresses
@@ -75,9 +75,9 @@ impl Reach {
     }
 }
 
-/// The addresses worth telling somebody who is to connect, best first: those `announced` by hand,
-/// then those `listened` on, the farthest reaching first, one of each machine address before the
-/// second. Loopback only if there is nothing else.
+/// Returns the addresses to advertise, best first. The manually `announced` ones come first. The
+/// `listened` ones follow: one per IP address before any second one, and wider scopes first.
+/// Loopback addresses are included only if there are no others.
 #[must_use]
 pub fn worth_telling(announced: &[Multiaddr], listened: &[Multiaddr]) -> Vec<Multiaddr> {
     let mut others: Vec<&Multiaddr> = Vec::new();
@@ -103,33 +103,35 @@ pub fn worth_telling(announced: &[Multiaddr], listened: &[Multiaddr]) -> Vec<Mul
     if far.is_empty() { all } else { far }
 }
 
-/// How a peer sees this node.
+/// The classification of the address at which a peer observes this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SeenFrom {
-    /// At an address of its own, from the same network or machine. Says nothing of the outside.
+    /// A local address, observed from the same network or machine. This says nothing about outside
+    /// reachability.
     Inside,
-    /// At an address of its own, from outside.
+    /// A local address, observed from outside.
     Outside,
-    /// At an address that it does not have.
+    /// An address that this node does not have: a NAT has translated it.
     Translated,
 }
 
-/// What connected peers tell of this node's place.
+/// The connected peers' observations of this node's address.
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
     own: Vec<IpAddr>,
     seen: BTreeMap<Peer, SeenFrom>,
-    /// Whether somebody who sees it elsewhere than it is came in all the same.
+    /// Set once an inbound connection has arrived from outside or through a NAT.
     passed: bool,
 }
 
 impl Evidence {
-    /// The node listens there, and nowhere else.
+    /// Replaces the node's listen addresses.
     pub(crate) fn listens(&mut self, addresses: &[Multiaddr]) {
         self.own = addresses.iter().filter_map(ip_of).collect();
     }
 
-    /// `peer`, at `remote`, sees this node at `observed`. `dialled` says who connected to whom.
+    /// Records that `peer`, at `remote`, observes this node at `observed`. `dialled` is set for an
+    /// outbound connection.
     pub(crate) fn seen(
         &mut self,
         peer: Peer,
@@ -149,30 +151,32 @@ impl Evidence {
         self.seen.insert(peer, from);
     }
 
-    /// Forgets what peers said that are not `connected` any more.
+    /// Drops the observations of peers that are no longer `connected`.
     pub(crate) fn retain(&mut self, connected: impl Fn(Peer) -> bool) {
         self.seen.retain(|peer, _| connected(*peer));
     }
 
-    /// Whether peers elsewhere can connect, as far as is known. A single liar can at most keep the
-    /// node from serving others.
+    /// Returns whether outside peers can connect, as far as is known. A single lying peer can at
+    /// most keep the node from serving others.
     pub(crate) fn is_reachable(&self) -> bool {
         let count = |wanted| self.seen.values().filter(|from| **from == wanted).count();
         !self.own.is_empty()
             && (self.passed || count(SeenFrom::Translated) <= count(SeenFrom::Outside))
     }
 
-    /// Whether a router stands between this node and somebody.
+    /// Returns whether any connected peer observes this node through a NAT.
     pub(crate) fn is_translated(&self) -> bool {
         self.seen.values().any(|from| *from == SeenFrom::Translated)
     }
 
-    /// Nothing follows from an address of a kind that the node does not listen on.
+    /// Returns whether `ip` is evidence: it is not loopback, and the node listens on its IP
+    /// version.
     fn can_judge(&self, ip: IpAddr) -> bool {
         !ip.is_loopback() && self.own.iter().any(|own| own.is_ipv4() == ip.is_ipv4())
     }
 
-    /// IPv6 machines have several addresses in their network, and change the one they dial from.
+    /// Returns whether `ip` is this machine's. IPv6 compares the /64, because hosts rotate their
+    /// source address within it.
     fn is_own(&self, ip: IpAddr) -> bool {
         self.own.iter().any(|own| match (own, ip) {
             (IpAddr::V6(own), IpAddr::V6(ip)) => own.segments()[..4] == ip.segments()[..4],
@@ -181,7 +185,7 @@ impl Evidence {
     }
 }
 
-/// Why `address` cannot be announced to others, if it cannot.
+/// Returns the reason why `address` cannot be announced, if any.
 pub(crate) fn unfit_to_announce(address: &Multiaddr) -> Option<&'static str> {
     match address.iter().next() {
         Some(Protocol::Dnsaddr(_)) => Some("it names no port"),
@@ -251,7 +255,7 @@ mod tests {
         let (router, far) = (at("/ip4/203.1.113.7/tcp/555"), at("/ip4/8.8.8.8/tcp/4001"));
         evidence.seen(Peer(1), &far, &router, true);
         assert!(!evidence.is_reachable());
-        // Those on the same network say nothing of the others.
+        // Peers on the same network say nothing about outside reachability.
         let (near, here) = (at("/ip4/192.168.1.9/tcp/1"), at("/ip4/192.168.1.5/tcp/9"));
         evidence.seen(Peer(2), &near, &here, true);
         assert!(!evidence.is_reachable());
@@ -276,7 +280,7 @@ mod tests {
             true,
         );
         assert!(evidence.is_reachable());
-        // Loopback, and what it does not listen on, tell nothing.
+        // Loopback addresses and unused IP versions are no evidence.
         let mut evidence = Evidence::default();
         evidence.listens(&all(&["/ip4/127.0.0.1/tcp/1"]));
         evidence.seen(Peer(1), &far, &at("/ip6/2a00::77/tcp/9"), true);

@@ -42,13 +42,13 @@ use crate::driver::requests::Request;
 use crate::error::{Ended, RunError, Stopped};
 use crate::node::{Node, PeerInfo};
 
-/// The folder in the data directory with what protocols save.
+/// The subdirectory of the data directory that holds the protocols' saved state.
 const SAVED: &str = "protocols";
 
-/// How long a write may take that goes on after its protocol was ended.
+/// Maximum time to wait for a write that a stopped protocol still has in progress.
 const STILL_WRITING: Duration = Duration::from_secs(10);
 
-/// Deletes what protocols saved in the data directory of a node, none of which runs.
+/// Deletes the protocols' saved state in a node's data directory. No protocol may be running.
 pub fn forget(data_dir: &Path) -> io::Result<()> {
     match std::fs::remove_dir_all(data_dir.join(SAVED)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -56,12 +56,12 @@ pub fn forget(data_dir: &Path) -> io::Result<()> {
     }
 }
 
-/// What a running protocol has to tell.
+/// A notification from a running protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News<E> {
-    /// A peer is connected that runs the same protocol: somebody to join through.
+    /// A connected peer runs the same protocol, and can be used to join it.
     Met(Peer),
-    /// The protocol tells its application.
+    /// The protocol emitted an event.
     Event(E),
 }
 
@@ -72,12 +72,13 @@ pub struct Running<P: Protocol> {
 }
 
 impl<P: Protocol<Command: Send + 'static>> Running<P> {
-    /// Has the protocol do something.
+    /// Sends a command to the protocol.
     pub async fn command(&self, command: P::Command) -> Result<(), Stopped> {
         self.hosted.command(Box::new(command)).await
     }
 
-    /// The next news, or why there will be none. What nobody fetches stays in memory.
+    /// Returns the next notification, or the reason why the protocol ended. Unread notifications
+    /// accumulate in memory.
     pub async fn next(&mut self) -> Result<News<P::Event>, Ended> {
         match self.news.recv().await {
             Some(news) => Ok(news),
@@ -86,7 +87,7 @@ impl<P: Protocol<Command: Send + 'static>> Running<P> {
     }
 }
 
-/// A protocol that runs on a node, without its types. It stops when this is dropped.
+/// A type-erased protocol that runs on a node. It stops when this is dropped.
 #[derive(Debug)]
 pub struct Hosted {
     name: &'static str,
@@ -95,19 +96,20 @@ pub struct Hosted {
 }
 
 impl Hosted {
-    /// Has the protocol do something: a command of its own type, or nothing happens.
+    /// Sends a command to the protocol. A command of the wrong type is ignored.
     pub async fn command(&self, command: Box<dyn Any + Send>) -> Result<(), Stopped> {
         let of = self.name;
         let request = Request::Command { of, command };
         self.requests.send(request).await.map_err(|_| Stopped)
     }
 
-    /// Waits until it has ended, and tells why.
+    /// Waits until the protocol has ended, and returns the reason.
     pub async fn ended(&mut self) -> Ended {
         (&mut self.ended).await.unwrap_or(Ended::Stopped)
     }
 
-    /// Stops it, without a word to others, and gives its last state. `None` if it had ended before.
+    /// Stops the protocol without notifying its peers. Returns its final state, or `None` if it had
+    /// already ended.
     pub async fn stop(self) -> Option<Box<dyn AnyPeer>> {
         let (reply, state) = oneshot::channel();
         let reply = Some(reply);
@@ -132,8 +134,8 @@ impl Drop for Hosted {
 }
 
 impl Node {
-    /// Runs a protocol on this node: a peer on its first day or, if it ran here before, with what
-    /// it had saved. A node runs one peer of each protocol.
+    /// Runs a protocol on this node, restoring its saved state if it ran here before. A node runs
+    /// one instance of each protocol.
     pub async fn run<P>(
         &self,
         protocol: P,
@@ -146,7 +148,7 @@ impl Node {
             + 'static,
     {
         let (tell, news) = mpsc::unbounded_channel();
-        // Whoever listened may have gone; the end of the protocol is on its way then.
+        // Send errors are ignored: if the receiver was dropped, the protocol is being stopped.
         let met = tell.clone();
         let met = Box::new(move |peer| drop(met.send(News::Met(peer))));
         let heard = Box::new(move |_, event| drop(tell.send(News::Event(event))));
@@ -155,8 +157,8 @@ impl Node {
         Ok(Running { hosted, news })
     }
 
-    /// The same for a protocol without its types. `met` hears of peers who are connected and run
-    /// the same one.
+    /// Runs a type-erased protocol on this node. `met` is called for each connected peer that runs
+    /// the same protocol.
     pub async fn host(
         &self,
         machine: Box<dyn AnyPeer>,
@@ -178,7 +180,7 @@ impl Node {
                 }
             })?;
             let file = directory.join(format!("{name}.redb"));
-            // Whoever ran it last may still be writing.
+            // The previous instance may still be writing.
             let began = Instant::now();
             loop {
                 match SavedFile::open(&file) {
@@ -207,8 +209,9 @@ impl Node {
         })
     }
 
-    /// The handle by which protocols on this node know a peer, who need not be connected. `None` if
-    /// the address book is full. The peer stays in the book as long as the node runs.
+    /// Returns the handle by which protocols on this node refer to `peer`, which need not be
+    /// connected. Returns `None` if the address book is full. The peer stays in the book as long as
+    /// the node runs.
     pub async fn meet(&self, peer: PeerInfo) -> Result<Option<Peer>, Stopped> {
         self.request(|reply| Request::Meet { peer, reply }).await
     }
@@ -220,7 +223,7 @@ impl Node {
         self.request(|reply| Request::Enter { peer, reply }).await
     }
 
-    /// Who stands behind a handle.
+    /// Returns the ID and addresses for a handle, or `None` if it is unknown.
     pub async fn peer(&self, peer: Peer) -> Result<Option<PeerInfo>, Stopped> {
         self.request(|reply| Request::Who { peer, reply }).await
     }

@@ -12,7 +12,7 @@ use libp2p::multiaddr::Protocol;
 
 use crate::way::{is_relayed, relay_of};
 
-/// Which addresses count.
+/// The set of addresses that are valid on a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// Private, IPv4 link-local and loopback addresses.
@@ -24,8 +24,8 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// Whether `address` can be dialled by our transports and lies in this scope. A relayed
-    /// address counts if its relay's does, except on a LAN.
+    /// Returns whether `address` can be dialled by our transports and lies in this scope. A relayed
+    /// address qualifies if its relay's does, except on a LAN.
     #[must_use]
     pub fn admits(self, address: &Multiaddr) -> bool {
         if is_relayed(address) {
@@ -48,8 +48,8 @@ impl Scope {
     }
 
     fn admits_ip(self, ip: IpAddr) -> bool {
-        // An IPv6 address of one link means nothing without the interface, which no multiaddr of
-        // our transports can name.
+        // An IPv6 link-local address needs a zone (interface), which our transports' multiaddrs
+        // cannot express.
         let needs_zone = matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
         let nobody = ip.is_unspecified() || ip == IpAddr::V4(Ipv4Addr::BROADCAST);
         let dialable = !(nobody || ip.is_multicast() || needs_zone);
@@ -62,8 +62,8 @@ impl Scope {
     }
 }
 
-/// The IP address of whoever is at a multiaddr. None if it leads through a relay: that address is the
-/// relay's.
+/// Returns the IP address in a multiaddr. Returns `None` for a relayed address, whose IP address is
+/// the relay's.
 #[must_use]
 pub fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
     match address.iter().next().filter(|_| !is_relayed(address)) {
@@ -73,7 +73,7 @@ pub fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
     }
 }
 
-/// Whether `ip` is meant to be reachable from everywhere (IANA special-purpose address registries).
+/// Returns whether `ip` is globally reachable (IANA special-purpose address registries).
 #[must_use]
 pub fn is_global(ip: IpAddr) -> bool {
     match ip {

@@ -1,7 +1,7 @@
-//! Starting a node: everything that can fail at once fails here, before a task runs.
+//! Node start-up. Errors that can be detected immediately are returned before any task is spawned.
 //!
-//! A machine may have IPv4, IPv6, both, or no network at all yet. Unless told where, a node listens
-//! on what there is; what comes later is noticed while it runs.
+//! A machine may have IPv4, IPv6, both, or no network yet. By default a node listens on what is
+//! available, and picks up interfaces that appear later.
 
 use std::collections::{BTreeSet, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
@@ -44,20 +44,20 @@ use crate::swarm::security::knows_the_day;
 use crate::swarm::transport::{AGENT, build_with};
 use crate::swarm::{BaseEvent, Composition, Driven, Shutdown};
 
-/// Requests that may wait for the driver.
+/// Capacity of the driver's request queue.
 const REQUESTS: usize = 64;
-/// Notices that a slow listener may lag behind.
+/// Maximum number of notices by which a slow subscriber may lag.
 const NOTICES: usize = 256;
-/// How long the transports may take to say where they listen.
+/// Timeout for the transports to report their listen addresses.
 const LISTEN: Duration = Duration::from_secs(10);
 /// An interval that no process outlives.
 const NEVER: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 impl Node {
-    /// Starts a node. It listens when this returns; whether it could join its network is told by
-    /// [`Node::joined`].
+    /// Starts a node. It is listening when this returns; [`Node::joined`] reports whether it could
+    /// join its network.
     ///
-    /// What was shared before is announced again. Must be called within a tokio runtime.
+    /// Earlier shares are announced again. Must be called within a tokio runtime.
     pub async fn start(options: Options) -> Result<Node, StartError> {
         Self::start_as(options, false, None).await
     }
@@ -118,7 +118,7 @@ impl Node {
             notices: notices.clone(),
         };
         let ((reply, began), (result, joined)) = (oneshot::channel(), oneshot::channel());
-        // The queue is empty and the driver not yet there: neither can fail.
+        // Cannot fail: the queue is new and empty.
         let _ = requests.try_send(Request::Join {
             addresses: bootstrap.clone(),
             reply,
@@ -153,7 +153,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Announces what was shared before, once the network is joined. Nobody waits for it.
+    /// Announces the earlier shares in the background, once the network is joined.
     fn announce_again(&self, roots: BTreeSet<peerglass_store::Cid>) {
         if roots.is_empty() {
             return;
@@ -161,7 +161,7 @@ impl Node {
         let (joined, requests) = (self.inner.joined.clone(), self.inner.requests.downgrade());
         tokio::spawn(async move {
             joined.await;
-            // Tags that no operation of the API reaches.
+            // Tags count down from the maximum, so they never collide with the API's.
             for (tag, root) in (0..=u64::MAX).rev().zip(roots) {
                 let Some(requests) = requests.upgrade() else {
                     return;
@@ -233,7 +233,7 @@ fn bootstrap(options: &Options) -> Result<Vec<Multiaddr>, StartError> {
     })
 }
 
-/// The relays that the user named.
+/// Validates and returns the configured relays.
 fn relays(options: &Options) -> Result<Vec<PeerInfo>, StartError> {
     let checked = options.relays.iter().map(|address| {
         let why = match PeerInfo::at(address) {
@@ -251,7 +251,7 @@ fn relays(options: &Options) -> Result<Vec<PeerInfo>, StartError> {
     checked.collect()
 }
 
-/// The addresses to announce, without our id at their end.
+/// Validates and returns the addresses to announce, without our peer ID at their end.
 fn announced(options: &Options, key: &Keypair) -> Result<Vec<Multiaddr>, StartError> {
     let me = key.public().to_peer_id();
     let checked = options.announce.iter().map(|address| {
@@ -291,8 +291,8 @@ fn mode(options: &Options) -> peerglass_kad::Mode {
     }
 }
 
-/// Whether Kademlia is served only while others can reach the node. Somebody who names an address
-/// knows that they can.
+/// Returns whether Kademlia's mode follows reachability. An announced address implies that the node
+/// is reachable.
 fn adapts(options: &Options) -> bool {
     options.network == Network::Private && options.server.is_none() && options.announce.is_empty()
 }
@@ -321,15 +321,15 @@ fn compose(key: &Keypair, options: &Options, nat: &Nat) -> Result<Swarm<Driven>,
     Ok(swarm)
 }
 
-/// Listens everywhere it should, and waits until all transports say where that is. Returns what
-/// else happened meanwhile: neighbours may have been found, or have connected already.
+/// Listens on `addresses`, and waits until each listener has reported an address. Returns the other
+/// events of that period: LAN peers may already have been discovered or have connected.
 async fn listen(
     swarm: &mut Swarm<Driven>,
     addresses: Vec<Multiaddr>,
     named: bool,
 ) -> Result<Vec<SwarmEvent<BaseEvent>>, StartError> {
     let (mut waiting, mut early) = (HashSet::new(), Vec::new());
-    // All are tested first: on some systems the test of an IPv6 port also meets the IPv4 listener.
+    // Test all ports first: on some systems, testing an IPv6 port conflicts with our IPv4 listener.
     if let Some(address) = addresses.iter().find(|it| named && is_taken(it)).cloned() {
         return Err(StartError::PortInUse { address });
     }
@@ -337,7 +337,7 @@ async fn listen(
         match swarm.listen_on(address.clone()) {
             Ok(id) => drop(speaks(&address).then(|| waiting.insert(id))),
             Err(error) if named => return Err(listen_error(address, &error)),
-            // A machine without IPv6, or one that forbids UDP: the others will do.
+            // The machine may lack IPv6 or forbid UDP. The other listeners are enough.
             Err(_) => {}
         }
     }
@@ -363,19 +363,19 @@ async fn listen(
         }
         Ok(())
     };
-    // Who does not say it in time may do so later, and we can still dial.
+    // A timeout is not an error: a listener may report later, and dialling works regardless.
     tokio::time::timeout(LISTEN, until_all)
         .await
         .unwrap_or(Ok(()))?;
-    // Each has told of its first address, and the others wait behind that.
+    // Each listener has reported its first address. Collect the remaining ones.
     while let Some(event) = swarm.select_next_some().now_or_never() {
         early.push(event);
     }
     Ok(early)
 }
 
-/// Whether the machine has any address of the kind of `address`. Without one, a listener has
-/// nothing to tell until an interface comes up.
+/// Returns whether the machine supports the IP version of `address`. If not, a listener reports
+/// nothing until an interface comes up.
 fn speaks(address: &Multiaddr) -> bool {
     let loopback = match ip_of(address) {
         Some(IpAddr::V4(ip)) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -385,7 +385,8 @@ fn speaks(address: &Multiaddr) -> bool {
     UdpSocket::bind((loopback, 0)).is_ok()
 }
 
-/// Where it listens: on a port of its own, or on any that is free if somebody else has that.
+/// Returns the listen addresses: the configured ones, or else `port`, or any free port if that is
+/// taken.
 fn listen_addresses(options: &Options, port: u16) -> Vec<Multiaddr> {
     if !options.listen.is_empty() {
         return options.listen.clone();
@@ -406,17 +407,17 @@ fn listen_addresses(options: &Options, port: u16) -> Vec<Multiaddr> {
     all
 }
 
-/// The port that a node listens on unless it is told another: the same after each start, so that its
-/// tickets stay good. Few programs use these ports, and no system hands them out.
+/// Returns the default listen port. It is derived from the peer ID, so that tickets stay valid
+/// across restarts. Few programs use this range, and it lies below the usual ephemeral ports.
 fn usual_port(id: &PeerId) -> u16 {
     const FIRST: u16 = 16_384;
     let [high, low, ..] = Key::of(&id.to_bytes()).to_bytes();
     FIRST + u16::from_be_bytes([high, low]) % FIRST
 }
 
-/// Whether somebody listens on this TCP port already. libp2p lets several sockets share a port, so
-/// that dialling can come from the port listened on; it would not notice a second node, and
-/// connections would go to either.
+/// Returns whether this TCP port already has a listener. libp2p enables port reuse so that it can
+/// dial from the listen port. It would not notice a second node, and connections would go to
+/// either.
 fn is_taken(address: &Multiaddr) -> bool {
     let mut parts = address.iter();
     let (Some(ip), Some(Protocol::Tcp(port))) = (ip_of(address), parts.nth(1)) else {
@@ -456,7 +457,7 @@ fn listen_error(address: Multiaddr, error: &TransportError<std::io::Error>) -> S
     }
 }
 
-/// The seed of the node's dice: hard to guess from outside, another at each start.
+/// Returns the seed of the node's RNG: hard to guess from outside, and different at each start.
 fn seed(key: &Keypair) -> u64 {
     let secret = key.derive_secret(b"peerglass dice").unwrap_or_default();
     let now = unix_time().as_nanos() as u64;
@@ -476,7 +477,7 @@ impl Network {
         protocols
     }
 
-    /// What the stack runs with on this network.
+    /// Returns the default configuration of the protocol stack on this network.
     #[must_use]
     pub fn stack_config(self) -> peerglass_stack::Config {
         let mut kad = match self {

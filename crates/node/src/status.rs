@@ -13,17 +13,17 @@ use peerglass_transfer::Account;
 use crate::profile::Network;
 use crate::way::Way;
 
-/// A peer, by id, and where it can be reached.
+/// A peer's ID and addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerInfo {
-    /// Who.
+    /// The peer's ID.
     pub id: PeerId,
-    /// Where, best first. May be empty.
+    /// The peer's addresses, best first. May be empty.
     pub addresses: Vec<Multiaddr>,
 }
 
 impl PeerInfo {
-    /// The peer at an address that ends in its id.
+    /// Returns the peer at `address`, or `None` if the address does not end in a peer ID.
     #[must_use]
     pub fn at(address: &Multiaddr) -> Option<Self> {
         let id = peer_id_of(address)?;
@@ -32,7 +32,7 @@ impl PeerInfo {
     }
 }
 
-/// The peer that an address ends in.
+/// Returns the peer ID at the end of `address`, if any.
 pub(crate) fn peer_id_of(address: &Multiaddr) -> Option<PeerId> {
     match address.iter().last() {
         Some(Protocol::P2p(id)) => Some(id),
@@ -54,82 +54,82 @@ pub(crate) fn without_id(address: &Multiaddr, id: PeerId) -> Multiaddr {
     bare
 }
 
-/// How a join went.
+/// The outcome of a join.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinReport {
-    /// Contacts in the routing table. None means that nobody answered.
+    /// The number of contacts in the routing table. Zero means that no peer answered.
     pub contacts: usize,
-    /// Which addresses could not be reached, and why.
+    /// The addresses that were unreachable, each with the reason.
     pub failures: Vec<(Multiaddr, String)>,
 }
 
-/// A connection.
+/// An open connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectionInfo {
     /// The remote's address.
     pub address: Multiaddr,
     /// Whether this node dialled.
     pub dialled: bool,
-    /// How long it has been up.
+    /// The age of the connection.
     pub for_the_last: Duration,
 }
 
-/// How a node stands.
+/// A snapshot of a node's state.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// Its id.
+    /// The node's peer ID.
     pub id: PeerId,
-    /// Its network.
+    /// The network that the node belongs to.
     pub network: Network,
-    /// Where it listens.
+    /// The listen addresses.
     pub addresses: Vec<Multiaddr>,
-    /// Where it tells others that it can be reached.
+    /// The addresses advertised to other peers.
     pub reachable_at: Vec<Multiaddr>,
-    /// The addresses that stand in its tickets: also those that only machines near it can use.
+    /// The addresses included in tickets, among them those that only nearby machines can use.
     pub invitation: Vec<Multiaddr>,
-    /// Who is connected, and how.
+    /// The connected peers and their connections.
     pub peers: Vec<(PeerId, Vec<ConnectionInfo>)>,
-    /// How each of them is connected, at best.
+    /// The type of the best connection to each connected peer.
     pub ways: BTreeMap<PeerId, Way>,
-    /// What passed between this node and the peers that it exchanged blocks with.
+    /// The block exchange totals for each peer.
     pub accounts: Vec<(PeerId, Account)>,
-    /// Contacts in the routing table.
+    /// The number of contacts in the routing table.
     pub contacts: usize,
-    /// Rows of the address book.
+    /// The number of peers in the address book.
     pub known_peers: usize,
-    /// Whether it serves Kademlia.
+    /// Kademlia's mode: client or server.
     pub mode: Mode,
-    /// What was counted since it started.
+    /// The message and event counters since the node started.
     pub totals: Totals,
-    /// How recording goes.
+    /// The status of the recording.
     pub recording: RecordingStatus,
-    /// How long it has been running.
+    /// The node's uptime.
     pub running_for: Duration,
 }
 
-/// How a node's recording goes.
+/// The status of a node's recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordingStatus {
-    /// How many records were made, for the recorder or for watchers.
+    /// The number of records produced, for the recorder or for watchers.
     pub records: u64,
-    /// How many watch.
+    /// The number of watchers (subscribers to records).
     pub watchers: usize,
-    /// Records that watchers were too slow for.
+    /// The number of records dropped because a watcher was too slow.
     pub lost_to_watchers: u64,
-    /// Why no more is recorded: the disk is full, for instance.
+    /// The error that ended the recording, such as a full disk.
     pub error: Option<String>,
 }
 
 /// An entry of the routing table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContactInfo {
-    /// Who.
+    /// The contact's ID and addresses.
     pub peer: PeerInfo,
-    /// In which bucket: how many first bits its key shares with the node's.
+    /// The bucket index: the number of leading bits that its key shares with the node's.
     pub bucket: usize,
 }
 
-/// What other peers take from a node.
+/// A node's upload statistics.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]

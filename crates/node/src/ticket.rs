@@ -21,42 +21,43 @@ use peerglass_core::{Key, pasted};
 use peerglass_store::{Cid, cid_from_bytes};
 use thiserror::Error;
 
-/// What every ticket begins with.
+/// The prefix of every ticket.
 pub const PREFIX: &str = "pg1";
 const CHECKSUM: usize = 4;
-/// Addresses in a ticket at most.
+/// Maximum number of addresses in a ticket.
 pub const MAX_ADDRESSES: usize = 16;
-/// The longest text taken for a ticket.
+/// Maximum length of a ticket's text, in bytes.
 const LONGEST: usize = 8192;
 const ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
-/// Content, and a peer that has it.
+/// A content's CID, and a peer that provides it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ticket {
     /// The root of the content.
     pub cid: Cid,
-    /// Who has it.
+    /// The provider's peer ID.
     pub peer: PeerId,
-    /// Where that peer can be reached, best first, without `/p2p` suffixes.
+    /// The provider's addresses, best first, without `/p2p` suffixes.
     pub addresses: Vec<Multiaddr>,
 }
 
-/// Why a text is not a ticket.
+/// An error from parsing a ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum TicketError {
-    /// It does not begin as tickets do.
+    /// The text lacks the ticket prefix.
     #[error("a ticket begins with `pg1`: paste the whole ticket that `share` printed")]
     Prefix,
-    /// It is longer than any ticket.
+    /// The text exceeds the maximum length.
     #[error("the ticket exceeds the maximum length: paste only the ticket that `share` printed")]
     TooLong,
-    /// A character that tickets do not have.
+    /// The character at this position, counted from 1, is invalid.
     #[error("the ticket has an invalid character at position {0}: copy it again")]
     Character(usize),
     /// The checksum is wrong.
     #[error("the ticket is damaged or cut short: copy it again")]
     Checksum,
-    /// It was made by other software, or on purpose.
+    /// The checksum is valid but the content is not: the ticket comes from other software, or was
+    /// crafted.
     #[error(
         "the ticket is intact but its content is not understood ({0}): it may come from a newer \
          version"
@@ -79,7 +80,7 @@ impl fmt::Display for Ticket {
     }
 }
 
-/// Whether `text` begins as a ticket does, in small letters or capitals.
+/// Returns whether `text` begins with the ticket prefix, ignoring case.
 #[must_use]
 pub fn is_meant(text: &str) -> bool {
     pasted::has_prefix(text, PREFIX)
@@ -89,7 +90,7 @@ impl FromStr for Ticket {
     type Err = TicketError;
 
     fn from_str(text: &str) -> Result<Self, TicketError> {
-        // QR codes hold capitals.
+        // QR codes use upper case.
         let read = pasted::read(text, PREFIX, |body| read(&body.to_ascii_lowercase()));
         read.ok_or(TicketError::Prefix)?
     }
@@ -108,7 +109,7 @@ fn read(text: &str) -> Result<Ticket, TicketError> {
         return Err(TicketError::Checksum);
     }
     let ticket = decode(body)?;
-    // One text for one ticket: fields in another order or numbers in a longer form are tampering.
+    // Accept only the canonical form: reordered fields or overlong varints indicate tampering.
     if ticket.to_string().strip_prefix(PREFIX) == Some(text) {
         Ok(ticket)
     } else {
@@ -163,7 +164,7 @@ fn checksum(body: &[u8]) -> [u8; CHECKSUM] {
     [a, b, c, d]
 }
 
-/// RFC 4648 base32 in lower case, without padding.
+/// Encodes `bytes` as RFC 4648 base32 in lower case, without padding.
 fn base32(bytes: &[u8]) -> String {
     BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
 }

@@ -20,16 +20,16 @@ use libp2p::{Multiaddr, PeerId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "ConnectionType")]
 pub enum Way {
-    /// One of the two can be reached by the other.
+    /// One peer dialled the other directly.
     Direct,
-    /// Through a hole that both made in their routers.
+    /// A direct connection established by NAT hole punching.
     Punched,
-    /// Through another peer.
+    /// A connection through a relay.
     Relayed,
 }
 
 impl Way {
-    /// As one word.
+    /// Returns the name in lower case.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -46,7 +46,7 @@ impl fmt::Display for Way {
     }
 }
 
-/// Whether `address` leads through a relay.
+/// Returns whether `address` is a relayed address.
 #[must_use]
 pub fn is_relayed(address: &Multiaddr) -> bool {
     address.iter().any(|part| part == Protocol::P2pCircuit)
@@ -56,8 +56,7 @@ pub(crate) fn is_quic(address: &Multiaddr) -> bool {
     address.iter().any(|part| part == Protocol::QuicV1)
 }
 
-/// The relay that `address` leads through: who, and where. `None` if it leads through none, or
-/// through several.
+/// Returns the ID and address of the relay in `address`, or `None` unless it has exactly one.
 #[must_use]
 pub fn relay_of(address: &Multiaddr) -> Option<(PeerId, Multiaddr)> {
     let mut relay = address.clone();

@@ -2,13 +2,13 @@
 
 use libp2p::{Multiaddr, PeerId};
 
-/// A peer id in base 58, if `bytes` are one.
+/// Returns a peer ID in base 58, or `None` if `bytes` are not a peer ID.
 #[must_use]
 pub fn peer_id(bytes: &[u8]) -> Option<String> {
     PeerId::from_bytes(bytes).ok().map(|id| id.to_base58())
 }
 
-/// A multiaddr as text, if `bytes` are one.
+/// Returns a multiaddr as text, or `None` if `bytes` are not a multiaddr.
 #[must_use]
 pub fn address(bytes: &[u8]) -> Option<String> {
     Multiaddr::try_from(bytes.to_vec())

@@ -75,7 +75,7 @@ impl Driver {
             }
             Request::IntroduceFor(share, choice) => self.introduce_for(share, choice),
             Request::Uploads { reply } => drop(reply.send(self.uploads())),
-            // The loop sees to it.
+            // Handled by the event loop.
             Request::Shutdown => {}
         }
     }
@@ -153,8 +153,8 @@ impl Driver {
         }
     }
 
-    /// Has the fetches ask connected `peers`, be they in the DHT or not. A confined fetch asks them
-    /// for a proof first.
+    /// Offers connected `peers` to the running fetches, whether or not they are in the DHT. A
+    /// confined fetch requests a proof from them first.
     pub(super) fn ask_neighbours(&mut self, peers: Vec<Peer>) {
         peers.iter().for_each(|peer| self.request_proofs(*peer));
         if !peers.is_empty() {
@@ -195,7 +195,7 @@ impl Driver {
         self.send_transfer(peer, Box::new(batch), Cause::NONE);
     }
 
-    /// The user gives something up.
+    /// Cancels an operation at the user's request.
     pub(super) fn give_up_on(&mut self, tag: Tag) {
         self.sending.set_giving_up(true);
         self.command(Command::Cancel { tag }, Cause::NONE);

@@ -1,52 +1,52 @@
-//! What came of reaching the peers that the user named, to be told when something did not arrive.
+//! Outcomes of dialling the peers that the user specified, used to explain a failed transfer.
 
 use peerglass_core::Peer;
 
 use crate::book::Book;
 use crate::status::PeerInfo;
 
-/// Peers that are remembered at most.
+/// Maximum number of peers tracked.
 const MOST: usize = 64;
 
-/// Why the user named a peer.
+/// The purpose for which the user specified a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// To join the network through it.
+    /// A peer through which to join the network.
     Bootstrap,
-    /// To fetch from it.
+    /// A peer to fetch from.
     Source,
-    /// To be reached through it.
+    /// A relay through which other peers reach this node.
     Relay,
 }
 
-/// How it stands with reaching a peer.
+/// The outcome of dialling a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing is known yet.
+    /// The dial has not finished.
     Pending,
-    /// It was connected.
+    /// A connection was established.
     Connected,
-    /// It could not be reached, and why.
+    /// The peer could not be reached, for the given reason.
     Failed(String),
 }
 
-/// A peer that the user named, and what came of reaching it.
+/// A peer that the user specified, and the outcome of dialling it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// Who, and where it was looked for.
+    /// The peer's ID and known addresses.
     pub peer: PeerInfo,
-    /// What for, at first.
+    /// The purpose for which the peer was first specified.
     pub role: Role,
-    /// What came of it, the last time.
+    /// The outcome of the latest dial.
     pub outcome: Outcome,
 }
 
-/// The driver's list, in the order in which the peers were last named.
+/// The tracked peers, least recently specified first.
 #[derive(Debug, Default)]
 pub(crate) struct Attempts(Vec<(Peer, Role, Outcome)>);
 
 impl Attempts {
-    /// The user named `peer`, which may be connected already.
+    /// Starts tracking `peer`, which may be connected already.
     pub(super) fn begin(&mut self, peer: Peer, role: Role, connected: bool) {
         let outcome = match connected {
             true => Outcome::Connected,
@@ -89,7 +89,7 @@ impl Attempts {
         all.into_iter().filter_map(told).collect()
     }
 
-    /// Shows the peers that it names.
+    /// Visits the tracked peers.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.0.iter().for_each(|(peer, ..)| visit(*peer));
     }

@@ -1,5 +1,5 @@
-//! The node's clock: nanoseconds since the Unix epoch, anchored once and then counted by the
-//! monotonic clock, so that it never goes back when somebody sets the time.
+//! The node's clock, in nanoseconds since the Unix epoch. It reads the system time once and then
+//! follows the monotonic clock, so it never goes back when the system time is changed.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -18,7 +18,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock that starts at the system's time.
+    /// Creates a clock that starts at the system time.
     pub(crate) fn start() -> Self {
         Self {
             epoch: unix_time(),
@@ -26,7 +26,6 @@ impl Clock {
         }
     }
 
-    /// Now.
     pub(crate) fn now(&self) -> Time {
         Time::ZERO + self.epoch + self.anchor.elapsed()
     }
@@ -35,7 +34,7 @@ impl Clock {
         self.anchor.elapsed()
     }
 
-    /// When `time` is, on tokio's clock.
+    /// Converts `time` to an instant on tokio's clock.
     pub(crate) fn instant(&self, time: Time) -> Instant {
         self.anchor + time.since(Time::ZERO + self.epoch)
     }

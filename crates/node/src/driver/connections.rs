@@ -1,25 +1,26 @@
-//! Connections by peer: who is connected, who is being dialled, who waits for a stream, and who is
-//! shut out.
+//! Connection state per peer: open connections, dials in progress, pending stream requests and
+//! bans.
 //!
 //! ```text
-//!   Open{peer} ──▶ connected? ──yes──▶ stream on the newest good connection ──▶ given to who asked
+//!   Open{peer} ──▶ connected? ──yes──▶ stream on the newest good connection ──▶ sent to the caller
 //!       ▲             │no                      │ the connection is dead
-//!       └─────────────┼─── at most thrice ─────┘
+//!       └─────────────┼─── up to 3 tries ──────┘
 //!                     ▼
-//!                  waiting ──▶ dial slot free? ──▶ dialling ──▶ connected: streams for all who wait
+//!                  waiting ──▶ dial slot free? ──▶ dialling ──▶ connected: open pending streams
 //!                                    ▲                │ failed
 //!                                    └── a broken ────┤
-//!                                        handshake    ▼ nobody there
-//!                                                  all who wait are told why
+//!                                        handshake    ▼ unreachable
+//!                                                  pending requests fail
 //! ```
 //!
-//! Two connections to one peer are normal: both sides dialled at once, or the peer came back from
-//! another network while its old connection looks alive. The newest was seen alive last, so new
-//! streams use that one, or one over QUIC that came up with it. A connection on which a stream could
-//! not be opened is doubted, and used only if there is no other way, until a ping on it is answered.
+//! Two connections to one peer are normal: both sides dialled at once, or the peer reconnected from
+//! another network while its old connection still looks alive. New streams use the newest one,
+//! which was seen alive last, or a QUIC connection established at about the same time. A connection
+//! on which a stream or a ping failed is *doubted*: it is used only as a last resort until a ping
+//! on it succeeds.
 //!
-//! One through a relay is used only when there is no direct one, and held back at first: whoever
-//! waits then waits for the hole that both sides punch ([`Connections::release`]).
+//! A relayed connection is used only when there is no direct one. It is *held* at first, so that
+//! pending requests wait for hole punching ([`Connections::release`]).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -32,22 +33,22 @@ use tokio::sync::oneshot;
 use crate::swarm::{OpenError, Substream};
 use crate::way::{Way, is_quic};
 
-/// Dials that may be under way at once.
+/// Maximum number of peers dialled concurrently.
 const DIALS: usize = 48;
-/// How often a peer is dialled for those who wait, when handshakes with it break.
+/// Maximum number of dials for pending requests when the handshake keeps failing.
 const HANDSHAKES: u32 = 3;
-/// How often a neighbour is dialled, at growing intervals: some minutes in all.
+/// Maximum number of dials of a LAN peer. With backoff, they span a few minutes.
 const NEIGHBOUR: u32 = 9;
-/// How often a stream is tried to be opened.
+/// Maximum number of attempts to open a stream.
 const TRIES: u32 = 3;
-/// Opens that may wait for one peer.
+/// Maximum number of pending stream requests per peer.
 const WAITING: usize = 8;
-/// Peers shut out that are remembered.
+/// Maximum number of banned peers remembered.
 const SHUT_OUT: usize = 4096;
-/// Connections that come up within this time are of the same attempt: both sides dialled.
+/// Connections established within this interval count as simultaneous, as when both sides dial.
 const TOGETHER: Duration = Duration::from_secs(1);
 
-/// Who waits for a stream.
+/// A pending request for an outbound stream.
 #[derive(Debug)]
 pub(crate) struct Opening {
     pub(crate) protocol: StreamProtocol,
@@ -67,12 +68,12 @@ impl Opening {
         }
     }
 
-    /// Whoever waited may have given up.
+    /// Sends the result to the requester, unless it has stopped waiting.
     pub(crate) fn answer(self, result: Result<Substream, OpenError>) {
         let _ = self.reply.send(result);
     }
 
-    /// Whether it is worth to try once more after `error`, on another connection.
+    /// Returns whether to retry on another connection after `error`.
     pub(crate) fn may_try_again(&self, error: &OpenError) -> bool {
         let is_of_connection = matches!(
             error,
@@ -90,7 +91,7 @@ pub(crate) struct Attempt {
     pub(crate) opening: Opening,
 }
 
-/// One connection.
+/// An established connection.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
     pub(crate) id: ConnectionId,
@@ -98,9 +99,9 @@ pub(crate) struct Connection {
     pub(crate) dialled: bool,
     pub(crate) since: Time,
     pub(crate) way: Way,
-    /// Whether it is not to be used yet.
+    /// Set while the connection must not be used yet.
     pub(crate) held: bool,
-    /// Whether a stream could not be opened on it.
+    /// Set if opening a stream or a ping failed on it.
     pub(crate) doubted: bool,
     /// Whether the peer has identified itself on it, and has therefore accepted it too.
     pub(crate) identified: bool,
@@ -116,16 +117,16 @@ impl Connection {
 struct Entry {
     connections: Vec<Connection>,
     dialling: bool,
-    /// Whether there is a moment to wait before the next dial.
+    /// Set during the backoff before the next dial.
     pausing: bool,
-    /// Handshakes that broke since somebody began to wait.
+    /// The number of failed handshakes for the pending requests.
     broken: u32,
     waiting: Vec<Opening>,
 }
 
 impl Entry {
-    /// The newest good connection, through a relay only if there is no other. Of those that came
-    /// up together, QUIC is preferred: under loss, the system's TCP may be ten times slower.
+    /// Returns the newest usable connection, a relayed one only if there is no other. QUIC is
+    /// preferred among simultaneous ones: under loss, the system's TCP may be ten times slower.
     fn best(&self) -> Option<ConnectionId> {
         let good = |connection: &&Connection| !connection.doubted && !connection.held;
         let mut good = self.connections.iter().rev().filter(good);
@@ -134,54 +135,54 @@ impl Entry {
         Some(quic.unwrap_or(newest).id)
     }
 
-    /// Returns the streams to open on connection `id`, for those who waited.
+    /// Assigns the pending requests to connection `id`, and returns the streams to open.
     fn attempts(&mut self, peer: Peer, id: ConnectionId) -> Vec<Attempt> {
         let waiting = std::mem::take(&mut self.waiting).into_iter();
         waiting.map(|opening| attempt(peer, id, opening)).collect()
     }
 
-    /// Whether there is a connection that is not to be used yet.
+    /// Returns whether any connection is held.
     fn is_held(&self) -> bool {
         self.connections.iter().any(|connection| connection.held)
     }
 }
 
-/// All connections.
+/// The connection state of all peers.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
     peers: BTreeMap<Peer, Entry>,
     /// Peers to dial once there is a slot.
     queue: VecDeque<Peer>,
     dials: usize,
-    /// Peers on the local network that are still to be connected, and how often that failed.
+    /// LAN peers that are not connected yet, with the number of failed dials.
     neighbours: BTreeMap<Peer, u32>,
     shut_out: BTreeMap<Peer, Time>,
 }
 
-/// What the driver has to do for an open.
+/// The driver's next action for a stream request.
 #[derive(Debug)]
 pub(crate) enum Next {
     /// Open a stream on this connection.
     Open(Attempt),
-    /// Dial.
+    /// Dial the peer.
     Dial,
-    /// Nothing: it waits.
+    /// No action: the request is queued or has been rejected.
     Wait,
 }
 
-/// What becomes of those who waited for a dial that failed.
+/// The driver's next action for the pending requests after a failed dial.
 #[derive(Debug)]
 pub(crate) enum Failed {
-    /// Dial again after a moment.
+    /// Dial again after a backoff.
     Again,
-    /// These are opened on a connection that is there after all.
+    /// Open these streams on an existing connection.
     Open(Vec<Attempt>),
-    /// These are told why.
+    /// Fail these requests.
     GiveUp(Vec<Opening>),
 }
 
 impl Connections {
-    /// Somebody wants a stream to `peer`.
+    /// Handles a request for a stream to `peer`.
     pub(crate) fn open(&mut self, peer: Peer, opening: Opening) -> Next {
         let entry = self.peers.entry(peer).or_default();
         if let Some(connection) = entry.best() {
@@ -196,7 +197,7 @@ impl Connections {
         self.want(peer)
     }
 
-    /// A connection to `peer` is wanted. Says whether to dial now.
+    /// Requests a connection to `peer`. Returns whether to dial now.
     pub(crate) fn want(&mut self, peer: Peer) -> Next {
         let entry = self.peers.entry(peer).or_default();
         if entry.dialling || entry.best().is_some() || entry.is_held() {
@@ -213,7 +214,7 @@ impl Connections {
         Next::Dial
     }
 
-    /// The next peer to dial, if there is a slot now.
+    /// Returns the next queued peer to dial, if a slot is free.
     pub(crate) fn next_dial(&mut self) -> Option<Peer> {
         while self.dials < DIALS {
             let peer = self.queue.pop_front()?;
@@ -224,7 +225,7 @@ impl Connections {
         None
     }
 
-    /// A connection is up. Returns the streams to open on it, for those who waited.
+    /// Adds an established connection. Returns the pending streams to open on it.
     pub(crate) fn connected(&mut self, peer: Peer, connection: Connection) -> Vec<Attempt> {
         if connection.dialled {
             self.dial_ended(peer);
@@ -240,7 +241,7 @@ impl Connections {
         entry.attempts(peer, id)
     }
 
-    /// Nobody is to wait for `peer` any more. Returns those who did.
+    /// Removes and returns the pending requests for `peer`.
     pub(crate) fn take_waiting(&mut self, peer: Peer) -> Vec<Opening> {
         let entry = self.peers.get_mut(&peer);
         let waiting = entry.map(|entry| std::mem::take(&mut entry.waiting));
@@ -248,13 +249,13 @@ impl Connections {
         waiting.unwrap_or_default()
     }
 
-    /// Whether somebody waits for `peer`.
+    /// Returns whether requests for `peer` are pending.
     pub(crate) fn is_waited_for(&self, peer: Peer) -> bool {
         let entry = self.peers.get(&peer);
         entry.is_some_and(|entry| !entry.waiting.is_empty())
     }
 
-    /// What was held back may be used. Returns the streams to open, for those who waited.
+    /// Makes the held connections to `peer` usable. Returns the pending streams to open.
     pub(crate) fn release(&mut self, peer: Peer) -> Vec<Attempt> {
         let Some(entry) = self.peers.get_mut(&peer).filter(|entry| entry.is_held()) else {
             return Vec::new();
@@ -266,21 +267,21 @@ impl Connections {
         best.map_or_else(Vec::new, |best| entry.attempts(peer, best))
     }
 
-    /// This connection goes through a hole in both routers.
+    /// Marks a connection as established by hole punching.
     pub(crate) fn punched(&mut self, peer: Peer, id: ConnectionId) {
         if let Some(connection) = self.find(peer, id) {
             connection.way = Way::Punched;
         }
     }
 
-    /// The peer has identified itself on this connection.
+    /// Records that the peer has identified itself on this connection.
     pub(crate) fn identified(&mut self, peer: Peer, id: ConnectionId) {
         if let Some(connection) = self.find(peer, id) {
             connection.identified = true;
         }
     }
 
-    /// Connections through relays that nobody needs, because there is a direct one.
+    /// Returns the relayed connections that a working direct one makes redundant.
     pub(crate) fn superfluous(&self, peer: Peer) -> Vec<ConnectionId> {
         let (relayed, direct): (Vec<_>, Vec<_>) =
             (self.of(peer).iter()).partition(|connection| connection.way == Way::Relayed);
@@ -290,7 +291,7 @@ impl Connections {
         }
     }
 
-    /// A connection is gone. Whether it was the last to `peer`.
+    /// Removes a closed connection. Returns whether it was the last to `peer`.
     pub(crate) fn closed(&mut self, peer: Peer, id: ConnectionId) -> bool {
         let Some(entry) = self.peers.get_mut(&peer) else {
             return false;
@@ -301,14 +302,14 @@ impl Connections {
         last
     }
 
-    /// A stream could not be opened on this connection, or a ping on it was answered.
+    /// Marks a connection as doubted after a failure, or clears the mark after a successful ping.
     pub(crate) fn doubt(&mut self, peer: Peer, id: ConnectionId, doubted: bool) {
         if let Some(connection) = self.find(peer, id) {
             connection.doubted = doubted;
         }
     }
 
-    /// A dial failed; `broken` if somebody was there and only the handshake broke.
+    /// Handles a failed dial. `broken` means that the peer responded but the handshake failed.
     pub(crate) fn failed(&mut self, peer: Peer, broken: bool) -> Failed {
         let Some(entry) = self.peers.get_mut(&peer) else {
             return Failed::GiveUp(Vec::new());
@@ -316,14 +317,14 @@ impl Connections {
         if broken && entry.dialling && !entry.waiting.is_empty() {
             entry.broken += 1;
             if entry.broken < HANDSHAKES {
-                // It keeps its slot meanwhile.
+                // The peer keeps its dial slot during the backoff.
                 entry.pausing = true;
                 return Failed::Again;
             }
         }
         entry.broken = 0;
         if entry.is_held() {
-            // Those who wait go on doing so.
+            // Pending requests keep waiting for the held connection.
             self.dial_ended(peer);
             return Failed::Open(Vec::new());
         }
@@ -341,7 +342,7 @@ impl Connections {
         }
     }
 
-    /// The moment before dialling again is over. Whether to dial.
+    /// Handles the end of a dial backoff. Returns whether to dial.
     pub(crate) fn resume(&mut self, peer: Peer) -> bool {
         let paused = self.peers.get_mut(&peer).filter(|entry| entry.pausing);
         if let Some(entry) = paused {
@@ -355,16 +356,16 @@ impl Connections {
         self.neighbours.contains_key(&peer) && matches!(self.want(peer), Next::Dial)
     }
 
-    /// `peer` was found on the local network. That is told once, so it has to be kept in mind until
-    /// it is connected.
+    /// Remembers a peer discovered on the LAN until it is connected, because discovery reports it
+    /// only once.
     pub(crate) fn neighbour(&mut self, peer: Peer) {
         if !self.is_connected(peer) {
             self.neighbours.insert(peer, 0);
         }
     }
 
-    /// A dial of `peer` failed for good. If it is a neighbour to be dialled again: how often that
-    /// failed before.
+    /// Counts a failed dial of a LAN peer. Returns the number of earlier failures, or `None` if
+    /// `peer` is not a pending LAN peer.
     pub(crate) fn neighbour_failed(&mut self, peer: Peer) -> Option<u32> {
         let failures = self.neighbours.get_mut(&peer)?;
         *failures += 1;
@@ -395,19 +396,18 @@ impl Connections {
         }
     }
 
-    /// The connections to `peer`, oldest first.
+    /// Returns the connections to `peer`, oldest first.
     pub(crate) fn of(&self, peer: Peer) -> &[Connection] {
         self.peers
             .get(&peer)
             .map_or(&[], |entry| &entry.connections)
     }
 
-    /// Whether there is a connection to `peer`.
     pub(crate) fn is_connected(&self, peer: Peer) -> bool {
         !self.of(peer).is_empty()
     }
 
-    /// Whether `peer` is connected, but only through relays.
+    /// Returns whether `peer` is connected, but only through relays.
     pub(crate) fn is_relayed(&self, peer: Peer) -> bool {
         self.way(peer) == Some(Way::Relayed)
     }
@@ -430,7 +430,7 @@ impl Connections {
             .map(|(peer, entry)| (*peer, &entry.connections[..]))
     }
 
-    /// Shows every peer that the driver holds.
+    /// Visits every peer referenced here.
     pub(crate) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.peers
             .keys()
@@ -439,7 +439,7 @@ impl Connections {
             .for_each(|peer| visit(*peer));
     }
 
-    /// Takes no connections from or to `peer` until `until`.
+    /// Bans `peer` until `until`, for inbound and outbound connections.
     pub(crate) fn shut_out(&mut self, peer: Peer, until: Time) {
         self.shut_out.insert(peer, until);
         if self.shut_out.len() > SHUT_OUT {
@@ -452,12 +452,12 @@ impl Connections {
         }
     }
 
-    /// Forgets the peers that are no longer shut out.
+    /// Removes expired bans.
     pub(crate) fn prune(&mut self, now: Time) {
         self.shut_out.retain(|_, until| *until > now);
     }
 
-    /// Whether `peer` is shut out.
+    /// Returns whether `peer` is banned.
     pub(crate) fn is_shut_out(&mut self, peer: Peer, now: Time) -> bool {
         match self.shut_out.get(&peer) {
             Some(until) if *until > now => true,
@@ -503,7 +503,7 @@ mod tests {
 
     const PEER: Peer = Peer(1);
 
-    /// On which connection a stream would be opened now.
+    /// Returns the connection on which a stream would be opened now.
     fn used(connections: &mut Connections) -> Option<usize> {
         match connections.open(PEER, opening().0) {
             Next::Open(attempt) => {
@@ -560,7 +560,7 @@ mod tests {
         connections.doubt(PEER, ConnectionId::new_unchecked(1), true);
         let (waiting, _answer) = opening();
         assert!(matches!(connections.open(PEER, waiting), Next::Dial));
-        // The peer cannot be dialled: it may be behind a router.
+        // The peer cannot be dialled: it may be behind a NAT.
         let Failed::Open(attempts) = connections.failed(PEER, false) else {
             panic!("there are two connections")
         };
@@ -605,7 +605,7 @@ mod tests {
         }
         let failed = connections.failed(PEER, true);
         assert!(matches!(failed, Failed::GiveUp(waiting) if waiting.len() == 1));
-        // Nobody waits: then it is not dialled again.
+        // Without pending requests, the dial is not retried.
         assert!(matches!(connections.want(PEER), Next::Dial));
         assert!(matches!(connections.failed(PEER, true), Failed::GiveUp(_)));
         assert!(connections.peers.is_empty() && connections.dials == 0);

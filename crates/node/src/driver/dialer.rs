@@ -3,9 +3,9 @@
 //! It executes what `connections`, `tries`, `relays` and `guard` decide, and knows no protocol. A
 //! parameter `router` says whether this node is behind a NAT.
 //!
-//! A connection through a relay is kept back for a moment, until both sides have tried to punch a
-//! direct one ([`HOLD`]). Most routers let that happen within a second, and the relay never sees a
-//! block. When a direct connection is there, the relayed one is closed.
+//! A relayed connection is held unused for a moment while both sides try hole punching ([`HOLD`]).
+//! With most NATs that succeeds within a second, and the relay never carries a block. Once a direct
+//! connection exists, the relayed one is closed.
 
 mod relayed;
 
@@ -40,11 +40,11 @@ use crate::swarm::failure::{dial_error, innermost, is_broken};
 use crate::swarm::{Driven, OpenError, RouterEvent, Substream, Token};
 use crate::way::{Way, is_relayed, relay_of};
 
-/// How long nothing is sent through a relay, while a direct connection is tried.
+/// Time for which a relayed connection stays unused while a direct one is attempted.
 const HOLD: Duration = Duration::from_secs(3);
-/// How long a relayed connection stays when there is a direct one: the peer has to know it too.
+/// Delay before a redundant relayed connection closes, so that the peer sees the direct one too.
 const GRACE: Duration = Duration::from_secs(1);
-/// How long those without an invitation are kept off.
+/// Duration of the ban on a peer without an invitation.
 const KEPT_OFF: Duration = Duration::from_secs(60);
 /// Peers found on the local network are dialled until this many are connected.
 const ENOUGH_NEIGHBOURS: usize = 32;
@@ -114,7 +114,7 @@ impl Dialer {
         self.opening.values().any(|attempt| attempt.peer == peer)
     }
 
-    /// Begins a join. Returns its contacts, unless a dial has to find out their ids first.
+    /// Begins a join. Returns its contacts, or `None` if a dial must first learn their peer IDs.
     pub(super) fn join(
         &mut self,
         env: &mut Env,
@@ -151,7 +151,7 @@ impl Dialer {
         sources.iter().filter_map(introduce).collect()
     }
 
-    /// The handle of a peer that the user named.
+    /// Returns the handle of a peer that the user specified, and tracks the outcome of dialling it.
     fn introduce(&mut self, env: &mut Env, info: &PeerInfo, role: Role) -> Option<Peer> {
         let peer = self.enter(env, info)?;
         let connected = self.connections.is_connected(peer);
@@ -159,7 +159,7 @@ impl Dialer {
         Some(peer)
     }
 
-    /// `peer` was found on the local network.
+    /// Handles the discovery of `peer` on the local network.
     pub(super) fn discovered(&mut self, env: &mut Env, peer: Peer) {
         if self.connections.connected_peers().count() < ENOUGH_NEIGHBOURS {
             self.connections.neighbour(peer);
@@ -167,7 +167,7 @@ impl Dialer {
         }
     }
 
-    /// A task wants a stream.
+    /// Opens a stream to `peer`, dialling it if necessary.
     pub(super) fn open(&mut self, env: &mut Env, peer: Peer, opening: Opening) {
         let now = env.log.now();
         if self.connections.is_shut_out(peer, now) {
@@ -192,7 +192,7 @@ impl Dialer {
         }
     }
 
-    /// A stream was opened, or not. If that was the connection's fault, another is tried.
+    /// Handles the result of opening a stream. Retries if the connection caused the failure.
     pub(super) fn opened(
         &mut self,
         env: &mut Env,
@@ -219,7 +219,8 @@ impl Dialer {
         }
     }
 
-    /// Returns an inbound stream if it may be read now. That of a newcomer to a group has to wait.
+    /// Returns an inbound stream if it may be read now. In a closed group, streams are queued until
+    /// the peer's invitation has been checked.
     pub(super) fn accept(&mut self, peer: Peer, stream: Substream) -> Option<Substream> {
         if self.connections.is_connected(peer) {
             if self.guard.lets_in(peer) {
@@ -230,7 +231,7 @@ impl Dialer {
         None
     }
 
-    /// A connection is up. Returns its peer, unless it is refused.
+    /// Handles an established connection. Returns its peer, unless the connection is refused.
     pub(super) fn connected(
         &mut self,
         env: &mut Env,
@@ -252,7 +253,7 @@ impl Dialer {
             return None;
         }
         let address = endpoint.get_remote_address().clone();
-        // Both sides dial to punch a hole, so one may get two connections of it, and accept one.
+        // Both sides dial during hole punching, so it may yield two connections, one inbound.
         let ours = self.tries.connected(connection);
         let others = self.connections.of(peer).iter();
         let is_indirect = others.clone().any(|link| link.way != Way::Direct);
@@ -265,12 +266,12 @@ impl Dialer {
         let alone = others.clone().all(|link| link.held);
         let held = !self.guard.lets_in(peer) || (way == Way::Relayed && alone);
         if punches {
-            // No dial gets through there again without the same effort on the other side.
+            // A punched address is not recorded: it works only while the peer punches too.
         } else if endpoint.is_dialer() {
             env.book.learn(peer, &address, Source::Connection);
             env.book.tried(peer, &address, true);
         } else {
-            // Where it dialled from is not where it listens, but tells whose it may be.
+            // The source address is not a listen address, but hints at which ones are the peer's.
             env.book.seen_from(peer, &address);
         }
         let direction = if endpoint.is_dialer() {
@@ -301,7 +302,8 @@ impl Dialer {
         Some(peer)
     }
 
-    /// A connection to `peer` is up, this way: what follows from it and the others.
+    /// Schedules the release or closing of relayed connections after a new connection of type
+    /// `way`.
     fn compare_ways(&mut self, env: &mut Env, peer: Peer, way: Way) {
         if self.patience_with(peer).is_zero() {
             self.problems.bypassed(&mut env.book, peer);
@@ -313,7 +315,7 @@ impl Dialer {
         }
     }
 
-    /// How long connections to `peer` are held back yet.
+    /// Returns the time for which to hold connections to `peer`: zero if one is direct.
     fn patience_with(&self, peer: Peer) -> Duration {
         let mut links = self.connections.of(peer).iter();
         match links.any(|link| link.way != Way::Relayed) {
@@ -322,7 +324,7 @@ impl Dialer {
         }
     }
 
-    /// Connections to `peer` through relays may be used.
+    /// Makes held connections to `peer` usable, if the guard has admitted it.
     fn release(&mut self, peer: Peer) {
         if self.guard.lets_in(peer) {
             let attempts = self.connections.release(peer);
@@ -330,7 +332,7 @@ impl Dialer {
         }
     }
 
-    /// Checks the invitation in `agent`. If `peer` may stay, returns its streams that have waited.
+    /// Checks the invitation in `agent`. If `peer` may stay, returns its queued inbound streams.
     pub(super) fn check_invitation(
         &mut self,
         env: &mut Env,
@@ -357,14 +359,14 @@ impl Dialer {
         stays.then(Vec::new)
     }
 
-    /// Disconnects `peer`, and refuses it until `until`.
+    /// Disconnects `peer`, and bans it until `until`.
     pub(super) fn shut_out(&mut self, peer: Peer, id: PeerId, until: Time) {
         self.connections.shut_out(peer, until);
-        // It may have gone by itself.
+        // The peer may have disconnected already.
         let _ = self.swarm.disconnect_peer_id(id);
     }
 
-    /// A connection is gone. Returns whether it was the last to `peer`.
+    /// Handles a closed connection. Returns whether it was the last to `peer`.
     pub(super) fn closed(&mut self, env: &mut Env, peer: Peer, connection: ConnectionId) -> bool {
         let last = self.connections.closed(peer, connection);
         if last {
@@ -417,7 +419,7 @@ impl Dialer {
         }
     }
 
-    /// A connection to `peer` is wanted, for whatever comes.
+    /// Requests a connection to `peer` without opening a stream.
     pub(super) fn want(&mut self, env: &mut Env, peer: Peer) {
         if matches!(self.connections.want(peer), Next::Dial) {
             self.dial(env, peer);
@@ -430,7 +432,7 @@ impl Dialer {
         }
     }
 
-    /// Tries all ways to `peer`.
+    /// Dials `peer` on all paths, direct and relayed.
     fn dial(&mut self, env: &mut Env, peer: Peer) {
         if env.book.id_of(peer).is_none() {
             return self.cannot_dial(env, peer, "nothing is known of it");
@@ -455,7 +457,7 @@ impl Dialer {
         self.conclude(env, peer);
     }
 
-    /// `relay` is connected and has said where it sees us: those behind it are dialled.
+    /// Dials the peers that wait for `relay`, now that it has reported our observed address.
     fn relay_ready(&mut self, env: &mut Env, relay: Peer) {
         let Some(id) = env.book.id_of(relay) else {
             return;
@@ -468,7 +470,8 @@ impl Dialer {
         }
     }
 
-    /// A peer is not connected. If it is a `relay`, there is one way less to those behind it.
+    /// Handles a disconnected or unreachable peer. Dials that wait for it as a relay lose that
+    /// path.
     fn unmet(&mut self, env: &mut Env, relay: Peer, why: &str) {
         self.relays.unmet(env, relay, why);
         for peer in self.tries.take_waiting(relay) {
@@ -491,7 +494,8 @@ impl Dialer {
         let Some(peer) = id.and_then(|id| env.book.find(&id)) else {
             return self.joins.failed(None, &why);
         };
-        // Others dial too: to punch a hole, or to try an address for another peer.
+        // Ignore dials that other behaviours started, for hole punching or to test a peer's
+        // address.
         if !self.tries.failed(dial, why, is_broken(error)) {
             return;
         }
@@ -505,7 +509,7 @@ impl Dialer {
         self.conclude(env, peer);
     }
 
-    /// Gives `peer` up if no way is left.
+    /// Retries or fails the dial of `peer` once all paths have failed.
     fn conclude(&mut self, env: &mut Env, peer: Peer) {
         let Some(Over { why, broken }) = &self.tries.over(peer) else {
             return;
@@ -533,7 +537,7 @@ impl Dialer {
         }
     }
 
-    /// Tells all who wait for `peer` that it cannot be reached.
+    /// Fails all pending requests for the unreachable `peer`.
     fn give_up(&mut self, env: &mut Env, peer: Peer, waiting: Vec<Opening>, why: &str) {
         self.attempts.failed(peer, why);
         self.unmet(env, peer, why);
@@ -549,15 +553,15 @@ impl Dialer {
         self.dial_next(env);
     }
 
-    /// Dials `peer` again after a moment that differs between two peers who dial each other, and
-    /// doubles with each failure.
+    /// Dials `peer` again after an exponential backoff. Jitter separates two peers that dial each
+    /// other.
     fn dial_later(env: &mut Env, peer: Peer, failures: u32) {
         let moment = 100 + env.rng(peer, u64::from(failures)).below(400);
         let pause = backoff::delay(Duration::from_millis(moment), failures, Duration::MAX);
         env.later(pause, Later::Dial(peer));
     }
 
-    /// Shows every peer that is held here.
+    /// Visits every peer referenced here.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.connections.visit(visit);
         self.attempts.visit(visit);
@@ -565,7 +569,7 @@ impl Dialer {
         self.tries.visit(visit);
     }
 
-    /// Forgets what only concerns past peers.
+    /// Drops expired bans and the state of departed peers.
     pub(super) fn prune(&mut self, book: &Book, now: Time) {
         self.connections.prune(now);
         self.relays.prune();
@@ -577,7 +581,7 @@ impl Dialer {
         self.swarm.behaviour().shutdown.begin();
         let peers: Vec<_> = self.swarm.connected_peers().copied().collect();
         for peer in peers {
-            // It may have gone by itself in between.
+            // The peer may have disconnected meanwhile.
             let _ = self.swarm.disconnect_peer_id(peer);
         }
         while self.swarm.network_info().num_peers() > 0 {

@@ -1,4 +1,4 @@
-//! What the stack wants done, one effect after the other.
+//! Applies the stack's effects, in order.
 
 use peerglass_core::{Effect, Peer, Protocol, Time};
 use peerglass_stack::{Command, Event, Message, Stack, Tag};
@@ -52,8 +52,8 @@ impl Driver {
         let cause = self.env.log.event(self.env.log.now(), cause, &event);
         match event {
             Event::Lookup { cid } => {
-                // The queue holds more lookups than the stack has open at once; should it be full
-                // all the same, the block is not here.
+                // The queue holds more lookups than the stack keeps open. If it is full anyway,
+                // report the block as missing.
                 if self.lookups.try_send((cid, cause)).is_err() {
                     self.later
                         .push_back((Command::Local { cid, found: None }, cause));
@@ -122,7 +122,7 @@ impl Driver {
         }
     }
 
-    /// The protocols that peers may open streams of, as the mode wants it.
+    /// Updates the protocols accepted on inbound streams, from the DHT mode and enabled services.
     pub(super) fn serve(&mut self) {
         let mut protocols = self.network.protocols(self.stack.kad().mode());
         if self.introductions.is_served() {
@@ -147,7 +147,7 @@ impl Driver {
         }
     }
 
-    /// Tells whoever listens. Nobody may.
+    /// Broadcasts a notice. There may be no subscribers.
     pub(super) fn tell(&self, notice: Notice) {
         let _ = self.notices.send(notice);
     }

@@ -1,4 +1,4 @@
-//! [`Env`]: what the driver lends to its parts for a call.
+//! [`Env`]: the shared context that the driver's parts borrow for a call.
 //!
 //! It holds neither the swarm nor the stack, so a part cannot cause further events through it,
 //! except by a task that reports an [`Input`].
@@ -33,7 +33,7 @@ pub(super) struct Env {
 }
 
 impl Env {
-    /// Takes the recorder out of `options`.
+    /// Creates the context, taking the recorder out of `options`.
     pub(super) fn new(
         options: &mut Options,
         id: PeerId,
@@ -81,7 +81,7 @@ impl Env {
         }
     }
 
-    /// Has the driver do something after a while.
+    /// Schedules `what` for the driver after `pause`.
     pub(super) fn later(&mut self, pause: Duration, what: Later) {
         let inputs = self.inputs.clone();
         self.tasks.spawn(async move {

@@ -1,4 +1,4 @@
-//! The router at home: whether it lets others in to us, and who is told of that.
+//! Port forwarding on the local router: tracks its status and advertises the forwarded addresses.
 
 use std::sync::Arc;
 
@@ -11,16 +11,17 @@ use crate::nat::Nat;
 use crate::profile::Network;
 use crate::swarm::Driven;
 
-/// What the driver knows of it.
+/// The driver's state for port forwarding.
 #[derive(Debug)]
 pub(crate) struct Gateway {
     asker: Option<Asker>,
-    /// What came of it, for the API.
+    /// Publishes the status to the API.
     told: watch::Sender<Forwarding>,
 }
 
 impl Gateway {
-    /// Has the router asked if it `may` be. On a LAN nobody from outside is to come in.
+    /// Requests port forwarding if `may` is set, except on the `lan` network, which must not be
+    /// reachable from outside.
     pub(super) fn new(
         told: watch::Sender<Forwarding>,
         may: bool,
@@ -41,7 +42,7 @@ impl Gateway {
         }
     }
 
-    /// Whether it lets others in.
+    /// Returns whether the router forwards any port.
     pub(super) fn is_open(&self) -> bool {
         !self.told.borrow().addresses().is_empty()
     }
@@ -51,26 +52,26 @@ impl Gateway {
         self.told.borrow().addresses().contains(address)
     }
 
-    /// Whether the router has not answered yet.
+    /// Returns whether the router's answer is still pending.
     pub(super) fn is_undecided(&self) -> bool {
         *self.told.borrow() == Forwarding::Asked
     }
 
-    /// Has it let nobody in any more.
+    /// Removes the port mappings.
     pub(super) async fn close(self) {
         if let Some(asker) = self.asker {
             asker.close().await;
         }
     }
 
-    /// Where we listen may have changed, and the router should know.
+    /// Passes the current listen addresses to the port forwarding task.
     pub(super) fn tell_router(&self, swarm: &Swarm<Driven>) {
         if let Some(asker) = &self.asker {
             asker.listens(swarm.listeners());
         }
     }
 
-    /// The router has answered, or did not. Returns whether that changes anything.
+    /// Handles a new forwarding status. Returns whether it differs from the previous one.
     pub(super) fn on_forwarding(&mut self, swarm: &mut Swarm<Driven>, news: Forwarding) -> bool {
         let old = self.told.borrow().clone();
         if old == news {

@@ -1,8 +1,8 @@
-//! The door of a closed group: who has not shown an [`Invitation`] yet waits, and who has none goes.
+//! Access control for a closed group: only peers with an [`Invitation`] may use streams.
 //!
-//! Everybody may connect, for an id is only known then. But no stream is opened to a newcomer, and those
-//! that it opens are not read, until identify has come. Peers without the invitation are disconnected,
-//! but for relays: they pass on what they cannot read.
+//! Any peer may connect, because its ID is unknown until then. No stream is opened to a new peer,
+//! and its inbound streams are not read, until its identify message arrives. Peers without the
+//! invitation are disconnected, except relays, which only forward encrypted traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,39 +13,39 @@ use crate::book::Book;
 use crate::invitation::Invitation;
 use crate::swarm::{OpenError, Substream};
 
-/// Streams of one newcomer that wait.
+/// Maximum number of queued streams per unverified peer.
 const WAITING: usize = 32;
 
-/// Who is in, and who waits.
+/// The admitted peers, and the queued streams of unverified ones.
 #[derive(Debug, Default)]
 pub(crate) struct Guard {
     invitation: Option<Invitation>,
     inside: BTreeSet<Peer>,
     waiting: BTreeMap<Peer, Vec<Substream>>,
-    /// Peers that pass connections on to us, or us to others.
+    /// Peers used as relays, for inbound or outbound circuits.
     carriers: BTreeSet<Peer>,
-    /// Those of them that have no invitation.
+    /// The relays that have no invitation.
     barred: BTreeSet<Peer>,
 }
 
-/// What becomes of a peer that has identified itself.
+/// The result of checking a peer's invitation.
 pub(super) enum Verdict {
-    /// It could talk to us before.
+    /// The peer was admitted already, or the group is open.
     Inside,
-    /// It is invited. These streams of it have waited.
+    /// The peer is invited. Contains its queued streams.
     Admitted(Vec<Substream>),
-    /// It is not invited, but stays as a relay.
+    /// The peer is not invited, but stays connected as a relay.
     Barred,
     Refused,
 }
 
-/// Why a stream is not opened.
+/// Returns the error for a stream to an uninvited peer.
 pub(super) fn not_invited() -> OpenError {
     OpenError::Unreachable("it has no invitation to this group".to_owned())
 }
 
 impl Guard {
-    /// Lets in whoever has the `invitation`; without one, everybody.
+    /// Creates a guard that requires `invitation`. With `None`, it admits all peers.
     pub(super) fn new(invitation: Option<Invitation>) -> Self {
         Self {
             invitation,
@@ -53,29 +53,29 @@ impl Guard {
         }
     }
 
-    /// Whether `peer` may talk to us.
+    /// Returns whether `peer` may use streams.
     pub(super) fn lets_in(&self, peer: Peer) -> bool {
         self.invitation.is_none() || self.inside.contains(&peer)
     }
 
-    /// Whether `peer` is there only to pass on what it cannot read.
+    /// Returns whether `peer` is uninvited and connected only as a relay.
     pub(super) fn bars(&self, peer: Peer) -> bool {
         self.barred.contains(&peer)
     }
 
-    /// `peer` is needed as a relay, invited or not.
+    /// Marks `peer` as a relay, which may stay connected without an invitation.
     pub(super) fn carries(&mut self, peer: Peer) {
         if self.invitation.is_some() {
             self.carriers.insert(peer);
         }
     }
 
-    /// Forgets the relays that have left the `book`. A dial through one names it again.
+    /// Forgets the relays that have left the `book`. A dial through one registers it again.
     pub(super) fn prune(&mut self, book: &Book) {
         self.carriers.retain(|peer| book.id_of(*peer).is_some());
     }
 
-    /// Keeps a stream of a newcomer for later. One too many is reset.
+    /// Queues a stream of an unverified peer, or resets it if the queue is full.
     pub(super) fn keep_waiting(&mut self, peer: Peer, stream: Substream) {
         let waiting = self.waiting.entry(peer).or_default();
         if waiting.len() < WAITING {
@@ -83,14 +83,14 @@ impl Guard {
         }
     }
 
-    /// `peer` is gone.
+    /// Drops the state of a disconnected peer.
     pub(super) fn forget(&mut self, peer: Peer) {
         self.inside.remove(&peer);
         self.barred.remove(&peer);
         self.waiting.remove(&peer);
     }
 
-    /// `peer` has said what its software is, and so whether it is invited.
+    /// Checks the invitation in the agent string that `peer` sent through identify.
     pub(super) fn check(&mut self, peer: Peer, id: PeerId, agent: &str) -> Verdict {
         let Some(invitation) = self.invitation.as_ref().filter(|_| !self.lets_in(peer)) else {
             return Verdict::Inside;

@@ -1,7 +1,7 @@
-//! [`Guests`]: protocols that run beside the node's own.
+//! [`Guests`]: hosted protocols (*guests*), which run beside the node's own stack.
 //!
-//! The driver knows them by name and as [`AnyPeer`]: what they say is bytes. They have their own
-//! streams and timers, and share all else with the node: connections, address book, records.
+//! The driver addresses them by name, as type-erased [`AnyPeer`]s whose messages are bytes. Each
+//! has its own streams and timers, and shares the node's connections, address book and records.
 //!
 //! ```text
 //!   frame, command, timer, lost peer ──▶ guest ──▶ frames, records
@@ -9,7 +9,7 @@
 //!                                          └─ saves ──▶ disk ──▶ then only frames, records
 //! ```
 //!
-//! While a guest's disk writes, what happens to it waits in a queue. Nobody else waits.
+//! While a guest's state is being written to disk, its inputs are queued. Nothing else is blocked.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -32,15 +32,16 @@ use crate::streams::frame;
 use crate::streams::guest::{self, Pipe};
 use crate::streams::link::OnWire;
 
-/// What may wait for one guest while its disk writes. Commands wait in any case.
+/// Queue length at which a guest's inbound frames are dropped during a write. Other inputs are
+/// always queued.
 const WAITING: usize = 4096;
 
-/// A protocol that is to run.
+/// A hosted protocol that is ready to start.
 pub(crate) struct Guest {
     pub(crate) machine: Box<dyn AnyPeer>,
     pub(crate) disk: SavedFile,
     pub(crate) saved: Saved,
-    /// Hears of peers who are connected and run the same protocol.
+    /// Called for each connected peer that runs the same protocol.
     pub(crate) met: Box<dyn FnMut(Peer) + Send>,
     pub(crate) ended: oneshot::Sender<Ended>,
 }
@@ -51,7 +52,7 @@ impl fmt::Debug for Guest {
     }
 }
 
-/// Something that happens to a guest.
+/// An input to a guest.
 pub(crate) enum Occasion {
     Start(Saved),
     Frame(Peer, frame::Frame),
@@ -60,7 +61,7 @@ pub(crate) enum Occasion {
     Unreachable(Peer, Cause),
 }
 
-/// What went wrong in a guest's turn.
+/// A failure while a guest handled an input.
 pub(super) enum Fault {
     /// This peer sent an invalid frame.
     Violation(Peer, String),
@@ -71,7 +72,7 @@ struct Running {
     machine: Box<dyn AnyPeer>,
     protocol: StreamProtocol,
     disk: Arc<SavedFile>,
-    /// Whether it waits for its disk.
+    /// Set while a disk write is in progress.
     writes: bool,
     waiting: VecDeque<Occasion>,
     sending: BTreeMap<Peer, Pipe>,
@@ -79,15 +80,15 @@ struct Running {
     ended: oneshot::Sender<Ended>,
 }
 
-/// The protocols that run beside the node's own, by name.
+/// The running hosted protocols, by name.
 #[derive(Default)]
 pub(crate) struct Guests {
     running: BTreeMap<&'static str, Running>,
-    /// Who serves which of the protocols that guests may have.
+    /// The guest protocol IDs that each connected peer supports.
     served: BTreeMap<Peer, BTreeSet<String>>,
 }
 
-/// The protocol id of streams between guests called `name`.
+/// Returns the stream protocol ID of the guest called `name`.
 fn protocol_of(name: &str) -> Option<StreamProtocol> {
     StreamProtocol::try_from_owned(format!("{PREFIX}{name}/1")).ok()
 }
@@ -95,29 +96,29 @@ fn protocol_of(name: &str) -> Option<StreamProtocol> {
 const PREFIX: &str = "/peerglass/run/";
 
 impl Guests {
-    /// The streams that they take.
+    /// Returns the stream protocol IDs of all guests.
     pub(super) fn protocols(&self) -> impl Iterator<Item = StreamProtocol> {
         self.running.values().map(|guest| guest.protocol.clone())
     }
 
-    /// Whether there is one with this name.
+    /// Returns whether a guest with this name is running.
     pub(super) fn runs(&self, name: &str) -> bool {
         self.running.contains_key(name)
     }
 
-    /// Whose streams these are.
+    /// Returns the name of the guest that handles `protocol`.
     pub(super) fn of(&self, protocol: &StreamProtocol) -> Option<&'static str> {
         let mut all = self.running.iter();
         all.find_map(|(name, guest)| (guest.protocol == *protocol).then_some(*name))
     }
 
-    /// When the first of their timers fires.
+    /// Returns the earliest timer deadline among the guests that are not writing.
     pub(super) fn next_timer(&self) -> Option<Time> {
         let idle = self.running.values().filter(|guest| !guest.writes);
         idle.filter_map(|guest| guest.machine.next_timer()).min()
     }
 
-    /// Shows every peer that they hold.
+    /// Visits every peer that the guests reference.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.served.keys().for_each(|peer| visit(*peer));
         for guest in self.running.values() {
@@ -131,12 +132,12 @@ impl Guests {
         }
     }
 
-    /// Nobody is connected to `peer` any more.
+    /// Handles the closing of the last connection to `peer`.
     pub(super) fn disconnected(&mut self, peer: Peer) {
         self.served.remove(&peer);
     }
 
-    /// Adds a guest. Returns the occasion that starts it.
+    /// Adds a guest. Returns the input that starts it.
     pub(super) fn add(&mut self, guest: Guest) -> Result<Occasion, RunError> {
         let name = guest.machine.name();
         let protocol = protocol_of(name).ok_or(RunError::Name(name))?;
@@ -166,15 +167,15 @@ impl Guests {
         }
     }
 
-    /// A guest goes. Its last state, if it was there.
+    /// Stops a guest. Returns its final state, if it was running.
     pub(super) fn end(&mut self, name: &str, why: Ended) -> Option<Box<dyn AnyPeer>> {
         let guest = self.running.remove(name)?;
-        // Whoever ran it may have gone.
+        // The caller that started it may have dropped the receiver.
         let _ = guest.ended.send(why);
         Some(guest.machine)
     }
 
-    /// A peer serves these protocols too, or no longer.
+    /// Records that `peer` has added or removed support for `protocols`.
     pub(super) fn served(&mut self, peer: Peer, added: bool, protocols: &[StreamProtocol]) {
         for protocol in protocols {
             if !protocol.as_ref().starts_with(PREFIX) {
@@ -200,7 +201,7 @@ impl Guests {
         })
     }
 
-    /// Something happens to a guest: now, or when its disk has written.
+    /// Delivers an input to a guest, or queues it while the guest's state is being written.
     pub(super) fn befall(
         &mut self,
         env: &mut Env,
@@ -220,7 +221,7 @@ impl Guests {
         None
     }
 
-    /// What a guest had saved is on disk.
+    /// Resumes a guest after its state has been written to disk.
     pub(super) fn saved(&mut self, env: &mut Env, name: &str) {
         if let Some(guest) = self.running.get_mut(name) {
             guest.call(env, |machine, world| machine.saved(world));
@@ -228,7 +229,7 @@ impl Guests {
         }
     }
 
-    /// Takes the next occasion that has waited for a guest's disk, unless that writes again.
+    /// Takes a guest's next queued input, unless another write has begun.
     pub(super) fn next_waiting(&mut self, name: &str) -> Option<Occasion> {
         let guest = self.running.get_mut(name).filter(|guest| !guest.writes)?;
         guest.waiting.pop_front()
@@ -257,7 +258,7 @@ impl Running {
         None
     }
 
-    /// Lends a guest the world for a call, and sends what it wants sent.
+    /// Calls into the guest with a `World`, then queues the frames that it sent.
     fn call<T>(
         &mut self,
         env: &mut Env,
@@ -309,7 +310,8 @@ impl Running {
         let inputs = env.inputs.clone();
         env.tasks.spawn(async move {
             let write = tokio::task::spawn_blocking(move || disk.write(saves));
-            // Nothing cancels it. If it panicked, the guest waits for ever, as after a crash.
+            // The write is never cancelled. If it panics, the guest stays blocked, as after a
+            // crash.
             if let Ok(result) = write.await {
                 // If the driver is gone, so is the guest.
                 let _ = inputs.send(Input::GuestSaved { of, result }).await;
@@ -318,7 +320,7 @@ impl Running {
     }
 }
 
-/// The node's world, lent to a guest.
+/// The `World` that a guest borrows for one call.
 struct Lent<'a> {
     name: &'static str,
     now: Time,
@@ -403,8 +405,7 @@ impl World for Lent<'_> {
     }
 }
 
-/// Something of a guest: in the records of a node that runs several protocols, each thing says
-/// whose it is.
+/// Labels a recorded item with its guest's name, because a node may run several protocols.
 struct Whose<'a> {
     name: &'static str,
     thing: &'a dyn Describe,

@@ -1,4 +1,4 @@
-//! What tasks tell the driver.
+//! Messages from tasks to the driver.
 
 use std::path::PathBuf;
 
@@ -18,13 +18,13 @@ use crate::streams::frame::Frame;
 use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
 
-/// Inputs from stream tasks that may wait. Small: a full queue is how backpressure begins.
+/// Capacity of the input queue. It is small because a full queue applies backpressure.
 pub(super) const INPUTS: usize = 256;
 
-/// Something that happened outside the driver.
+/// An event from outside the driver task.
 #[derive(Debug)]
 pub(crate) enum Input {
-    /// A peer asks.
+    /// An inbound Kademlia request.
     KadRequest {
         peer: Peer,
         message: Box<WireMessage>,
@@ -34,7 +34,7 @@ pub(crate) enum Input {
         /// Dropped to refuse.
         reply: oneshot::Sender<Reply>,
     },
-    /// A peer answers.
+    /// A response to a Kademlia request.
     KadAnswer {
         peer: Peer,
         id: u64,
@@ -42,7 +42,7 @@ pub(crate) enum Input {
         message: Box<WireMessage>,
         arrived: OnWire,
     },
-    /// A question will not be answered.
+    /// An outbound Kademlia request failed.
     KadSilent { peer: Peer, id: u64, why: Silence },
     /// A message of block exchange arrived; its blocks are verified, and all but `unstored` are
     /// in the store.
@@ -52,9 +52,9 @@ pub(crate) enum Input {
         unstored: Vec<Cid>,
         arrived: OnWire,
     },
-    /// More bytes came of a block that is slow to arrive.
+    /// More bytes of a slowly arriving block were received.
     Arriving { peer: Peer, bytes: u64 },
-    /// The stream to `peer` has taken `bytes` of blocks.
+    /// `bytes` of blocks were written to the stream to `peer`.
     Written { peer: Peer, bytes: u64 },
     /// Messages to this peer, or from it, were lost.
     TransferLost { peer: Peer, why: OpenError },
@@ -80,22 +80,22 @@ pub(crate) enum Input {
         peer: Peer,
         frame: Frame,
     },
-    /// A peer of a guest cannot be reached.
+    /// A guest's peer is unreachable.
     GuestLost {
         of: &'static str,
         peer: Peer,
         why: String,
     },
-    /// What a guest wanted saved is on disk, or not.
+    /// The result of writing a guest's state to disk.
     GuestSaved {
         of: &'static str,
         result: Result<(), SavedError>,
     },
-    /// A task wants a stream.
+    /// A task requests an outbound stream.
     Open { peer: Peer, opening: Opening },
-    /// It is time for this.
+    /// A scheduled action is due.
     Later(Later),
-    /// The router lets others in, or does not.
+    /// The status of port forwarding was updated.
     Forwarding(Forwarding),
     /// A probe from `remote` has hit one of the ports that were opened for the peer.
     PortHit { id: PeerId, remote: Multiaddr },
@@ -103,13 +103,13 @@ pub(crate) enum Input {
     NoDirectPath(NoDirectPath),
     /// This node or a relayed peer has a new public address: dial the peer at `remote`.
     Moved { id: PeerId, remote: Multiaddr },
-    /// A peer broke the rules.
+    /// A peer violated the protocol.
     Violation {
         peer: Peer,
         protocol: &'static str,
         why: String,
     },
-    /// Which blocks are here, and what led to the question.
+    /// The results of local block lookups, each with the record that caused it.
     Found(Vec<(Cid, Option<Local>, Cause)>),
     /// A block that should be here could not be read.
     Unreadable {
@@ -122,8 +122,7 @@ pub(crate) enum Input {
 }
 
 impl Input {
-    /// Tells of a block that could not be read, unless that concerns nobody: it is simply not here,
-    /// or not any more.
+    /// Converts a read error to an input. Returns `None` if the block is merely absent.
     pub(crate) fn unreadable(cid: Cid, error: &ReadError) -> Option<Input> {
         let file = match error {
             ReadError::NotFound(_) => return None,
@@ -140,35 +139,35 @@ impl Input {
     }
 }
 
-/// Something that is to be done in a while.
+/// A scheduled action.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Later {
     /// Dial this peer again.
     Dial(Peer),
-    /// Use the connection through a relay after all.
+    /// Start using the held relayed connection.
     Release(Peer),
     /// Close the connection through a relay if there is a direct one.
     Retire(Peer),
-    /// Ask this relay again.
+    /// Retry the reservation at this relay.
     Reserve(Peer),
     /// Report this relay if it still does not offer relaying.
     CheckOffer(Peer),
-    /// Ask peers on new connections where they see this node.
+    /// Check this node's observed address on new connections.
     CheckAddress,
     /// Close idle connections to DHT servers.
     Trim,
 }
 
-/// What a Kademlia request gets.
+/// The reply to an inbound Kademlia request.
 #[derive(Debug)]
 pub(crate) enum Reply {
-    /// This frame.
+    /// An encoded response.
     Frame(Vec<u8>),
-    /// No answer, and none is due.
+    /// The request needs no response.
     Nothing,
 }
 
-/// Why a question will not be answered.
+/// The reason why a Kademlia request got no response.
 #[derive(Debug)]
 pub(crate) enum Silence {
     /// The peer could not be reached, or refuses the protocol.

@@ -25,7 +25,7 @@ const ENROLLED: usize = 4096;
 pub(super) struct Introductions {
     /// Whether this node tells receivers of each other.
     pub(super) is_enabled: bool,
-    /// The shares for which their sender has decided that.
+    /// Per-share overrides of `is_enabled`, set by the sender.
     choices: BTreeMap<Cid, bool>,
     /// The peers that have asked for the members of a swarm, the latest last.
     enrolled: VecDeque<(Cid, PeerId)>,
@@ -35,7 +35,7 @@ pub(super) struct Introductions {
 #[derive(Debug)]
 struct Download {
     share: Cid,
-    /// The task that asks a source, and the sources that have had one.
+    /// The task that queries a source. `asked` holds the sources queried so far.
     task: Option<AbortHandle>,
     asked: BTreeSet<PeerId>,
     /// The members that it has dialled or found connected.
@@ -73,7 +73,7 @@ impl Introductions {
         self.is_enabled || self.choices.values().any(|is_enabled| *is_enabled)
     }
 
-    /// A download of `share`, or of a part of it, begins.
+    /// Registers a download of `share`, or of a part of it.
     pub(super) fn begin(&mut self, tag: Tag, share: Cid) {
         let download = Download {
             share,
@@ -90,7 +90,8 @@ impl Introductions {
         self.downloads.retain(|tag, _| is_running(*tag));
     }
 
-    /// A block has come from `peer`, which is asked for members unless another source answers that.
+    /// Handles a block from `peer`. Asks the peer for members once, unless another request is
+    /// running.
     pub(super) fn on_block(&mut self, env: &mut Env, tag: Tag, peer: Peer, is_direct: bool) {
         let (Some(download), Some(id)) = (self.downloads.get_mut(&tag), env.remote_id(peer)) else {
             return;
@@ -105,7 +106,7 @@ impl Introductions {
         }
     }
 
-    /// Returns whether a download of `share` has got a block without a relay, `within` this time.
+    /// Returns whether a download of `share` received a block without a relay in the last `within`.
     pub(super) fn has_direct_source(&self, share: &Cid, within: Duration, now: Time) -> bool {
         let downloads = self.downloads.values().filter(|it| it.share == *share);
         let mut times = downloads.filter_map(|it| it.last_direct);

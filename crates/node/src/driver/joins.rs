@@ -1,4 +1,4 @@
-//! The callers that wait for a join, and the bootstrap addresses that have failed them.
+//! Pending join requests, and the bootstrap addresses that failed for each.
 
 use libp2p::{Multiaddr, PeerId};
 use tokio::sync::oneshot;
@@ -36,7 +36,7 @@ impl Joins {
         !self.0.is_empty()
     }
 
-    /// A join is over.
+    /// Reports a finished join to its callers.
     pub(super) fn joined(&mut self, contacts: usize) {
         for joining in self.0.extract_if(.., |joining| joining.begun) {
             let _ = joining.reply.send(JoinReport {
@@ -46,7 +46,7 @@ impl Joins {
         }
     }
 
-    /// A connection to `address` is up. Returns whether a join has waited to learn its peer id.
+    /// Handles a connection to `address`. Returns whether a join was waiting to learn its peer ID.
     pub(super) fn reached(&mut self, address: &Multiaddr) -> bool {
         let place = place_of(address);
         let waiting = self
@@ -56,7 +56,7 @@ impl Joins {
         waiting.map(|joining| joining.begun = true).count() > 0
     }
 
-    /// A dial failed that a join may wait for.
+    /// Records a failed dial in the joins that it affects.
     pub(super) fn failed(&mut self, id: Option<PeerId>, why: &str) {
         for joining in &mut self.0 {
             let told =
@@ -70,7 +70,7 @@ impl Joins {
                 .failures
                 .extend(concerned.map(|address| (address, why.to_owned())));
         }
-        // If the stack was not told to join yet, nothing more will come of it.
+        // A join that has not begun fails once all of its addresses have failed.
         for joining in self.0.extract_if(.., |joining| {
             !joining.begun && joining.failures.len() == joining.addresses.len()
         }) {

@@ -1,8 +1,8 @@
 //! Kademlia messages, between stream tasks and the stack.
 //!
-//! Kademlia on libp2p correlates by stream, the protocol by number: a question of another peer gets
-//! a number here, and the answer with that number goes back to the task that waits for it. Our own
-//! questions take their number along.
+//! On libp2p, a response is matched to its request by stream; the state machine matches by request
+//! ID. An inbound request is assigned an ID here, and the response with that ID goes to the task
+//! that waits for it. Outbound requests carry their ID with them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,9 +27,9 @@ pub(super) struct KadStreams {
     protocol: StreamProtocol,
     timeout: Duration,
     queues: BTreeMap<Peer, mpsc::Sender<Ask>>,
-    /// Which record a question of ours was sent by, so that its answer can name it.
+    /// The record of each outbound request, which becomes the cause of its response.
     asked: BTreeMap<(Peer, u64), Cause>,
-    /// Inbound requests that the stack has not answered yet, by the number they were given.
+    /// Inbound requests that the stack has not answered yet, by assigned ID.
     unanswered: BTreeMap<u64, (Peer, oneshot::Sender<Reply>)>,
     next_request: u64,
 }
@@ -72,7 +72,7 @@ impl KadStreams {
         }
     }
 
-    /// Numbers an inbound request, and returns it unless it is meaningless.
+    /// Assigns an ID to an inbound request and decodes it. Returns `None` if it is invalid.
     pub(super) fn accept(
         &mut self,
         book: &mut Book,
@@ -86,14 +86,13 @@ impl KadStreams {
         let announces = message.kind == Kind::AddProvider;
         let message = match request_from_wire(message, peer, id, book) {
             Ok(message) => message,
-            // An announcement of nobody, or of somebody else, is passed over: it has no answer in
-            // any case.
+            // Ignore an announcement that names no provider or a third party. Announcements get no
+            // response anyway.
             Err(_) if announces => {
                 let _ = reply.send(Reply::Nothing);
                 return None;
             }
-            // Well-formed and meaningless: refused, by dropping the reply, but no reason to shut
-            // anybody out.
+            // Well-formed but invalid: dropping the reply refuses it. This is no reason for a ban.
             Err(_) => return None,
         };
         let answered =
@@ -107,7 +106,7 @@ impl KadStreams {
         Some(message)
     }
 
-    /// Ends a request of this node. Returns the record that it was sent by.
+    /// Completes an outbound request. Returns the record of its sending.
     pub(super) fn finish(&mut self, peer: Peer, id: u64) -> Cause {
         self.asked.remove(&(peer, id)).unwrap_or(Cause::NONE)
     }
@@ -142,7 +141,7 @@ impl KadStreams {
         let waiting = waiting.filter(|(peer, _)| *peer == to);
         let (_, reply) = waiting.ok_or(DropCause::Closed)?;
         if matches!(response, Response::Rejected) {
-            // Dropping the reply resets the stream, which is what a refusal is on this wire.
+            // Dropping the reply resets the stream, which is how this wire protocol refuses.
             return Ok(());
         }
         reply

@@ -1,4 +1,4 @@
-//! What a task reports goes to the stack, or to the part of the driver that it concerns.
+//! Routes inputs from tasks to the stack or to the driver's parts.
 
 use libp2p::PeerId;
 use peerglass_core::{Peer, Protocol};
@@ -19,7 +19,7 @@ use crate::notice::Notice;
 use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
 
-/// Gives up all blocks that a sending task has not reported.
+/// A byte count that releases all blocks that a sending task has not reported as written.
 const EVERYTHING: u64 = u64::MAX;
 
 impl Driver {
@@ -47,8 +47,8 @@ impl Driver {
             } => {
                 let cause = self.kad.finish(peer, id);
                 let answer = response_from_wire(*message, &request, peer, id, &mut env.book);
-                // An answer to something else, or a PUT_VALUE that was not echoed: that is how some
-                // implementations refuse.
+                // A mismatched response, or a PUT_VALUE that was not echoed, counts as a rejection.
+                // Some implementations refuse that way.
                 self.receive_kad(peer, answer.unwrap_or(rejection(id)), arrived, cause);
             }
             Input::KadSilent { peer, id, why } => self.on_kad_silent(peer, id, why),
@@ -134,7 +134,7 @@ impl Driver {
     fn on_kad_silent(&mut self, peer: Peer, id: u64, why: Silence) {
         let cause = self.kad.finish(peer, id);
         match why {
-            // The peer is there and ended the stream: the wire's way to say no.
+            // A reset from a connected peer is how the wire protocol refuses a request.
             Silence::Reset if self.dialer.connections().is_connected(peer) => {
                 self.receive_kad(peer, rejection(id), OnWire::default(), cause);
             }
@@ -147,7 +147,7 @@ impl Driver {
             Silence::Unopened(OpenError::Timeout)
                 if self.dialer.connections().is_connected(peer) && self.sending.is_open(peer) => {}
             Silence::Reset | Silence::Unopened(_) => self.unreachable(peer, cause),
-            // The protocol has a timer of its own for this.
+            // The protocol has its own request timeout.
             Silence::Slow => {}
         }
     }
@@ -159,7 +159,8 @@ impl Driver {
         self.feed(cause, |stack, cx| stack.on_message(from, message, cx));
     }
 
-    /// Removes the `unstored` blocks that the protocol wants, because it would take them for stored.
+    /// Removes the wanted blocks that are `unstored`, because the protocol would assume them
+    /// stored.
     fn without_unstored(
         &self,
         mut message: transfer::Message,
@@ -193,8 +194,8 @@ impl Driver {
         self.feed(cause, |stack, cx| stack.on_written(peer, bytes, cx));
     }
 
-    /// Messages of block exchange with `peer` were lost. If only the stream failed, the peer is still
-    /// good for Kademlia.
+    /// Handles lost block exchange messages. If only the stream failed, `peer` remains usable for
+    /// Kademlia.
     fn on_transfer_lost(&mut self, peer: Peer, why: &OpenError) {
         if !self.dialer.connections().is_connected(peer) || matches!(why, OpenError::Unreachable(_))
         {
@@ -223,7 +224,7 @@ impl Driver {
         self.feed(Cause::NONE, |stack, cx| stack.on_message(peer, empty, cx));
     }
 
-    /// The stack hears that a peer cannot be reached, or was lost.
+    /// Notifies the stack that `peer` is unreachable or was lost.
     pub(super) fn unreachable(&mut self, peer: Peer, cause: Cause) {
         let cause = self.env.log.note(cause, |_| What::Unreachable { peer });
         let owes = self.disk.asked().lost(peer);
@@ -233,8 +234,8 @@ impl Driver {
         }
     }
 
-    /// `peer` cannot be reached where it was said to be, and owes us blocks: it is searched for in
-    /// the DHT. Peers that searches themselves come across are not, or there would be no end.
+    /// Looks up new addresses in the DHT for a source that is unreachable at its known ones. Peers
+    /// that a lookup itself fails to reach are not searched for, or the searches would never end.
     fn search_for(&mut self, peer: Peer, cause: Cause) {
         let now = self.env.log.now();
         if self.stack.kad().contacts() > 0 {
@@ -257,7 +258,7 @@ impl Driver {
         }
     }
 
-    /// Meets the members of the swarm of `cid` that a source has named.
+    /// Requests proofs from the members of the swarm of `cid` that a source has listed.
     fn on_members(&mut self, tag: Tag, cid: Cid, answer: &[u8]) {
         let (env, connections) = (&mut self.env, self.dialer.connections());
         for (peer, id) in self.introductions.on_answer(env, connections, tag, answer) {
@@ -303,7 +304,7 @@ impl Driver {
         }
     }
 
-    /// Takes a fetch's wants back from its sources that are not connected, for an admitted peer.
+    /// Withdraws a fetch's wants from its unconnected sources, so that an admitted peer gets them.
     ///
     /// A named source is preferred to an admitted peer, so each level of the DAG would wait for a
     /// timeout if the ticket's peer has ended. A source that connects later is asked again

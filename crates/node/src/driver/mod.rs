@@ -21,19 +21,19 @@
 //! | `messages` | the `inputs` from stream tasks |
 //! | `api` | the `requests` of the API |
 //! | `effects` | the stack's effects |
-//! | `trimming` | what all parts use of the connections to DHT servers, to close the rest |
+//! | `trimming` | each part's use of connections to DHT servers, so that unused ones close |
 //!
 //! A part keeps its state private and never sees the driver. It borrows what a call needs, and
 //! returns what concerns other parts.
 //!
 //! | part | contents |
 //! |---|---|
-//! | `env`, `clock`, `record`, `watchers` | what parts borrow: address book, tasks, time, records |
+//! | `env`, `clock`, `record`, `watchers` | shared context: address book, tasks, time, records |
 //! | `kad`, `sending` | the queues of Kademlia and of block exchange |
 //! | `guests` | hosted protocols that run beside the stack |
 //! | `proofs`, `surveys` | which peers may learn the CIDs of a fetch; which blocks peers have |
 //! | `introductions` | the receivers of a share, which learn of each other |
-//! | `concealment` | what a node for codes that work anywhere keeps from the DHT |
+//! | `concealment` | hides data from the DHT on a node for Internet-wide transfer codes |
 //! | `searches`, `offences` | peers that were lost; peers that misbehave |
 //! | `reaching`, `gateway` | reachability; port forwarding on the local router |
 //! | `observed` | the external addresses that peers have reported |
@@ -118,29 +118,29 @@ use sending::Sending;
 use surveys::Surveys;
 use trimming::Servers;
 
-/// Inputs handled before others get a turn.
+/// Maximum number of extra queued inputs handled before other event sources are polled.
 const BURST: usize = 64;
-/// Minimum interval between prunings of what departed peers have left.
+/// Minimum interval between prunings of the state of disconnected peers.
 const PRUNE: Duration = Duration::from_secs(60);
 /// Pause after a sweep that leaves the address book full. Otherwise each input would cause one.
 const SWEEP_AGAIN: Duration = Duration::from_secs(1);
 
-/// What a driver is made of, besides the [`Options`].
+/// The inputs for building a driver, besides the [`Options`].
 pub(crate) struct Parts {
     pub(crate) swarm: Swarm<Driven>,
-    /// What the swarm reported before there was a driver.
+    /// Swarm events that occurred before the driver started.
     pub(crate) early: Vec<SwarmEvent<BaseEvent>>,
     pub(crate) config: peerglass_stack::Config,
-    /// Addresses that others reach us at, the user says.
+    /// External addresses that the user configured.
     pub(crate) announced: Vec<Multiaddr>,
-    /// Peers that pass others on to us.
+    /// Relays that forward inbound connections to this node.
     pub(crate) relays: Vec<PeerInfo>,
-    /// Where the router's answer about port forwarding goes.
+    /// Publishes the status of port forwarding on the local router.
     pub(crate) forwarding: watch::Sender<Forwarding>,
     pub(crate) nat: Arc<Nat>,
-    /// Whether Kademlia is served only while others can reach us.
+    /// If set, Kademlia runs in server mode only while the node is reachable.
     pub(crate) adapts: bool,
-    /// Whether the node is for codes that work anywhere.
+    /// Set if the node exists for transfer codes that work across the Internet.
     pub(crate) anywhere: bool,
     pub(crate) disk: Arc<Disk>,
     pub(crate) seed: u64,
@@ -148,14 +148,14 @@ pub(crate) struct Parts {
     pub(crate) notices: broadcast::Sender<Notice>,
 }
 
-/// The task's state.
+/// The state of the driver task.
 pub(crate) struct Driver {
     stack: Stack,
-    /// What the stack showed last.
+    /// The last recorded snapshot of the stack's state.
     shown: Shown,
     config: peerglass_stack::Config,
     timers: Timers<peerglass_stack::Timer>,
-    /// Commands that events led to: fed once the effects before them have taken hold.
+    /// Commands triggered by events, deferred until the preceding effects have been applied.
     later: VecDeque<(Command, Cause)>,
     network: Network,
     limits: Limits,
@@ -228,8 +228,8 @@ impl Driver {
         })
     }
 
-    /// Runs until the API asks it to end, or nobody is left who could. Returns whether all records
-    /// could be written.
+    /// Runs until the API requests shutdown or all request senders are dropped. Returns an error if
+    /// the records could not be written.
     async fn run(
         mut self,
         mut inputs: mpsc::Receiver<Input>,
@@ -272,7 +272,7 @@ impl Driver {
         let log = &mut self.env.log;
         let cause = log.note(Cause::NONE, |_| What::Up);
         let id = self.env.id.to_string();
-        // Whose records these are, for whoever puts runs of several nodes together.
+        // Record the peer ID, so that the recordings of several nodes can be merged.
         log.note(cause, |words| What::Event(words.describe(&Identity { id })));
         self.feed(cause, |stack, cx| stack.start(cx));
         self.serve();
@@ -302,12 +302,12 @@ impl Driver {
         }
     }
 
-    /// The local application asks.
+    /// Passes a local command to the stack, with the network's default privacy.
     fn command(&mut self, command: Command, cause: Cause) {
         self.command_with(command, self.network.privacy(), cause);
     }
 
-    /// The same with another privacy than the network's.
+    /// Passes a local command to the stack, with the given privacy.
     fn command_with(&mut self, command: Command, privacy: Privacy, cause: Cause) {
         let cause = self.env.log.command(self.env.log.now(), cause, &command);
         self.feed(cause, |stack, cx| {
@@ -315,7 +315,7 @@ impl Driver {
         });
     }
 
-    /// One call of a handler, then its effects in their order.
+    /// Calls one handler of the stack, then applies its effects in order.
     fn feed(&mut self, cause: Cause, run: impl FnOnce(&mut Stack, &mut Cx<'_, Stack>)) {
         let mut rng = self.env.next_rng();
         let mut effects = Effects {
@@ -346,10 +346,11 @@ impl Driver {
         );
     }
 
-    /// Feeds what events led to, and forgets what nobody holds any more.
+    /// Runs deferred commands and drops unused state. Called after every turn of the event loop.
     fn tidy(&mut self) {
         self.env.log.tidy();
-        // A router that does not answer takes seconds, and a code needs no address of it.
+        // An unresponsive router takes seconds to time out, and a relayed code needs no forwarded
+        // port.
         let is_relayed = self.concealment.is_some() && self.dialer.relays().is_serving();
         if is_relayed || !self.gateway.is_undecided() {
             let router = self.reaching.is_translated();
@@ -380,7 +381,7 @@ impl Driver {
         }
     }
 
-    /// Forgets what departed peers have left. It needs no timer: an idle node gains no state.
+    /// Drops the state of disconnected peers. No timer is needed: an idle node gains no state.
     fn prune(&mut self, now: Time) {
         self.next_prune = now + PRUNE;
         self.dialer.prune(&self.env.book, now);
@@ -399,7 +400,7 @@ impl Driver {
         }
     }
 
-    /// Removes the peers that no part holds from the address book.
+    /// Removes the peers that no part references from the address book.
     fn sweep(&mut self, now: Time) {
         self.env.book.sweep(|visit| {
             self.stack.peers(visit);
@@ -417,13 +418,13 @@ impl Driver {
         }
     }
 
-    /// Ends tidily: no more streams, connections closed, records written.
+    /// Shuts down gracefully: ends the streams, closes the connections and flushes the records.
     async fn close(mut self) -> std::io::Result<()> {
         self.env.log.note(Cause::NONE, |_| What::Down {
             why: "leave".into(),
         });
         drop((self.kad, self.sending));
-        // A remote that does not answer must not keep us.
+        // An unresponsive peer must not block shutdown.
         let closing = tokio::time::timeout(Duration::from_secs(2), self.dialer.close());
         let _ = tokio::join!(closing, self.gateway.close());
         drop(self.dialer);
@@ -432,7 +433,7 @@ impl Driver {
     }
 }
 
-/// The sink that the stack pushes into.
+/// Collects the effects of one handler call.
 struct Effects {
     list: Vec<Effect<Stack>>,
     watched: bool,
@@ -448,7 +449,7 @@ impl Sink<Stack> for Effects {
     }
 }
 
-/// Who a node is.
+/// The recorded event that carries the node's peer ID.
 struct Identity {
     id: String,
 }

@@ -1,4 +1,4 @@
-//! Routes what the swarm reports.
+//! Routes swarm events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::swarm::failure::innermost;
 use crate::swarm::{BaseEvent, Shutdown, StreamEvent, Substream};
 use crate::way::Way;
 
-/// For how long peers are shut out.
+/// Duration of a ban.
 const SHUT_OUT: Duration = Duration::from_secs(600);
 
 impl Driver {
@@ -77,7 +77,7 @@ impl Driver {
         }
     }
 
-    /// Where we listen may have changed.
+    /// Updates the advertised addresses after a listen or external address may have changed.
     pub(super) fn own_addresses(&mut self) {
         let swarm = self.dialer.swarm();
         self.gateway.tell_router(swarm);
@@ -86,7 +86,7 @@ impl Driver {
         self.adapt();
     }
 
-    /// Serves Kademlia if others can reach us, and only then.
+    /// Switches Kademlia to server mode if this node is reachable, and to client mode otherwise.
     fn adapt(&mut self) {
         let is_forwarded = self.gateway.is_open();
         let mode = self.reaching.adapt(self.dialer.connections(), is_forwarded);
@@ -120,12 +120,12 @@ impl Driver {
         if self.dialer.closed(&mut self.env, peer, connection) {
             self.guests.disconnected(peer);
             self.offences.disconnected(peer);
-            // A connection that went because it was idle took nothing with it; then the peer is not
-            // unreachable, only not connected. And as long as there is a task that sends to it, that
-            // one connects again, and asks again for what is still to come, unless the peer has left.
+            // Closing an idle connection loses nothing: the peer is disconnected, not unreachable.
+            // A running sending task reconnects and repeats the outstanding wants, unless the peer
+            // has shut down.
             let owes = self.disk.asked().is_asked(peer);
             let wants = (self.stack.transfer()).is_some_and(|it| it.wantlist_len(peer) > 0);
-            // A fetch may remember its offers, and would ask it for a block later.
+            // A fetch may remember the peer's offers, and would ask it for a block later.
             let mut is_needed = owes || wants;
             if let Some(transfer) = self
                 .stack
@@ -241,7 +241,7 @@ impl Driver {
             self.env.book.learn(peer, address, Source::Itself);
         }
         if let Some(link) = link.filter(|link| link.way != Way::Relayed) {
-            // Who came through a punched hole proves nothing for others.
+            // A hole-punched connection does not show that other peers can reach us.
             if link.way == Way::Direct {
                 self.reaching.seen_at(peer, &link, observed);
                 self.adapt();
@@ -283,7 +283,7 @@ impl Driver {
         }
     }
 
-    /// Cuts a peer off, and keeps it off for a while.
+    /// Disconnects `peer` and bans it temporarily.
     pub(super) fn shut_out(&mut self, peer: Peer, why: &str) {
         let Some(id) = self.env.book.id_of(peer) else {
             return;

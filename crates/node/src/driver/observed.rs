@@ -1,8 +1,8 @@
-//! [`Observed`]: the external addresses that rest only on what peers have reported.
+//! [`Observed`]: the external addresses that are known only from peers' reports.
 //!
 //! The swarm keeps an external address until it is removed, but a home connection may get a new one
-//! every day. Stale addresses therefore make room. Fresh ones do not, so that false reports cannot
-//! displace an address that is in use.
+//! every day. Stale addresses are therefore evicted. Fresh ones are not, so that false reports
+//! cannot displace an address that is in use.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const CAPACITY: usize = 4;
 /// Time without a report after which an address is stale.
 const STALE: Duration = Duration::from_secs(3600);
 
-/// When each address was last reported.
+/// The time of the latest report of each address.
 #[derive(Debug, Default)]
 pub(super) struct Observed(BTreeMap<Multiaddr, Time>);
 
@@ -41,7 +41,7 @@ impl Observed {
         alike.filter(|it| !self.is_stale(it, now)).count() < CAPACITY
     }
 
-    /// Tracks exactly the `current` addresses. Returns those that have to make room.
+    /// Tracks exactly the `current` addresses. Returns those to evict.
     pub(super) fn update(&mut self, mut current: Vec<Multiaddr>, now: Time) -> Vec<Multiaddr> {
         let seen = |it: &Multiaddr| (it.clone(), self.0.get(it).copied().unwrap_or(now));
         self.0 = current.iter().map(seen).collect();

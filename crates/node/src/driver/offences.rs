@@ -1,4 +1,4 @@
-//! Protocol violations and refused streams, counted until a peer is shut out.
+//! Counts protocol violations and refused streams, to decide when to ban a peer.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use peerglass_core::Peer;
 use super::record::Log;
 use crate::book::Book;
 
-/// Violations after which a peer is shut out.
+/// Number of violations after which a peer is banned.
 const STRIKES: u32 = 3;
-/// Streams refused on one connection after which a peer is shut out.
+/// Number of streams refused while a peer is connected, after which it is banned.
 const REFUSALS: u32 = 256;
 
-/// What counts towards shutting a peer out.
+/// Offence counters per peer.
 #[derive(Default)]
 pub(super) struct Offences {
     violations: BTreeMap<Peer, u32>,
@@ -22,14 +22,15 @@ pub(super) struct Offences {
 }
 
 impl Offences {
-    /// A peer broke the rules. Returns whether to shut it out: once may be a bug, or bad luck.
+    /// Counts a protocol violation. Returns whether to ban the peer: a single one may be
+    /// accidental.
     pub(super) fn violation(&mut self, log: &mut Log, peer: Peer, detail: &str) -> bool {
         log.fault("violation", format_args!("{peer} {detail}"));
         count(&mut self.violations, peer, STRIKES)
     }
 
-    /// A peer opened more streams than it may. Returns whether to shut it out. Some implementations
-    /// open one for each request, so a few too many are no offence.
+    /// Counts a stream over the limit. Returns whether to ban the peer. Some implementations open
+    /// one stream per request, so a small excess is tolerated.
     pub(super) fn refused(&mut self, log: &mut Log, peer: Peer, protocol: &StreamProtocol) -> bool {
         if !self.refusals.contains_key(&peer) {
             log.fault("refused", format_args!("{peer} {protocol}"));

@@ -1,7 +1,7 @@
-//! Whether and where other peers can reach this node.
+//! Tracks this node's reachability and the addresses that it advertises.
 //!
-//! It serves Kademlia and relays only if they can. Otherwise it would fill their routing tables
-//! with a peer that never answers ([`crate::reach`]).
+//! The node serves Kademlia and relays only if it is reachable. Otherwise it would fill other
+//! routing tables with a peer that never answers ([`crate::reach`]).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,15 +23,15 @@ use crate::status::without_id;
 use crate::swarm::Driven;
 use crate::way::{is_quic, is_relayed, relay_of};
 
-/// Addresses through one relay that are told: over QUIC, and over TCP.
+/// Number of addresses advertised per relay: one for QUIC and one for TCP.
 const OF_ONE: usize = 2;
 
-/// What the driver knows of who reaches whom.
+/// The driver's reachability state.
 #[derive(Debug)]
 pub(crate) struct Reaching {
     evidence: Evidence,
     observed: Observed,
-    /// Whether the mode of Kademlia follows the evidence.
+    /// If set, Kademlia's mode follows the evidence.
     adapts: bool,
     network: Network,
 }
@@ -51,7 +51,7 @@ impl Reaching {
         self.evidence.is_translated()
     }
 
-    /// Updates the addresses at which this node listens, and those that it tells others.
+    /// Updates this node's listen addresses and advertised addresses.
     pub(super) fn update(
         &mut self,
         swarm: &mut Swarm<Driven>,
@@ -76,7 +76,7 @@ impl Reaching {
         book.set_own(&told_addresses(swarm, self.network));
     }
 
-    /// `peer` says at which address it sees us on a direct `link`.
+    /// Records the address at which `peer` observes this node on a direct `link`.
     pub(super) fn seen_at(&mut self, peer: Peer, link: &Connection, observed: &Multiaddr) {
         self.evidence
             .seen(peer, &link.address, observed, link.dialled);
@@ -90,8 +90,8 @@ impl Reaching {
         self.adapts.then_some(mode)
     }
 
-    /// Others may reach us at `observed`, where a peer sees us on `link`. It is `alone` if all
-    /// connections to that peer are direct. Returns whether an external address was added.
+    /// Considers `observed`, which a peer reported on `link`, as an external address. `alone` means
+    /// that all connections to that peer are direct. Returns whether an external address was added.
     pub(super) fn seen_outside(
         &mut self,
         swarm: &mut Swarm<Driven>,
@@ -107,8 +107,8 @@ impl Reaching {
         if !link.dialled {
             let external = swarm.external_addresses();
             let has_room = self.observed.has_room(external, observed, now);
-            // It came in there, so others can: a machine in a data centre, a forwarded port, or a
-            // relay inside a company network or VPN.
+            // An inbound connection shows that the address is reachable: a data centre host, a
+            // forwarded port, or a relay inside a company network or VPN.
             if alone && self.network == Network::Private && has_room {
                 swarm.add_external_address(observed.clone());
                 return true;
@@ -118,8 +118,8 @@ impl Reaching {
         if !is_global(ip) {
             return false;
         }
-        // Where to punch: over QUIC the port that the router gave us, which identify does not tell.
-        // Over TCP only the machine address is worth something; most routers keep the port.
+        // Hole punching candidates. QUIC shows the port that the NAT mapped, which identify does
+        // not pass on. From TCP only the IP address is useful; most NATs preserve the port.
         let holes: Vec<Multiaddr> = match is_quic(observed) {
             true => vec![observed.clone()],
             false => {
@@ -136,7 +136,7 @@ impl Reaching {
         false
     }
 
-    /// Helps others as long as they can reach us.
+    /// Offers services such as relaying to other peers while this node is reachable.
     pub(super) fn help(&self, swarm: &mut Swarm<Driven>) {
         if self.network == Network::Lan {
             return;
@@ -148,7 +148,7 @@ impl Reaching {
             let open = listened.into_iter().filter(|address| {
                 ip_of(address).is_some_and(is_global) && !known.contains(address)
             });
-            // Those whom we help are told to find us there.
+            // Peers that use this node as a relay are given these addresses.
             open.for_each(|address| swarm.add_external_address(address));
         }
         let offers = swarm
@@ -158,8 +158,7 @@ impl Reaching {
     }
 }
 
-/// Our addresses in the form in which they are told: without our id, and of each relay only as many
-/// as are of use.
+/// Returns the addresses to advertise: without our peer ID, and only the useful ones of each relay.
 fn told_addresses(swarm: &Swarm<Driven>, network: Network) -> Vec<Multiaddr> {
     let me = *swarm.local_peer_id();
     let external = swarm.external_addresses();

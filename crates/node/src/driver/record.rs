@@ -1,8 +1,8 @@
 //! [`Log`]: the same records, in the same order and with the same causes, as the simulator writes.
 //!
-//! An input's record names what led to it as far as this node knows: a timer the input that set it,
-//! an answer the question. What came from outside has no cause here. Counts are kept even when
-//! nobody records.
+//! An input's record names its cause as far as this node knows it: for a timer the input that set
+//! it, for a response the request. External inputs have no cause here. Totals are counted even when
+//! recording is off.
 
 use std::{fmt, io};
 
@@ -31,7 +31,7 @@ pub(crate) struct Log {
     me: Peer,
     journal: Journal<Recorders>,
     totals: Totals,
-    /// Whether it was told that recording has ended.
+    /// Set once the recorder's failure has been reported.
     told: bool,
 }
 
@@ -54,12 +54,12 @@ impl Log {
         self.clock.now()
     }
 
-    /// Whether the steps of operations are wanted.
+    /// Returns whether the steps of operations are recorded.
     pub(crate) fn watches_steps(&self) -> bool {
         self.journal.watches_steps()
     }
 
-    /// Whether the bytes of messages are wanted.
+    /// Returns whether the wire bytes of messages are recorded.
     pub(crate) fn watches_wire(&self) -> bool {
         self.journal.watches_wire()
     }
@@ -128,7 +128,7 @@ impl Log {
     ) -> Cause {
         let kind = self.totals.kind(message.name());
         self.totals.delivered(kind, wire.bytes);
-        // The sender's record is elsewhere, so the fields stand here, unlike in the simulator.
+        // Unlike in the simulator, the sender's record is on another node, so include the fields.
         self.journal
             .note_traffic(time, self.me, cause, |words| What::Received {
                 from,
@@ -161,21 +161,21 @@ impl Log {
         self.note_at(time, cause, |words| What::Event(words.describe(event)))
     }
 
-    /// Lets somebody watch ([`Recorders::watch`]).
+    /// Adds a watcher ([`Recorders::watch`]).
     pub(crate) fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<Watched>> {
         let watching = self.journal.recorder.watch(wants);
         self.journal.ask_again();
         watching
     }
 
-    /// Builds no more for watchers that have gone.
+    /// Stops building records for watchers that have disconnected.
     pub(crate) fn tidy(&mut self) {
         if self.journal.recorder.forget_gone() {
             self.journal.ask_again();
         }
     }
 
-    /// Why nothing more is recorded, once.
+    /// Returns the error that ended the recording, only once.
     pub(crate) fn news(&mut self) -> Option<String> {
         let why = self
             .journal
@@ -187,7 +187,7 @@ impl Log {
         Some(why)
     }
 
-    /// How recording goes.
+    /// Returns the status of the recording.
     pub(crate) fn recording(&self) -> RecordingStatus {
         let recorders = &self.journal.recorder;
         RecordingStatus {
@@ -202,7 +202,7 @@ impl Log {
         &self.totals
     }
 
-    /// The first error met in writing.
+    /// Flushes the recorder. Returns the first write error, if any.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         self.journal.finish()
     }

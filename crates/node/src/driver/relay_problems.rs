@@ -14,7 +14,7 @@ use crate::book::Book;
 use crate::nat::{CircuitLimit, Nat, RelayFault, RelayUse};
 use crate::way::is_relayed;
 
-/// The driver's end of the list.
+/// The driver's handle for updating the shared list.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RelayProblems(Arc<Nat>);
 

@@ -1,11 +1,11 @@
-//! Being reached behind a router: reservations at relays.
+//! Relay reservations, which make a node behind a NAT reachable.
 //!
 //! ```text
-//!   a peer sees us where we are not ──▶ there is a router ──▶ relays: those named for it, those we
-//!                                                             joined through, those of the group
-//!   relay named, connected, offers it ──▶ asked ──▶ serves ──▶ our address through it stands in tickets
-//!        ▲                                  │ refused, lost
-//!        └── after a pause, twice as long ──┘
+//!   observed address is not local ──▶ behind a NAT ──▶ candidates: configured relays,
+//!                                                      bootstrap peers, group members
+//!   candidate connected, offers relaying ──▶ asked ──▶ serves ──▶ tickets get the relayed address
+//!        ▲                                     │ refused, lost
+//!        └──────── exponential backoff ────────┘
 //! ```
 //!
 //! On the IPFS network, every peer that offers relaying is a *volunteer*. Its limited circuits are
@@ -35,18 +35,18 @@ use crate::status::without_id;
 use crate::swarm::Driven;
 use crate::way::{Way, is_relayed};
 
-/// Relays that pass others on to us at once.
+/// Target number of simultaneous reservations.
 const ENOUGH: usize = 2;
 /// Number of candidates beyond which absent ones are forgotten. Each join adds its contacts.
 const CANDIDATES: usize = 64;
 /// How long a restarted relay may take to offer relaying. It does once a peer has reached it.
 const FIRST_OFFER: Duration = Duration::from_secs(5);
-/// The first and the longest pause before a relay is asked again.
+/// The initial and maximum backoff before a reservation is retried.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(256));
 /// The interval between searches for volunteers while reservations are missing.
 const RECRUIT: Duration = Duration::from_secs(5);
 
-/// Which peers are asked for a reservation. Each includes the one before.
+/// The set of peers asked for a reservation. Each variant includes the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Policy {
     /// The relays that the user named.
@@ -73,7 +73,7 @@ impl Policy {
     }
 }
 
-/// Peers that may pass others on to us.
+/// The relay candidates and their reservations.
 #[derive(Debug, Default)]
 pub(crate) struct Relays {
     policy: Policy,
@@ -81,15 +81,15 @@ pub(crate) struct Relays {
     recruit_at: Time,
     problems: RelayProblems,
     known: BTreeMap<Peer, Relay>,
-    /// Peers that said where they see us, on a connection that is there.
+    /// Connected peers that have reported our observed address.
     met: BTreeSet<Peer>,
-    /// Who waits until it is known how others reach us.
+    /// Callers waiting for the reservations to settle.
     settling: Vec<oneshot::Sender<()>>,
 }
 
 #[derive(Debug)]
 struct Relay {
-    /// Whether the user named it for this. Otherwise it is only asked when there is a router.
+    /// Set if the user configured this relay. Other candidates are asked only as `Policy` allows.
     named: bool,
     state: State,
     failures: u32,
@@ -97,15 +97,15 @@ struct Relay {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// Nothing was heard of it yet.
+    /// The relay has not identified itself yet.
     Awaited,
-    /// It is there, and offers to pass others on, or not.
+    /// The relay has identified itself, and may offer relaying.
     There { offers: bool },
-    /// It was asked.
+    /// A reservation was requested.
     Asked(ListenerId),
-    /// It passes others on.
+    /// The reservation was granted.
     Serves(ListenerId),
-    /// It could not be reached, or refused.
+    /// The relay was unreachable, or refused.
     Failed,
 }
 
@@ -115,7 +115,7 @@ impl Relay {
         matches!(self.state, State::Asked(_) | State::Serves(_))
     }
 
-    /// Whether something may still come of it.
+    /// Returns whether this candidate may still yield a reservation.
     fn is_open(&self, router: bool) -> bool {
         match self.state {
             State::Awaited | State::Asked(_) => true,
@@ -134,7 +134,7 @@ impl Relays {
         }
     }
 
-    /// Whether `peer` has said where it sees us.
+    /// Returns whether `peer` has reported our observed address.
     pub(super) fn has_met(&self, peer: Peer) -> bool {
         self.met.contains(&peer)
     }
@@ -150,7 +150,7 @@ impl Relays {
         absent.take(excess).for_each(drop);
     }
 
-    /// Shows the relays.
+    /// Visits the relay candidates.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.known.keys().for_each(|peer| visit(*peer));
     }
@@ -209,7 +209,7 @@ impl Relays {
         self.policy >= Policy::Volunteers && matches!(event, Event::ReservationReqAccepted { .. })
     }
 
-    /// Who is to be asked now.
+    /// Returns the candidates to ask for a reservation now.
     fn next(&self, router: bool) -> Vec<Peer> {
         let (room, router) = (self.room(), router || self.policy == Policy::Always);
         let fit = self.known.iter().filter(|(_, relay)| {
@@ -218,19 +218,19 @@ impl Relays {
         fit.map(|(peer, _)| *peer).take(room).collect()
     }
 
-    /// Whether nothing more is to be expected, or enough is there.
+    /// Returns whether enough reservations are granted, or no more can be expected.
     fn is_settled(&self, router: bool, is_joining: bool) -> bool {
         let serves = |relay: &Relay| matches!(relay.state, State::Serves(_));
         let mut all = self.known.values();
         if self.needs_volunteers(router) {
-            // The join meets further candidates.
+            // A running join may find further candidates.
             let is_over = !is_joining && !all.clone().any(|relay| relay.is_open(true));
             return is_over || all.filter(|relay| serves(relay)).count() >= ENOUGH;
         }
         self.is_serving() || !all.any(|relay| relay.is_open(router))
     }
 
-    /// `peer` is one of our own network that may pass others on to us.
+    /// Adds a configured relay or a bootstrap peer as a candidate.
     pub(super) fn may_relay(&mut self, book: &Book, peer: Peer, named: bool) {
         if peer == book.me() || !named && self.policy == Policy::Named {
             return;
@@ -247,7 +247,7 @@ impl Relays {
         relay.named |= named;
     }
 
-    /// `peer` has said what it is, and where it sees us.
+    /// Records that `peer` has identified itself, and whether it `offers` relaying.
     pub(super) fn met(&mut self, peer: Peer, offers: bool) {
         self.met.insert(peer);
         if offers && self.policy >= Policy::Volunteers {
@@ -285,7 +285,7 @@ impl Relays {
         }
     }
 
-    /// `peer` is not connected, or cannot be.
+    /// Handles a peer that has disconnected or is unreachable.
     pub(super) fn unmet(&mut self, env: &mut Env, peer: Peer, why: &str) {
         self.met.remove(&peer);
         if let Some(relay) = self.known.get_mut(&peer)
@@ -304,7 +304,7 @@ impl Relays {
         }
     }
 
-    /// Asks relays to pass others on to us, as far as that is needed.
+    /// Requests the missing reservations.
     pub(super) fn reserve(
         &mut self,
         swarm: &mut Swarm<Driven>,
@@ -322,7 +322,7 @@ impl Relays {
         }
     }
 
-    /// Where others would find the relay `peer`, as an address to listen on.
+    /// Returns the circuit address to listen on for a reservation at `peer`.
     fn address(&self, book: &Book, connections: &Connections, peer: Peer) -> Option<Multiaddr> {
         let id = book.id_of(peer)?;
         let named = self.known.get(&peer)?.named;
@@ -331,12 +331,12 @@ impl Relays {
         let dialled = dialled.map(|link| without_id(&link.address, id));
         let known = book.addresses_of(peer).into_iter();
         let mut all = dialled.chain(known.filter(|address| !is_relayed(address)));
-        // One on our own network is behind the same router.
+        // A relay on our own network is behind the same NAT.
         let address = all.find(|address| named || ip_of(address).is_none_or(is_global))?;
         Some(address.with(Protocol::P2p(id)).with(Protocol::P2pCircuit))
     }
 
-    /// A listener has an address, perhaps at a relay.
+    /// Marks a reservation as granted, if `listener` belongs to one.
     pub(super) fn serves(&mut self, book: &Book, listener: ListenerId) {
         if let Some((peer, relay)) = self.of(listener) {
             relay.state = State::Serves(listener);
@@ -345,7 +345,7 @@ impl Relays {
         }
     }
 
-    /// A listener is closed, perhaps with an error. Whether it was at a relay.
+    /// Handles a closed listener. Returns whether it belonged to a reservation.
     pub(super) fn lost(
         &mut self,
         env: &mut Env,
@@ -377,8 +377,8 @@ impl Relays {
         }
     }
 
-    /// The pause after a failure is over. Returns whether `peer` is still to be asked: it may have
-    /// come back meanwhile, and been asked already.
+    /// Handles the end of a backoff. Returns whether `peer` still needs a request: it may have
+    /// reconnected and been asked meanwhile.
     pub(super) fn retry(&mut self, peer: Peer) -> bool {
         let Some(relay) = self.known.get_mut(&peer).filter(|relay| !relay.is_in_use()) else {
             return false;
@@ -390,17 +390,17 @@ impl Relays {
         true
     }
 
-    /// Tells `reply` once it is known how others reach us.
+    /// Registers `reply` to be notified once the reservations have settled.
     pub(super) fn settle(&mut self, reply: oneshot::Sender<()>) {
         self.settling.retain(|reply| !reply.is_closed());
         self.settling.push(reply);
     }
 
-    /// Tells those who wait for it that it is known how others reach us.
+    /// Notifies the waiting callers if the reservations have settled.
     pub(super) fn tell_settled(&mut self, router: bool, is_joining: bool) {
         if !self.settling.is_empty() && self.is_settled(router, is_joining) {
             for reply in std::mem::take(&mut self.settling) {
-                // Whoever waited may have lost patience.
+                // The caller may have timed out.
                 let _ = reply.send(());
             }
         }

@@ -1,4 +1,4 @@
-//! What the API asks of the driver, and who waits for which answer.
+//! Requests from the API to the driver, and the callers that wait for their answers.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ use crate::reports::Incoming;
 use crate::status::{ContactInfo, JoinReport, PeerInfo, Status, Uploads};
 use crate::way::Way;
 
-/// Something that the API asks.
+/// A request from the API.
 #[derive(Debug)]
 pub(crate) enum Request {
     /// An operation of the stack. Its answers go to `waiter`.
@@ -33,67 +33,67 @@ pub(crate) enum Request {
         ask: Ask,
         waiter: mpsc::UnboundedSender<Answer>,
     },
-    /// Nobody waits any more.
+    /// Cancels an operation whose caller has stopped waiting.
     Cancel { tag: Tag },
-    /// Announce no longer.
+    /// Stops announcing `root`.
     Unshare { root: Cid },
     /// Undoes [`Ask::JoinPlace`].
     LeavePlace(Cid),
-    /// Join the network through these addresses.
+    /// Joins the network through these addresses.
     Join {
         addresses: Vec<Multiaddr>,
         reply: oneshot::Sender<JoinReport>,
     },
-    /// How things stand.
+    /// Returns the node's status.
     Status { reply: oneshot::Sender<Status> },
-    /// Is it known how others reach us?
+    /// Replies once the relay reservations have settled.
     Settle { reply: oneshot::Sender<()> },
-    /// What came of reaching the peers that the user named.
+    /// Returns the outcomes of dialling the peers that the user specified.
     Attempts {
         reply: oneshot::Sender<Vec<Attempt>>,
     },
-    /// Who is in the routing table, by bucket.
+    /// Returns the routing table's contacts, by bucket.
     Contacts {
         reply: oneshot::Sender<Vec<ContactInfo>>,
     },
-    /// Somebody watches who wants this much.
+    /// Subscribes to records at the given capture level.
     Watch {
         wants: Capture,
         reply: oneshot::Sender<Option<mpsc::Receiver<Watched>>>,
     },
-    /// What was counted.
+    /// Returns the message and event counters.
     Totals { reply: oneshot::Sender<Totals> },
-    /// Run a protocol beside the node's own.
+    /// Starts a hosted protocol (a guest).
     Run {
         guest: Guest,
         reply: oneshot::Sender<Result<(), RunError>>,
     },
-    /// Does a guest with this name run?
+    /// Returns whether a guest with this name is running.
     Runs {
         of: &'static str,
         reply: oneshot::Sender<bool>,
     },
-    /// Ask a guest for something.
+    /// Sends a command to a guest.
     Command {
         of: &'static str,
         command: Box<dyn Any + Send>,
     },
-    /// End a guest. Its last state, if it was there.
+    /// Stops a guest. Returns its final state, if it was running.
     EndGuest {
         of: &'static str,
         reply: Option<oneshot::Sender<Option<Box<dyn AnyPeer>>>>,
     },
-    /// Who is this, as a handle?
+    /// Adds a peer to the address book, and returns its handle.
     Meet {
         peer: PeerInfo,
         reply: oneshot::Sender<Option<Peer>>,
     },
-    /// The same, for as long as a protocol holds the handle.
+    /// Like `Meet`, but the handle is valid only while a protocol holds it.
     Enter {
         peer: PeerInfo,
         reply: oneshot::Sender<Option<Peer>>,
     },
-    /// Who stands behind a handle?
+    /// Returns the ID and addresses for a handle.
     Who {
         peer: Peer,
         reply: oneshot::Sender<Option<PeerInfo>>,
@@ -106,9 +106,9 @@ pub(crate) enum Request {
     Introduce(bool),
     /// Overrides that for one share, until it ends.
     IntroduceFor(Cid, Option<bool>),
-    /// What other peers take from this node.
+    /// Returns upload statistics.
     Uploads { reply: oneshot::Sender<Uploads> },
-    /// Stop.
+    /// Stops the node.
     Shutdown,
 }
 
@@ -119,9 +119,9 @@ pub(crate) enum Ask {
         root: Cid,
     },
     Fetch(Wanted),
-    /// One block, whatever it links to.
+    /// Fetches one block without following its links.
     FetchBlock(Wanted),
-    /// Which of `blocks` peers have. It has no last answer.
+    /// Asks peers which of `blocks` they have. It runs until it is cancelled.
     Survey {
         wanted: Wanted,
         blocks: Vec<Cid>,
@@ -162,7 +162,7 @@ impl Ask {
     }
 }
 
-/// What a fetch is for.
+/// The target of a fetch.
 #[derive(Debug)]
 pub(crate) struct Wanted {
     pub(crate) cid: Cid,
@@ -174,8 +174,8 @@ pub(crate) struct Wanted {
     pub(crate) is_in_order: bool,
 }
 
-/// What comes back. The channel is not bounded, but what goes through it is: a progress per block
-/// of one fetch.
+/// A result or progress update of an operation. The channel is unbounded, but its traffic is
+/// bounded: a fetch sends one update per block.
 #[derive(Debug)]
 pub(crate) enum Answer {
     Arrived {
@@ -187,7 +187,7 @@ pub(crate) enum Answer {
         cid: Cid,
         have: bool,
     },
-    /// How many peers have stored a record.
+    /// The number of peers that stored a record.
     Stored {
         replicas: usize,
     },
@@ -216,7 +216,7 @@ struct Waiter {
     peers: Vec<Peer>,
 }
 
-/// Who waits for what.
+/// The callers of running operations, by tag.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters(BTreeMap<Tag, Waiter>);
 
@@ -236,10 +236,10 @@ impl Waiters {
         self.0.insert(tag, waiter);
     }
 
-    /// An answer that others may follow.
+    /// Sends an intermediate answer.
     pub(super) fn answer(&self, tag: Tag, answer: Answer) {
         if let Some(waiter) = self.0.get(&tag) {
-            // Whoever waited may have gone; its cancellation is on the way.
+            // The caller may be gone, in which case its cancellation is pending.
             let _ = waiter.answers.send(answer);
         }
     }
@@ -254,13 +254,13 @@ impl Waiters {
         self.0.remove(&tag).is_some()
     }
 
-    /// The last answer.
+    /// Sends the final answer and removes the waiter.
     pub(super) fn last(&mut self, tag: Tag, answer: Answer) {
         self.answer(tag, answer);
         self.0.remove(&tag);
     }
 
-    /// No block can be stored any more: all fetches end. Returns their tags.
+    /// Fails all fetches because blocks cannot be stored. Returns their tags.
     pub(super) fn disk_failed(&mut self, why: &str) -> Vec<Tag> {
         let fail = |(tag, waiter): (Tag, Waiter)| {
             let _ = waiter.answers.send(Answer::DiskFailed { why: why.into() });
@@ -270,7 +270,7 @@ impl Waiters {
         fetches.map(fail).collect()
     }
 
-    /// Shows the peers that answers still name.
+    /// Visits the peers that pending answers reference.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         self.0
             .values()

@@ -1,4 +1,4 @@
-//! Searches for peers whose known addresses do not lead to them.
+//! DHT lookups for peers that are unreachable at their known addresses.
 //!
 //! Provider records hold addresses for a short time, or none. Then the peer itself is looked up in
 //! the DHT, and asked again if it turned up elsewhere.
@@ -13,11 +13,11 @@ use peerglass_stack::{Command, Tag};
 
 use crate::book::Book;
 
-/// Searches for the addresses of peers at once.
+/// Maximum number of concurrent searches.
 const SEARCHES: usize = 8;
-/// How long a peer that was searched for is not searched for again.
+/// Minimum interval between searches for the same peer.
 const AGAIN: Duration = Duration::from_secs(10);
-/// The tags of these searches count from here: no operation of the API gets so far.
+/// The base of these searches' tags. The API's tags never get this high.
 const TAGS: Tag = 1 << 62;
 
 #[derive(Debug, Default)]

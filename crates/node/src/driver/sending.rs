@@ -29,7 +29,7 @@ use crate::streams::link::OnWire;
 pub(super) struct Sending {
     disk: Arc<Disk>,
     queues: BTreeMap<Peer, Outbound>,
-    /// Whether what is being fed is a cancellation by the user.
+    /// Set while the stack handles a cancellation by the user.
     giving_up: bool,
 }
 
@@ -110,7 +110,8 @@ impl Sending {
             .is_ok()
     }
 
-    /// `peer` has opened a block exchange stream on `connection`, one of `all` that it has.
+    /// Handles a block exchange stream that `peer` opened on `connection`, one of `all` its
+    /// connections.
     pub(super) fn expect_wants(
         &mut self,
         env: &mut Env,

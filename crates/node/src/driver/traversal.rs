@@ -45,7 +45,7 @@ use crate::streams::link::Link;
 use crate::swarm::{Driven, Substream, quic};
 use crate::way::{Way, is_quic};
 
-/// The lead of DCUtR, which needs only a few packets where it works.
+/// The head start of DCUtR, which needs only a few packets where it works.
 const DCUTR_FIRST: Duration = Duration::from_secs(1);
 /// The time until the public address is checked, and then until it is exchanged again.
 const CHECK: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
@@ -94,7 +94,7 @@ impl Traversal {
         }
     }
 
-    /// The peer on `link` sees this node at `observed`.
+    /// Records that the peer on `link` observes this node at `observed`.
     pub(super) fn seen_at(
         &mut self,
         env: &Env,
@@ -279,7 +279,7 @@ impl Traversal {
         }
     }
 
-    /// `peer` has identified itself on a direct connection.
+    /// Ends the attempt after `peer` has identified itself on a direct connection.
     pub(super) fn succeeded(&mut self, peer: PeerId) {
         if let Some(attempt) = self.attempts.remove(&peer) {
             attempt.task.abort();

@@ -1,8 +1,8 @@
-//! Ways to a peer: its own addresses, and relays that pass connections on to it.
+//! Dials a peer on all paths: its own addresses, and its relays.
 //!
-//! All are tried at once, and the peer counts as unreachable when the last has failed. A relay is
-//! connected first, and asked only when it has said where it sees us: that is the address which the
-//! other side punches towards (`relays`), and it goes out with the first message.
+//! All paths are tried concurrently, and the peer is unreachable once the last has failed. A
+//! circuit is requested only after the relay has reported our observed address. That address goes
+//! out with the first message, and is the target of the other side's hole punching (`relays`).
 //!
 //! ```text
 //!   dial ─┬─▶ own addresses ────────────────────────────▶ connected, or failed
@@ -20,27 +20,27 @@ use crate::book::Book;
 use crate::swarm::Driven;
 use crate::swarm::failure::dial_error;
 
-/// Peers that are dialled.
+/// The peers that are being dialled.
 #[derive(Debug, Default)]
 pub(crate) struct Tries(BTreeMap<Peer, Try>);
 
 #[derive(Debug, Default)]
 struct Try {
-    /// Dials under way.
+    /// Dials in flight.
     dials: Vec<ConnectionId>,
-    /// Relays that are connected first.
+    /// Relays that must be connected before the peer can be dialled through them.
     relays: BTreeSet<Peer>,
-    /// All relays, also those through which a dial is under way.
+    /// All relays, including those with a dial in flight.
     through: Vec<Peer>,
-    /// What did not work.
+    /// The errors of the failed paths.
     failures: Vec<String>,
-    /// Whether somebody was there and only the handshake broke.
+    /// Set if the peer responded but the handshake failed.
     broken: bool,
-    /// Whether one way worked. The others may, too.
+    /// Set once a path has succeeded. Others may still succeed too.
     done: bool,
 }
 
-/// All ways to a peer have failed.
+/// The error after all paths to a peer have failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Over {
     pub(super) why: String,
@@ -78,7 +78,7 @@ impl Tries {
         let (Some(id), Some(one)) = (book.id_of(peer), self.0.get_mut(&peer)) else {
             return;
         };
-        // Whether a dial is under way is known here, and who is connected may be so no longer.
+        // Dials in flight are tracked here, and a connection that looks alive may be dead.
         let options = DialOpts::peer_id(id)
             .condition(PeerCondition::Always)
             .addresses(addresses)
@@ -90,7 +90,7 @@ impl Tries {
         }
     }
 
-    /// A relay of `peer` cannot be connected.
+    /// Records that a relay of `peer` is unreachable.
     pub(super) fn relay_failed(&mut self, peer: Peer, why: &str) {
         if let Some(one) = self.0.get_mut(&peer) {
             one.failures
@@ -98,7 +98,7 @@ impl Tries {
         }
     }
 
-    /// A connection is up. Whether it was dialled here.
+    /// Handles an established connection. Returns whether it was dialled here.
     pub(super) fn connected(&mut self, connection: ConnectionId) -> bool {
         let mut all = self.0.iter_mut();
         let Some((peer, one)) = all.find(|(_, one)| one.dials.contains(&connection)) else {
@@ -112,7 +112,7 @@ impl Tries {
         true
     }
 
-    /// A dial failed. Whether it was dialled here.
+    /// Handles a failed dial. Returns whether it was started here.
     pub(super) fn failed(&mut self, connection: ConnectionId, why: String, broken: bool) -> bool {
         let mut all = self.0.values_mut();
         let Some(one) = all.find(|one| one.dials.contains(&connection)) else {
@@ -124,7 +124,8 @@ impl Tries {
         true
     }
 
-    /// Whether nothing is under way to `peer` any more, and nothing has worked.
+    /// Removes the entry of `peer` once nothing is in flight. Returns the error if all paths
+    /// failed.
     pub(super) fn over(&mut self, peer: Peer) -> Option<Over> {
         let one = self.0.get(&peer)?;
         if !(one.dials.is_empty() && one.relays.is_empty()) {
@@ -137,14 +138,14 @@ impl Tries {
         })
     }
 
-    /// Nobody waits for `relay` any more. Who did.
+    /// Returns the peers that were waiting for `relay`, and clears their wait.
     pub(super) fn take_waiting(&mut self, relay: Peer) -> Vec<Peer> {
         let waiting = self.0.iter_mut();
         let waiting = waiting.filter_map(|(peer, one)| one.relays.remove(&relay).then_some(*peer));
         waiting.collect()
     }
 
-    /// Shows the peers that are held.
+    /// Visits the peers being dialled and their relays.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         for (peer, one) in &self.0 {
             visit(*peer);

@@ -14,9 +14,9 @@ use crate::profile::Network;
 
 /// The connections to servers that stay open. The holders of a record need twenty.
 const MOST: usize = 28;
-/// How long a connection stays in any case after its last byte, which may not have arrived yet.
+/// Minimum idle time before a connection is closed, because its last bytes may be in flight.
 const GRACE: Duration = Duration::from_millis(500);
-/// The interval between looks at idle connections.
+/// The interval between checks for idle connections.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The connections that this node has dialled to DHT servers.

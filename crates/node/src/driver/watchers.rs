@@ -1,13 +1,13 @@
-//! [`Recorders`]: the recorder that a node was started with, and whoever watches it for a while.
+//! [`Recorders`]: the recorder that a node was started with, and temporary subscribers (watchers).
 //!
 //! ```text
-//!   Log ──Record──▶ Recorders ─┬─ the recorder: gets every record, and may hold the node up (a full disk queue)
-//!                              ├─ watcher: a bounded queue, never waited for; what it has no room for is counted
+//!   Log ──Record──▶ Recorders ─┬─ recorder: gets every record; a full disk queue blocks the node
+//!                              ├─ watcher: a bounded queue that never blocks; drops are counted
 //!                              └─ watcher
 //! ```
 //!
-//! Each gets as much as it wants and no more, whatever the others want. Nothing is built of which
-//! nobody wants anything.
+//! Each consumer receives records at its own capture level. A record that no consumer wants is not
+//! built.
 
 use std::io;
 
@@ -17,31 +17,31 @@ use tokio::sync::mpsc::error::TrySendError;
 
 use crate::options::BoxedRecorder;
 
-/// Records that may wait for a watcher.
+/// Capacity of a watcher's queue, in records.
 pub(crate) const QUEUE: usize = 4096;
-/// Watchers at once at most.
+/// Maximum number of concurrent watchers.
 const MOST: usize = 16;
 
-/// What a watcher is told.
+/// An item in a watcher's stream of records.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Watched {
-    /// This happened.
+    /// The next record.
     Record(Box<Record>),
-    /// It was too slow for so many records, the last of which had this number.
+    /// Records were dropped because the watcher's queue was full.
     Lost {
-        /// How many.
+        /// The number of dropped records.
         records: u64,
-        /// The number of the last.
+        /// The sequence number at which the gap ends, inclusive.
         until: u64,
     },
 }
 
-/// All who want records.
+/// All consumers of records.
 pub(crate) struct Recorders {
     recorder: BoxedRecorder,
     wants: Capture,
     watchers: Vec<Watcher>,
-    /// Records that watchers had no room for.
+    /// The number of records dropped because a watcher's queue was full.
     lost: u64,
 }
 
@@ -62,8 +62,8 @@ impl Recorders {
         }
     }
 
-    /// Lets somebody watch who wants this much, until it drops what is returned. `None` when there
-    /// are too many already.
+    /// Adds a watcher, which stays until the receiver is dropped. Returns `None` if there are too
+    /// many.
     pub(crate) fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<Watched>> {
         if self.watchers.len() >= MOST {
             return None;
@@ -77,7 +77,7 @@ impl Recorders {
         Some(records)
     }
 
-    /// Forgets those who have gone; whether there were any.
+    /// Removes the watchers whose receivers were dropped. Returns whether there were any.
     pub(crate) fn forget_gone(&mut self) -> bool {
         let before = self.watchers.len();
         self.watchers.retain(|watcher| !watcher.queue.is_closed());
@@ -107,7 +107,7 @@ impl Watcher {
         }
         match self.queue.try_send(Watched::Record(Box::new(record))) {
             Err(TrySendError::Full(_)) => self.miss(),
-            // Who has gone misses nothing.
+            // A closed queue does not count as a loss.
             Ok(()) | Err(TrySendError::Closed(_)) => true,
         }
     }

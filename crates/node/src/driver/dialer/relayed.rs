@@ -1,4 +1,5 @@
-//! The dialer's work with relays: reservations, and the way from a relayed to a direct connection.
+//! The dialer's relay handling: reservations, and the upgrade from a relayed to a direct
+//! connection.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use crate::nat::RelayFault;
 use crate::status::PeerInfo;
 use crate::way::{Way, is_quic, is_relayed, relay_of};
 
-/// The DHT contacts that are dialled in one search for relays, and the former relays.
+/// Maximum number of DHT contacts, and of former relays, dialled in one search for relays.
 const RECRUITS: usize = 4;
 
 impl Dialer {
@@ -31,7 +32,8 @@ impl Dialer {
         }
     }
 
-    /// `peer` has said where it sees us, and whether it `offers` to relay.
+    /// Handles identify from `peer`, which reports our observed address and whether it `offers`
+    /// relaying.
     pub(in crate::driver) fn met(&mut self, env: &mut Env, peer: Peer, offers: bool, router: bool) {
         self.relays.met(peer, offers);
         self.reserve(&env.book, router);
@@ -98,7 +100,8 @@ impl Dialer {
             .check_over_ipv4(env, &mut self.swarm, peer, link);
     }
 
-    /// `peer` has identified itself on `link`. The book must not have learned its addresses yet.
+    /// Advances NAT traversal after `peer` has identified itself on `link`. The book must not have
+    /// learned its addresses yet.
     pub(in crate::driver) fn traverse(
         &mut self,
         env: &mut Env,
