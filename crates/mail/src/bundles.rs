@@ -5,9 +5,9 @@
 //!   alice ◀──import── [ his receipts         ] ◀──export── bob    alice: delivered
 //! ```
 //!
-//! A bundle is one parcel with all that waits for one contact. It takes the receive path of any
-//! other parcel, so a message arrives once however many files and carriers bring it. Exporting
-//! removes nothing: a message is in every bundle until its acknowledgement has come.
+//! A bundle is one parcel with everything that is queued for one contact. It takes the same receive
+//! path as any other parcel, so a message is delivered once however many files and carriers bring
+//! it. Exporting removes nothing: a message is in every bundle until it is acknowledged.
 //!
 //! A file shows who writes to whom, so it never holds a private message.
 
@@ -40,7 +40,7 @@ const MAX_CONTENT: usize = MAX_BUNDLE - (1 << 20);
 /// Maximum number of messages in a bundle, and of acknowledgements.
 const MAX_MESSAGES: usize = 10_000;
 
-/// What the application asks of this layer.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -56,7 +56,7 @@ pub enum Request {
 pub enum Reply {
     /// The bundle.
     Exported(Exported),
-    /// What the bundle held, which is on disk.
+    /// A summary of the imported bundle, whose contents are saved.
     Imported(Imported),
     /// The request has failed.
     Invalid(InvalidBundle),
@@ -78,7 +78,7 @@ pub struct Exported {
     pub remaining: usize,
 }
 
-/// What an import has done.
+/// The result of an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Imported {
@@ -96,41 +96,41 @@ pub struct Imported {
     pub delivered: usize,
 }
 
-/// Why a bundle is not written or read.
+/// The reason why a bundle cannot be written or read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum InvalidBundle {
-    /// The recipient of an export is no contact.
+    /// The recipient of an export is not a contact.
     #[error("the peer {0} is not a contact: add its card first")]
     NoContact(Public),
-    /// The contact's card has a key that nothing can be encrypted for.
+    /// The contact's card has an invalid encryption key.
     #[error("the contact's card has no usable encryption key: ask for a new card")]
     UnusableCard,
     /// The file is larger than [`MAX_BUNDLE`].
     #[error("the file exceeds the 32 MiB that a bundle may have: pass one that `export` wrote")]
     TooLarge,
-    /// The file is something else.
+    /// The file is not a bundle.
     #[error("the file is not a Peerglass bundle: pass one that `export` wrote")]
     Format,
-    /// A later version has written it.
+    /// The bundle was written by a later version.
     #[error("the bundle has the unknown format version {0}: upgrade Peerglass")]
     Version(u8),
-    /// Its checksum or its authentication has failed.
+    /// The bundle's checksum or authentication failed.
     #[error(
         "the bundle is damaged, cut short or forged: copy or export it again, with the \
              same `group` or none"
     )]
     Damaged,
-    /// It is for the peer with this key.
+    /// The bundle is for the peer with this key.
     #[error("the bundle is for another peer, {0}: import it there")]
     Foreign(Public),
-    /// It is encrypted for a key that this peer has deleted.
+    /// The bundle is encrypted for a key that this peer has deleted.
     #[error(
         "the bundle is encrypted for a key that has expired: export a bundle for its sender, who \
          learns the current key from it and can export again"
     )]
     ExpiredKey,
-    /// Its sender, whose card this is, is no contact.
+    /// The sender, whose card this is, is not a contact.
     #[error("the bundle's sender is not a contact: add this card if you trust it: {0}")]
     Stranger(Box<Card>),
 }

@@ -19,7 +19,7 @@ use peerglass_core::{Saved, Time};
 pub(crate) struct Calendar {
     /// The latest date that was read.
     latest: Time,
-    /// How far the calendar is ahead of the clock.
+    /// The offset by which the calendar is ahead of the clock.
     offset: Duration,
 }
 

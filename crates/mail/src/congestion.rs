@@ -1,7 +1,7 @@
-//! [`Congestion`]: how many bytes may be in flight on one path.
+//! [`Congestion`]: congestion control for one path.
 //!
-//! The window follows the delivery rate and the shortest round trip, as in BBR (Cardwell et al.)
-//! and FAST TCP (Wei et al.):
+//! The window follows the delivery rate and the minimum RTT, as in BBR (Cardwell et al.) and FAST
+//! TCP (Wei et al.). `product` is the bandwidth-delay product:
 //!
 //! ```text
 //!   product = rate × shortest round trip        window = product + max(product / 4, headroom)
@@ -16,10 +16,10 @@
 //!
 //! A loss behind a standing queue shows how much that queue holds, and caps the second term.
 //!
-//! The end of a round is a *mark* if it will be answered: by a `GOT`, or by the acknowledgement of
-//! its message. An answer accounts for all before its mark that the mark cannot have overtaken.
-//! If a message that was taken for lost is acknowledged without a retransmission, the path
-//! reorders, as a mix network does. The reaction is then undone, as in Eifel (RFC 4015).
+//! The end of a round is a *mark* if it elicits a response: a `GOT`, or the acknowledgement of its
+//! message. That response settles all earlier frames that the mark cannot have overtaken. If a
+//! message that was declared lost is acknowledged without a retransmission, the path reorders, as a
+//! mix network does. The spurious reaction is then undone, as in Eifel (RFC 4015).
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -30,71 +30,73 @@ use crate::flight::Limits;
 use crate::frame::UNIT;
 use crate::headers::Lane;
 
-/// The largest window. It bounds what a subscriber gets before it can report that it is behind.
+/// The maximum window in bytes. It bounds what a subscriber gets before it can report a backlog.
 const MAX_WINDOW: u64 = 2 << 20;
 /// The headroom covers a sender or receiver that pauses for this long.
 const HEADROOM: Duration = Duration::from_millis(50);
-/// It is at most the frames that a UDP socket buffers with ease, and what the queue of a fast
-/// carrier takes.
+/// The maximum headroom: the frames that a UDP socket easily buffers, and the bytes that a fast
+/// carrier's queue holds.
 const BURST_FRAMES: usize = 48;
 const MAX_BURST: usize = 768 << 10;
-/// Loss lowers it to no less than this many units.
+/// The minimum headroom after losses, in units.
 const MIN_HEADROOM: usize = 12;
-/// The most halvings. One is taken back with each new measurement of the shortest round trip.
+/// The maximum number of halvings. Each remeasurement of the minimum RTT undoes one.
 const MAX_LOSSES: u32 = 6;
-/// A window has at least this many rounds, so that one lost answer does not stop it.
+/// The minimum number of rounds per window, so that one lost response does not stall it.
 const ROUNDS: usize = 4;
-/// Bounds in units below which a round is not cut: any, and one that fits into a frame.
+/// The minimum size of a round in units: in general, and if that many fit into one frame.
 const SHORTEST_ROUND: (usize, usize) = (4, 16);
-/// The rate is the highest of the last two periods, each of at least four round trips.
+/// The minimum sampling period. A period also lasts at least four RTTs, and the rate is the maximum
+/// over the last two.
 const MIN_PERIOD: Duration = Duration::from_millis(200);
-/// A loss behind fewer units than this is taken for random, and no limit on the queue is lower.
+/// The minimum queue limit in units. A loss behind a shorter queue counts as random.
 const SHORTEST_QUEUE: usize = 6;
-/// The shortest round trip is measured again after this time, and after this many round trips.
+/// The minimum RTT is remeasured once both this time and this many RTTs have passed.
 const REMEASURE: (Duration, u32) = (Duration::from_secs(10), 64);
-/// The most unanswered frames that are remembered.
+/// The maximum number of unacknowledged marks.
 const MAX_MARKS: usize = 512;
 
 /// The estimates and the bytes in flight of one path.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Congestion {
-    /// Totals of bytes: sent, sent up to the last mark, and arrived.
+    /// Cumulative bytes: sent, sent up to the last mark, and delivered.
     sent: u64,
     marked: u64,
     delivered: u64,
-    /// The bytes that are known neither to have arrived nor to be lost.
+    /// The bytes that are neither acknowledged nor declared lost.
     in_flight: u64,
     marks: VecDeque<Mark>,
     /// The earliest time for the next round.
     paced: Time,
-    /// The shortest round trip of the frames that were sent since `measured`.
+    /// The minimum RTT of the frames sent since `measured`.
     shortest: Option<Duration>,
     measured: Time,
     /// Whether the queue is being emptied, so that the next round measures the path alone.
     is_draining: bool,
-    /// Bytes a second in the previous period and in the current one, and its start and length.
+    /// The rates in bytes per second of the previous and the current period, and the current
+    /// period's start and length.
     rates: [u64; 2],
     period: (Time, Duration),
-    /// How often the headroom is halved.
+    /// The number of times that the headroom is halved.
     losses: u32,
-    /// The most bytes that may wait in the link's queue. `None`: it has not overflowed.
+    /// The maximum bytes in the link's queue. `None` if no overflow has been observed.
     queue_limit: Option<u64>,
-    /// The total of bytes sent at the last halving. Further losses among those have its cause.
+    /// The value of `sent` at the last halving. Losses of earlier bytes belong to the same event.
     halved: u64,
-    /// The last message that was taken for lost, until it is sent again.
+    /// The last parcel that was declared lost, until it is retransmitted.
     suspect: Option<u64>,
-    /// Whether messages have overtaken each other since `measured`, so that a gap is no loss.
+    /// Whether reordering was observed since `measured`, so that a gap does not imply a loss.
     is_reordering: bool,
-    /// Since when round trips have shown that the link is full.
+    /// The time since which RTT samples have shown the link to be saturated.
     full_since: Option<Time>,
 }
 
-/// The last frame of a round that will be answered.
+/// The last frame of a round that elicits a response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoundEnd {
     pub(crate) parcel: u64,
     pub(crate) unit: u32,
-    /// When it left. `None`: the answer may be to an earlier copy (Karn's rule).
+    /// The send time. `None` if the response may be to an earlier copy (Karn's rule).
     pub(crate) sent: Option<Time>,
     /// Whether its answer waits for the disk, so that later ones may come first.
     pub(crate) is_delayed: bool,
@@ -103,24 +105,24 @@ pub(crate) struct RoundEnd {
     pub(crate) may_overtake: bool,
 }
 
-/// Such a frame, until it is accounted for.
+/// A `RoundEnd` that is neither acknowledged nor declared lost yet.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     frame: RoundEnd,
-    /// The total of bytes sent, and how many of them since the previous mark.
+    /// The cumulative bytes sent up to this mark, and the bytes since the previous mark.
     end: u64,
     bytes: u64,
-    /// The total of bytes delivered when it left.
+    /// The cumulative bytes delivered when it was sent.
     delivered: u64,
 }
 
 impl Congestion {
-    /// Returns whether another round may leave now.
+    /// Returns whether another round may be sent now.
     pub(crate) fn is_open(&self, limits: Limits, now: Time) -> bool {
         self.opens_at(limits, now).is_some_and(|at| at <= now)
     }
 
-    /// Returns when another round may leave. `None`: only after an answer.
+    /// Returns when another round may be sent, or `None` if the window is full.
     pub(crate) fn opens_at(&self, limits: Limits, now: Time) -> Option<Time> {
         (self.in_flight < self.window(limits, now)).then_some(self.paced)
     }
@@ -158,7 +160,7 @@ impl Congestion {
         (product + queued.min(self.queue_limit.unwrap_or(queued))).min(MAX_WINDOW)
     }
 
-    /// An idle path starts again with the smallest window.
+    /// Returns the delivery rate. It is zero on an idle path, which restarts with a small window.
     fn rate(&self, now: Time) -> u64 {
         match now < self.period.0 + self.period.1 * 2 {
             true => self.rates[0].max(self.rates[1]),
@@ -194,7 +196,7 @@ impl Congestion {
         total <= (self.marks.front()).map_or(self.marked, |first| first.end - first.bytes)
     }
 
-    /// Notes that the last frame will be answered.
+    /// Records that the last frame sent elicits a response.
     pub(crate) fn mark(&mut self, frame: RoundEnd) {
         self.suspect.take_if(|parcel| *parcel == frame.parcel);
         if self.marks.len() == MAX_MARKS
@@ -231,7 +233,7 @@ impl Congestion {
         });
     }
 
-    /// Handles an answer. Returns the bytes that were delivered in its round trip, and that time.
+    /// Handles an acknowledgement. Returns the bytes delivered during its round trip, and the RTT.
     pub(crate) fn acknowledge(
         &mut self,
         parcel: u64,
@@ -256,7 +258,7 @@ impl Congestion {
         }
         let bytes = self.delivered - mark.delivered;
         self.measure(bytes, rtt.max(Duration::from_micros(1)), now);
-        // A slow disk is no full link.
+        // A slow disk does not mean that the link is saturated.
         if let Some(shortest) = self.shortest.filter(|_| !frame.is_delayed) {
             self.full_since = (rtt > shortest * 9 / 8).then(|| self.full_since.unwrap_or(now));
         }
@@ -290,7 +292,7 @@ impl Congestion {
         has_loss
     }
 
-    /// Reacts to a loss that has shown after this round trip.
+    /// Reacts to a loss that was detected with this RTT.
     fn back_off(&mut self, rtt: Duration, now: Time) {
         let waited = rtt.saturating_sub(self.shortest.unwrap_or(rtt));
         let queued = (self.rate(now) as f64 * waited.as_secs_f64()) as u64;

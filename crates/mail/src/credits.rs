@@ -1,4 +1,4 @@
-//! Credits: how much of its resources a peer lets others use.
+//! Credits: limits on other peers' use of this peer's resources.
 //!
 //! Each contact has a token bucket for each resource, and all strangers share one, because keys
 //! cost nothing (the Sybil attack). Beside its bucket a peer may have extra credit, from access
@@ -35,7 +35,7 @@ use crate::mail::Mail;
 use crate::sample::Sample;
 use crate::talk::Tag;
 
-/// What the application asks of this layer.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -43,7 +43,7 @@ pub enum Request {
     SetAllowance(String, Option<Allowance>),
     /// Sets an allowance from the settings, which are read again at each start. No reply.
     Configure(String, Allowance),
-    /// Asks what a peer has of a resource: [`Reply::Balance`].
+    /// Queries a peer's balance of a resource: [`Reply::Balance`].
     Balance(Public, String),
     /// Charges a peer for an amount, once for each key if there is one: [`Reply::Charged`].
     Charge(Public, String, u64, Option<String>),
@@ -103,7 +103,7 @@ impl Credits {
     }
 }
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Credits> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;

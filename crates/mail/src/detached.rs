@@ -30,7 +30,7 @@ const DOMAIN: &str = "mail-data-v1";
 /// Maximum number of bytes that are encrypted or signed. The peer does nothing else meanwhile.
 pub const MAX_DATA: usize = 32 << 20;
 
-/// What the application asks of this layer.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -66,23 +66,23 @@ pub struct Decrypted {
     pub data: Vec<u8>,
 }
 
-/// Why data is not encrypted, decrypted, signed or verified.
+/// The reason why data cannot be encrypted, decrypted, signed or verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum InvalidData {
-    /// The recipient or the sender is no contact.
+    /// The recipient or the sender is not a contact.
     #[error("the peer {0} is not a contact: add its card first")]
     NoContact(Public),
-    /// The contact's card has a key that nothing can be encrypted for.
+    /// The contact's card has an invalid encryption key.
     #[error("the contact's card has no usable encryption key: ask for a new card")]
     UnusableCard,
     /// There is more data than [`MAX_DATA`].
     #[error("the data exceeds 32 MiB: split it, or sign its hash")]
     TooLong,
-    /// The bytes are something else.
+    /// The bytes are not a ciphertext.
     #[error("the data is not a Peerglass ciphertext: pass the bytes that `encrypt` returned")]
     Format,
-    /// A later version has written it.
+    /// The ciphertext was written by a later version.
     #[error("the ciphertext has the unknown format version {0}: upgrade Peerglass")]
     Version(u8),
     /// This peer does not have the key.

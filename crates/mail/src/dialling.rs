@@ -89,7 +89,7 @@ impl Dialling {
     }
 }
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Dialling> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;
@@ -158,7 +158,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Sees every frame from a carrier, and returns those that are for the delivery layer.
+    /// Inspects every frame from a carrier, and returns those for the delivery layer.
     pub(crate) fn intercept(
         &mut self,
         from: Peer,

@@ -12,28 +12,28 @@ use crate::layer;
 pub use crate::mail::admission::Outgoing;
 use crate::talk::Tag;
 
-/// What the application asks for.
+/// A command from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Command {
     /// As [`crate::Command::Send`], but waits for room.
     Send {
-        /// Its place in the queue: the lowest is first.
+        /// The send's position in the queue. The lowest is admitted first.
         ticket: Tag,
         /// The message.
         message: Box<Outgoing>,
-        /// How long it may wait. `None`: without a limit.
+        /// The maximum time to wait, or `None` for no limit.
         timeout: Option<Duration>,
     },
     /// Refuses the send with this receiver and ticket, if it still waits.
     StopWaiting(Public, Tag),
-    /// Hands a message of the inbox over again.
+    /// Rejects a message in the inbox, so that it is redelivered.
     Reject {
-        /// Its number.
+        /// The message's inbox number.
         number: u64,
-        /// The time until then.
+        /// The delay before redelivery.
         delay: Duration,
-        /// The dead-letter topic to which it moves.
+        /// The dead-letter topic to move the message to, if any.
         dead_letter: Option<String>,
     },
 }
@@ -51,11 +51,11 @@ pub enum Timer {
 /// This layer has no state of its own.
 pub(crate) struct Flow;
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Flow> {
     fn timer(timer: Timer) -> Self::Timer;
-    /// Tells the publisher of a rejected message, if that is a job. `None`: it is a dead letter.
-    /// Returns whether the publisher has taken it back.
+    /// Notifies the publisher if a rejected message is a job. `delay` is `None` for a dead letter.
+    /// Returns whether the publisher takes the job back.
     fn reject_job(
         layer: &mut Layer<'_, Self>,
         number: u64,

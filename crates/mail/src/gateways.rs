@@ -55,7 +55,7 @@ use crate::paths::is_route;
 use crate::sample::Sample;
 use crate::talk::Tag;
 
-/// What the application asks for.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -167,7 +167,7 @@ impl Gateways {
     }
 }
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Gateways> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;

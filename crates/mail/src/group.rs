@@ -27,7 +27,7 @@ const NONCE: usize = 24;
 pub struct Group(Key);
 
 impl Group {
-    /// Returns the group of all who know `secret`.
+    /// Returns the group defined by `secret`.
     #[must_use]
     pub fn new(secret: &[u8]) -> Self {
         Self(Key::of(secret))

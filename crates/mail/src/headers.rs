@@ -1,4 +1,4 @@
-//! [`Headers`]: what accompanies a body besides its topic.
+//! [`Headers`]: the metadata that accompanies a body, besides its topic.
 //!
 //! Headers are optional fields of the items in a parcel and of stored messages. Older versions skip
 //! them, and read as having the defaults.
@@ -27,7 +27,8 @@ pub struct Headers {
     pub priority: Priority,
     /// The id of the message, request or broadcast. Set in events, and ignored in commands.
     pub id: Option<Id>,
-    /// How often the receiving application has rejected the message. On the wire only for a job.
+    /// The number of times that the receiving application has rejected the message. On the wire
+    /// only for a job.
     pub rejections: u32,
     /// The topic that a dead letter was sent on. Never on the wire.
     pub original_topic: Option<String>,
@@ -177,7 +178,7 @@ impl From<Priority> for Headers {
 /// A message's priority, and whether it is large. Messages keep their order within a lane.
 pub(crate) type Lane = (Priority, bool);
 
-/// How urgent a message is.
+/// The priority of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Priority {

@@ -1,4 +1,4 @@
-//! Which topics a route carries, and what a frame on it states about its contents.
+//! Topic filters for routes, and the labels by which frames declare their contents.
 //!
 //! Senders and receivers apply these. The policy of a federation sets them.
 
@@ -70,7 +70,7 @@ fn intersect(one: &[String], other: &[String]) -> Vec<String> {
     both
 }
 
-/// What the sender of a frame tells gateways about its contents.
+/// The contents of a frame, as its sender declares them to gateways.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Label {
     /// Acknowledgements, answers, pings and cards: nothing that starts an exchange.

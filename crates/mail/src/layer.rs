@@ -28,7 +28,7 @@ pub(crate) trait Host<S>: Protocol<Config = Config, Message = Message> {
     fn carry_out(layer: &mut Layer<'_, S, Self>, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>);
 }
 
-/// What the methods of a layer work on.
+/// A layer's state together with the borrowed delivery layer.
 pub(crate) struct Layer<'a, S, P: Host<S>> {
     pub(crate) state: &'a mut S,
     pub(crate) mail: &'a mut Mail,

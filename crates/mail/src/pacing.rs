@@ -9,7 +9,7 @@ use crate::mail::pacer::Scope;
 pub use crate::mail::pacer::Timer;
 use crate::talk::Config;
 
-/// What a driver reports about a carrier.
+/// A driver's report about a carrier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Report {

@@ -1,4 +1,4 @@
-//! [`Pipe`]: the congestion window of a path. [`BatchQueue`]: transient publications for one.
+//! [`Pipe`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient publications.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -15,24 +15,24 @@ use crate::paths::Path;
 /// can still be skipped.
 const MAX_QUEUED: usize = 16 << 10;
 
-/// What is sent to one contact by one path.
+/// The congestion window and timers of one path to one contact.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
     pub(crate) congestion: Congestion,
-    /// The total of the window after the first round of the latest message, which is the outbox's
-    /// turn.
+    /// The window's total of sent bytes after the latest message's first round. It decides the
+    /// outbox's turn.
     pub(crate) admitted: u64,
-    /// The total of the window after the last round of a batch that asked, until it is answered.
+    /// That total after the last batch round that requested a `GOT`, until the `GOT` arrives.
     pub(crate) awaited: Option<u64>,
-    /// When a batch goes on without an answer, and after how long that is.
+    /// The time at which a batch continues without a response, and the length of that timeout.
     pub(crate) deadline: Option<Time>,
     pub(crate) timeout: Duration,
-    /// When a round may leave that waits only for its time.
+    /// The send time of a round that waits only for pacing.
     pub(crate) resumes: Option<Time>,
     /// The time of the last answer, and the sum of the timeouts since.
     pub(crate) answered: Time,
     pub(crate) waited: Duration,
-    /// When the round left that had the first of those timeouts.
+    /// The send time of the round that had the first of those timeouts.
     pub(crate) overdue: Option<Time>,
     /// The latest round trip, which includes the wait in all queues on the way.
     pub(crate) round_trip: Duration,
@@ -44,11 +44,11 @@ pub(crate) struct BatchQueue {
     /// The batches that have not left completely, and their bytes.
     pub(crate) batches: VecDeque<Batch>,
     bytes: usize,
-    /// The first of them, sealed for the path that was the best when its turn came.
+    /// The first batch, encrypted for the path that was best when it reached the front.
     pub(crate) head: Option<Head>,
     /// The path in use, which has a pipe. A head for another path waits until that is clear.
     pub(crate) path: Option<Path>,
-    /// When the last round left, and the total of the window after the last that was counted.
+    /// The time of the last round, and the window's total after the last counted round.
     pub(crate) left: Time,
     pub(crate) turn: u64,
     /// Whether the last round was counted, so that an answer can show that it has arrived.
@@ -68,13 +68,13 @@ pub(crate) struct Batch {
     pub(crate) has_waited: bool,
 }
 
-/// A sealed batch.
+/// An encrypted batch at the front of its queue.
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
     pub(crate) path: Path,
     pub(crate) flight: Flight,
     pub(crate) label: Option<Label>,
-    /// The bytes that have left.
+    /// The bytes sent so far.
     pub(crate) sent: usize,
 }
 
@@ -87,7 +87,7 @@ pub(crate) struct Switch {
 }
 
 impl BatchQueue {
-    /// Returns the bytes that have not left.
+    /// Returns the number of unsent bytes.
     pub(crate) fn queued(&self) -> usize {
         let sent = self.head.as_ref().map_or(0, |head| head.sent);
         self.bytes.saturating_sub(sent)
@@ -123,13 +123,13 @@ impl BatchQueue {
 pub(crate) struct Outlet {
     /// Whether another batch would have to queue.
     pub(crate) is_full: bool,
-    /// Whether a batch has not left yet.
+    /// Whether a batch is still unsent.
     pub(crate) is_sending: bool,
-    /// For how long the link has been full or unanswered, or, at a known rate, will be full. Zero
-    /// while only the window is too small.
+    /// The time for which the link has been saturated or unresponsive or, at a known rate, will
+    /// stay saturated. Zero if only the window is too small.
     pub(crate) congested_for: Duration,
-    /// Since when it has been silent, and how much later than its round trip an answer may come.
-    /// It is not silent while frames wait to leave, or their answer is not due.
+    /// The start of the path's silence, and the allowed response delay beyond the RTT. The path is
+    /// not silent while frames are queued or their response is not yet due.
     pub(crate) silent_since: Time,
     pub(crate) slack: Duration,
 }

@@ -6,7 +6,7 @@
 pub struct Sample {
     /// The metric's name, without prefix and without `_total`.
     pub name: &'static str,
-    /// What it measures, for the `HELP` line.
+    /// The description for the `HELP` line.
     pub help: &'static str,
     /// Whether it is a counter rather than a gauge.
     pub is_counter: bool,

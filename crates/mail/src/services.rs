@@ -90,7 +90,7 @@ impl Services {
     }
 }
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Services> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;

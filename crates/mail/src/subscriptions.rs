@@ -100,7 +100,7 @@ pub(crate) struct Subscriptions {
     account: Account,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
-    /// How many publications have arrived for this peer's subscriptions.
+    /// The number of publications that have arrived for this peer's subscriptions.
     received: u64,
     jobs: jobs::Jobs,
     slots: slots::Slots,
@@ -200,7 +200,7 @@ fn record_missed<P: Host>(miss: Miss, count: usize, cx: &mut Cx<'_, P>) -> bool 
     count > 0
 }
 
-/// What this layer needs from the protocol that hosts it.
+/// The interface that this layer needs from its host protocol.
 pub(crate) trait Host: layer::Host<Subscriptions> {
     fn timer(timer: Timer) -> Self::Timer;
     fn reply(tag: Tag, reply: Reply) -> Self::Event;

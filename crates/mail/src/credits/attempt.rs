@@ -1,4 +1,4 @@
-//! [`Attempt`]: what a ticket's holder keeps to retransmit a redemption until it times out.
+//! [`Attempt`]: the holder's state for retransmitting a redemption until it times out.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

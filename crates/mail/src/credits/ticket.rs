@@ -20,7 +20,7 @@ use crate::ledger::rows::Row;
 use crate::parcel::Id;
 
 const PREFIX: &str = "pga1";
-/// What the tickets of shared files begin with.
+/// The prefix of the tickets of shared files.
 const FILE_PREFIX: &str = "pg1";
 const DOMAIN: &str = "mail-ticket-v1";
 /// Maximum length of a resource's name in a ticket, in bytes.
@@ -28,8 +28,8 @@ const LONGEST_RESOURCE: usize = 64;
 /// Maximum length of a ticket as text.
 const LONGEST: usize = 512;
 
-/// A grant of an amount of a resource, signed by its issuer, who accepts it once. Whoever has the
-/// token can redeem it, so pass it on like a password.
+/// A grant of an amount of a resource, signed by its issuer, who accepts it once. It is a bearer
+/// token, so treat it like a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AccessTicket {
     issuer: Public,
@@ -41,11 +41,11 @@ pub struct AccessTicket {
     pub(super) raw: Bytes,
 }
 
-/// Why an access ticket is not issued, read or accepted.
+/// The reason why an access ticket cannot be issued, decoded or accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum InvalidTicket {
-    /// The text is something else.
+    /// The text does not start with `pga1`.
     #[error("an access ticket begins with `pga1`: paste the whole token that its issuer gave you")]
     Prefix,
     /// The text is the ticket of a shared file.
@@ -54,22 +54,22 @@ pub enum InvalidTicket {
          `peerglass get`"
     )]
     FileTicket,
-    /// It is malformed, or its signature is wrong.
+    /// The ticket is malformed, or its signature is invalid.
     #[error("the access ticket is damaged, cut short or forged: copy it again")]
     Damaged,
-    /// The name of its resource is empty or too long.
+    /// The resource name is empty or too long.
     #[error("the resource of an access ticket needs a name of 1 to 64 bytes")]
     Resource,
-    /// Another peer has issued it.
+    /// The ticket was issued by another peer.
     #[error("the access ticket was issued by another peer: redeem it there")]
     Foreign,
-    /// Its time is over, by the issuer's clock.
+    /// The ticket has expired, by the issuer's clock.
     #[error("the access ticket has expired: ask its issuer for a new one")]
     Expired,
-    /// It was accepted before.
+    /// The ticket was already redeemed.
     #[error("the access ticket was already used: ask its issuer for a new one")]
     Used,
-    /// It was accepted before, for the same holder.
+    /// The ticket was already redeemed by the same holder.
     #[error("the access ticket was already used by this holder, who was credited for it then")]
     AlreadyCredited,
 }
@@ -139,7 +139,7 @@ impl AccessTicket {
         self.expiry.since(Time::ZERO)
     }
 
-    /// Returns its id, which is no secret.
+    /// Returns the ticket's id, which is not secret.
     #[must_use]
     pub fn id(&self) -> Id {
         self.id

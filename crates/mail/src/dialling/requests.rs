@@ -9,7 +9,7 @@ use crate::keys::Public;
 use crate::paths::Path;
 use crate::talk::{Carrier, Tag};
 
-/// What the application or the driver asks of this layer.
+/// A request from the application or the driver.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -19,7 +19,7 @@ pub enum Request {
         name: String,
         /// The addresses that the name may stand for. All are tried at once.
         hints: Vec<Hint>,
-        /// How long to keep trying.
+        /// The time after which the dial fails.
         timeout: Duration,
     },
     /// Deletes the pin of this name. The reply is [`Reply::Forgotten`].
@@ -51,7 +51,7 @@ pub enum Request {
     DialFailed(Path, String),
 }
 
-/// What this layer replies.
+/// The reply to a `Request`.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {
@@ -63,24 +63,24 @@ pub enum Reply {
     Card(Option<Card>),
     /// The status of the carriers.
     Carriers {
-        /// Those that were started, each with the reason if it is down.
+        /// The started carriers, each with the reason if it is down.
         started: Vec<(Carrier, Option<String>)>,
-        /// The names of the others, each with the reason.
+        /// The names of the carriers that failed to start, each with the reason.
         unavailable: Vec<(String, String)>,
     },
 }
 
-/// Why a dial failed.
+/// The reason why a dial failed.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Failure {
     /// None of the addresses belongs to a carrier of this peer.
     NoCarrier,
-    /// Nothing answered. The carriers gave these reasons.
+    /// No peer responded. Holds the reasons that the carriers reported.
     Silent(Vec<String>),
-    /// A card with this key was shown, but the challenge was not answered.
+    /// A card with this key was received, but the challenge was not answered.
     Unproved(Public),
-    /// The card has another key than the pin.
+    /// The card's key differs from the pinned key.
     KeyChanged {
         /// The key of the pin.
         pinned: Public,

@@ -1,4 +1,4 @@
-//! What only a driver on real transports calls: reports of its carriers, and paging.
+//! The interface for drivers on real transports: carrier reports and paging.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

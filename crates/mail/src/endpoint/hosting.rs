@@ -1,5 +1,5 @@
-//! What each layer needs from the endpoint: a place for its timers and replies, and the few calls
-//! that go from one layer to another.
+//! The endpoint's implementations of the layers' `Host` traits: wrapping timers and replies, and
+//! the few calls between layers.
 
 use core::time::Duration;
 

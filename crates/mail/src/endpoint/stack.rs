@@ -1,4 +1,4 @@
-//! [`Stack`]: routes what the delivery layer reports to the layers that handle it.
+//! [`Stack`]: routes the delivery layer's reports to the layers that handle them.
 
 use peerglass_core::{Cx, Effect};
 

@@ -8,7 +8,7 @@ use crate::{
     bundles, credits, detached, dialling, flow, gateways, pacing, services, subscriptions,
 };
 
-/// What the application or the driver asks for.
+/// A command from the application or the driver.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Command {
@@ -16,7 +16,7 @@ pub enum Command {
     Mail(crate::Command, Headers),
     /// A command for [`flow`].
     Flow(flow::Command),
-    /// What a carrier reports about its rate and its queue.
+    /// A carrier's report of its rate or queue state.
     Link(pacing::Report),
     /// A request to another layer, which may cause any number of [`Event::Reply`].
     Request(Tag, Request),
@@ -32,7 +32,7 @@ impl From<crate::Command> for Command {
     }
 }
 
-/// What the application is told.
+/// An event for the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Event {
@@ -40,7 +40,7 @@ pub enum Event {
     Mail(crate::Event, Headers),
     /// A reply to a [`Command::Request`].
     Reply(Tag, Reply),
-    /// Something that is probably a mistake of the application, with its remedy.
+    /// A probable mistake by the application, with its remedy.
     Warning(String),
     /// A line for the application's log that needs no attention.
     Notice(String),
@@ -100,27 +100,27 @@ pub enum Reply {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Timer {
-    /// Of the delivery layer.
+    /// A timer of the delivery layer.
     Mail(crate::Timer),
-    /// Of [`flow`].
+    /// A [`flow`] timer.
     Flow(flow::Timer),
-    /// Of [`pacing`].
+    /// A [`pacing`] timer.
     Pacing(pacing::Timer),
-    /// Of [`dialling`].
+    /// A [`dialling`] timer.
     Dialling(dialling::Timer),
-    /// Of [`services`].
+    /// A [`services`] timer.
     Services(services::Timer),
-    /// Of [`subscriptions`]: the exchange with this contact is due for review.
+    /// For [`subscriptions`]: the exchange with this contact is due for review.
     Subscriptions(crate::Public),
-    /// Of [`subscriptions`]: waiting publications may have timed out at this time.
+    /// For [`subscriptions`]: waiting publications may have timed out at this time.
     Publication(Time),
-    /// Of [`subscriptions`]: the members of work queues may be due for a poll.
+    /// For [`subscriptions`]: the members of work queues may be due for a poll.
     Jobs,
-    /// Of [`subscriptions`]: waiting transient publications are due for a probe or a timeout.
+    /// For [`subscriptions`]: waiting transient publications are due for a probe or a timeout.
     Transient,
-    /// Of [`gateways`].
+    /// A [`gateways`] timer.
     Gateways(gateways::Timer),
-    /// Of [`credits`].
+    /// A [`credits`] timer.
     Credits(credits::Timer),
 }
 

@@ -1,4 +1,4 @@
-//! Which routes a gateway advertises to a client, and what they cost.
+//! Route advertisements: the routes that a gateway offers a client, and their costs.
 //!
 //! The cost of a route is the sum of the round-trip times of its links. For each destination a
 //! client gets up to three routes: the cheapest; the shortest, which another gateway can extend

@@ -17,7 +17,7 @@ use crate::paths::Path;
 
 /// The maximum number of clients.
 pub(super) const MAX_CLIENTS: usize = 1_024;
-/// How long changes are collected before they are advertised.
+/// The time for which changes are batched before they are advertised.
 const COLLECT: Duration = Duration::from_millis(10);
 /// The interval between sweeps.
 const SWEEP: Duration = Duration::from_secs(2);

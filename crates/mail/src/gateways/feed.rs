@@ -18,7 +18,7 @@ const PERCENT: u64 = 2;
 /// A signed record: its owner, the name of its service unless it is a card, its counter and itself.
 pub(super) type Record = (Public, Option<String>, u64, Change);
 
-/// What a client has been told in one session.
+/// The routes and records that a client has been sent in one session.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Feed {
     pub(super) session: u64,
@@ -35,7 +35,7 @@ pub(super) struct Feed {
     routes: Table,
     /// The counters of the records that it has got, each with the number of its page.
     records: BTreeMap<(Public, Option<String>), (u64, u64)>,
-    /// When the pages so far are paid for, on a limited link.
+    /// The time at which the pages so far are paid for, on a limited link.
     paid: Time,
 }
 

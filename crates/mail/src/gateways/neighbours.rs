@@ -31,12 +31,12 @@ use crate::paths::Path;
 
 /// The number of gateways for each member two links away.
 const RELAYS: usize = 3;
-/// How long changes are collected before a review.
+/// The time for which changes are batched before a review.
 const COLLECT: Duration = Duration::from_millis(20);
 /// Changed lists take this many bytes a second, or this part of a limited link.
 const RATE: u64 = 2_000;
 const SHARE: u64 = 50;
-/// A member that has not acknowledged this many copies of a list is no neighbour.
+/// A member that has not acknowledged this many copies of a list is not a neighbour.
 const ATTEMPTS: u32 = 4;
 /// The approximate size of an empty list on the wire.
 const OVERHEAD: u64 = 200;
@@ -53,7 +53,7 @@ pub(super) struct Neighbours {
     /// The latest list of each member that has been a neighbour.
     lists: BTreeMap<Public, (Version, List)>,
     told: BTreeMap<Public, Told>,
-    /// When a changed list may next go to all neighbours.
+    /// The earliest time to send a changed list to all neighbours.
     next_round: Time,
     /// Whether a member has begun to use this gateway. Those that it wants to reach must too.
     pub(super) has_new_client: bool,
@@ -65,7 +65,7 @@ struct Told {
     version: Version,
     /// The number of the neighbour's card then. It forgets the list when it restarts.
     edition: u64,
-    /// When the list is retransmitted, and how often it has been. `None`: it is acknowledged.
+    /// The time of the list's next retransmission, and the count so far. `None` once acknowledged.
     retry: Option<(Time, u32)>,
     /// Whether the link works in both directions.
     is_neighbour: bool,

@@ -102,7 +102,7 @@ impl Federation {
     }
 }
 
-/// What may cross a [`Federation`] in one direction.
+/// The allow list for one direction of a [`Federation`].
 ///
 /// Acknowledgements and answers to it may cross in the other direction. A pattern is a name, or a
 /// prefix followed by `*`.
@@ -161,7 +161,7 @@ impl Allow {
     }
 }
 
-/// Why a [`Federation`] is invalid.
+/// The reason why a [`Federation`] is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FederationError {

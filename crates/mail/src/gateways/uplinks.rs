@@ -57,9 +57,9 @@ pub(super) struct Uplink {
     least_interval: Duration,
     /// The number and the delay of the timer that counts.
     timer: (u64, Duration),
-    /// When a hello is due early, unless something comes from the gateway before.
+    /// The time of an early hello, unless the gateway is heard before then.
     pub(super) check: Option<Time>,
-    /// Until when the gateway has said that it refuses frames.
+    /// The end of the period in which the gateway has said that it refuses frames.
     refused_until: Time,
     /// The link to the gateway. `None`: it is down.
     pub(super) link: Option<Advert>,

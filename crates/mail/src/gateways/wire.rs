@@ -82,7 +82,7 @@ pub(super) struct Hello {
     pub(super) page: u64,
     /// The round-trip time of the link, as the client has measured it.
     pub(super) rtt: Duration,
-    /// How long the gateway keeps the client without another hello.
+    /// The time for which the gateway keeps the client without another hello.
     pub(super) life: Duration,
 }
 

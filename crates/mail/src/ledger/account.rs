@@ -6,7 +6,7 @@ use peerglass_core::Time;
 
 use super::allowance::Limit;
 
-/// What a peer, or the pool of strangers, has of one resource.
+/// The balance of one resource for a peer, or for the pool of strangers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Balance {
     /// The units that are missing from the bucket.
@@ -20,7 +20,7 @@ pub(super) struct Balance {
 pub(super) struct Account {
     pub(super) row: u64,
     pub(super) balance: Balance,
-    /// What a restart would restore. When a handler returns, it is never more than `balance`.
+    /// The balance that a restart would restore. It never exceeds `balance` when a handler returns.
     pub(super) stored: Balance,
     /// The time up to which the bucket is refilled.
     pub(super) refilled: Time,

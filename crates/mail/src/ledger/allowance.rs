@@ -6,7 +6,7 @@ use peerglass_core::Time;
 
 use crate::keys::Public;
 
-/// How much of a resource each contact may use, and how much all strangers may use together.
+/// The amount of a resource that each contact may use, and that all strangers may use together.
 ///
 /// It is a token bucket: it starts full, holds at most `burst` units, and refills at a constant
 /// rate while the peer runs.

@@ -45,7 +45,7 @@ impl Outgoing {
 #[derive(Clone, Debug)]
 struct Waiting {
     send: Outgoing,
-    /// The refusal that it gets if it gives up.
+    /// The refusal to report if it stops waiting.
     why: Unsent,
     deadline: Option<Time>,
     /// See [`Mail::chosen_id`].
@@ -60,7 +60,7 @@ pub(crate) struct Admission {
     heads: BTreeSet<(Tag, Public)>,
     ids: BTreeSet<(Public, Id, Tag)>,
     deadlines: BTreeSet<(Time, Public, Tag)>,
-    /// When the pending timers fire. They cannot be cancelled, so sends share them.
+    /// The deadlines of the pending timers. Timers cannot be cancelled, so sends share them.
     timers: BTreeSet<Time>,
 }
 

@@ -1,4 +1,4 @@
-//! Who is charged and rewarded, and how a repeated message is charged once.
+//! Charges and rewards for store and forward. A repeated message is charged once.
 
 use core::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 
 /// Maximum size of a parcel that only acknowledges a forwarded message: a card, and one id.
 const LONGEST_ACK: usize = 2048;
-/// By how many powers of two a parcel may shrink when its sender encrypts it again without a card.
+/// The number of powers of two by which a parcel may shrink when it is re-encrypted without a card.
 const SHRINKAGE: u32 = 3;
-/// How many further copies of a held message its first charge covers.
+/// The number of further copies of a held message that its first charge covers.
 pub(crate) const FREE_COPIES: u8 = 4;
 
 impl Mail {
@@ -122,7 +122,7 @@ impl Mail {
             Item::Ack { id, refused: None } => self.outbox.by_id(receiver, *id),
             _ => None,
         });
-        // A message that is over has no body any more.
+        // A finished message no longer has its body.
         let bytes = acknowledged.map(|draft| draft.body.len() as u64).sum();
         self.reward(friend, HELD, bytes, cx.now());
     }

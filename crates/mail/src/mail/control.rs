@@ -1,4 +1,4 @@
-//! Control items: what the layers of an [`Endpoint`](crate::endpoint::Endpoint) send each other.
+//! Control items: messages between the layers of two [`Endpoint`](crate::endpoint::Endpoint)s.
 //!
 //! They are encrypted and authenticated like messages, but neither stored nor acknowledged. They
 //! may be lost, duplicated, reordered and replayed.
@@ -17,7 +17,7 @@ use crate::paths::Path;
 #[derive(Clone, Debug)]
 pub(crate) struct Control {
     pub(crate) from: Public,
-    /// The path that it came by. `None`: a friend has brought it.
+    /// The path it arrived on, or `None` if a friend forwarded it.
     pub(crate) path: Option<Path>,
     pub(crate) channel: Channel,
     pub(crate) body: Bytes,

@@ -1,4 +1,4 @@
-//! What the subscriptions layer needs of delivery. A *copy* is a message for a subscription.
+//! The delivery layer's interface for subscriptions. A *copy* is a message for a subscription.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use crate::talk::{Config, Draft, Letter, State};
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How far the reader of transient publications may be behind: in frames, in bytes at most, and in
+/// The allowed backlog of a reader of transient publications: in frames, in bytes at most, and in
 /// bytes on a link with a known rate.
 const READER_FRAMES: usize = 24;
 const MAX_READER_WINDOW: usize = 768 << 10;

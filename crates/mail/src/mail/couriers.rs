@@ -45,7 +45,7 @@ impl Mail {
             .is_some_and(|draft| draft.kind == Kind::Forward)
     }
 
-    /// Handles a parcel from a peer that is no contact. Only what it forwards is taken.
+    /// Handles a parcel from a peer that is not a contact. Only forwarded letters are accepted.
     pub(super) fn take_from_stranger(
         &mut self,
         (who, card): (Public, Option<Card>),

@@ -1,4 +1,4 @@
-//! [`Finished`]: bounds on the messages that stay in the outbox when they are over.
+//! [`Finished`]: bounds on the finished messages that stay in the outbox.
 //!
 //! An idempotency key has to be remembered somewhere, in one of two ways:
 //!
@@ -41,9 +41,9 @@ impl Finished {
     pub(super) fn push(&mut self, number: u64, draft: &Draft) {
         match draft.kind {
             Kind::Own if draft.alias.is_some() => self.aliased.push_back(number),
-            // Its key holds until a day after its life.
+            // Its idempotency key is kept until a day after it expires.
             Kind::Own if draft.is_remembered => {}
-            // It ends with the message in it, which would otherwise be handed over again.
+            // Kept as long as the inner message, which would otherwise be sent to the friend again.
             Kind::Hold if draft.is_remembered => {}
             _ => self.others.push_back(number),
         }

@@ -8,8 +8,9 @@
 //!   alice ◀── carol ◀──stored ack, for alice ── bob
 //! ```
 //!
-//! What is held is encrypted for its receiver: a friend sees for whom it is, and how long. It is an
-//! ordinary letter on each leg, and it arrives once, because the message inside has its own id.
+//! A held parcel is encrypted for its receiver: the friend sees only its recipient and length. It
+//! is an ordinary letter on each leg, and is delivered once, because the inner message has its own
+//! id.
 //!
 //! Every friend who is present gets a copy, since the sender cannot know which of them reaches the
 //! receiver. Only the receiver's acknowledgement ends a message. Until then the sender repeats its
@@ -29,14 +30,14 @@ use crate::outbox::{Draft, Turn};
 use crate::parcel::{Id, Item, Kind, Refusal};
 use crate::talk::State;
 
-/// The most requests to hold a message that are pending at one friend.
+/// The maximum number of pending hold requests per friend.
 const MAX_PENDING_HOLDS: usize = 20;
 /// Maximum number of announcements between two repetitions.
 const LONGEST_BACKOFF: u32 = 30;
 /// A repetition takes no further message once it has this many bytes.
 const REPEATED_BYTES: usize = 4 * LARGE;
 
-/// When friends are asked again, counted in announcements.
+/// The backoff between repeated hold requests, counted in announcements.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backoff {
     waited: u32,
@@ -63,7 +64,7 @@ pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
 }
 
 impl Mail {
-    /// Hands friends what waits for all contacts who are away.
+    /// Asks friends to hold the queued messages of all contacts that are away.
     pub(super) fn entrust_all(&mut self, cx: &mut Cx<'_, Self>) {
         for who in self.people.select_active(Person::needs_friends) {
             self.entrust(who, cx);

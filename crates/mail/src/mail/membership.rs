@@ -1,4 +1,4 @@
-//! What a member does about other invitations than its own.
+//! Group membership when the invitation changes.
 //!
 //! A peer that starts with a new invitation cannot tell which of its contacts have got that too.
 //! Each is therefore a *former* member until it is heard, which takes the invitation. Former

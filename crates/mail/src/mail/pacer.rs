@@ -44,7 +44,7 @@ const BATCHES: Class = Class::Data(Share::TRANSIENT.priority);
 #[derive(Clone, Copy, Debug)]
 pub struct Timer(Scope, Wait);
 
-/// What shares one rate.
+/// The scope of one rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
     Carrier(u8),
@@ -52,13 +52,13 @@ pub(crate) enum Scope {
     Path(Path),
 }
 
-/// The part of a slow carrier that a parcel is sent in.
+/// The scheduling class of a parcel on a slow carrier.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Share {
     pub(crate) priority: Priority,
     pub(crate) sender: Sender,
-    /// Whether it is of transient publications. Nothing repeats one that is dropped, and their
-    /// subscriber discards one that a shorter one has overtaken.
+    /// Whether it carries transient publications. Those are never retransmitted, and the subscriber
+    /// discards one that a shorter one has overtaken.
     pub(crate) is_transient: bool,
 }
 
@@ -145,8 +145,8 @@ impl Pacer {
         has_room
     }
 
-    /// Returns the bytes of this peer that wait for `path` beside messages of normal priority, and
-    /// that are sent only once.
+    /// Returns this peer's queued bytes for `path` that have normal priority and are never
+    /// retransmitted.
     pub(super) fn backlog(&self, path: Path) -> usize {
         let backlog = |link: &Link| link.queue.backlog(None, BATCHES, path.peer).flow;
         self.link(path).map_or(0, backlog)
@@ -164,7 +164,7 @@ impl Pacer {
         (self.link(path)).is_none_or(|link| self.backlog(path) < link.backlog_limit() / 2)
     }
 
-    /// Notes the share of a parcel for which [`Self::has_room`] has held.
+    /// Records the share of a parcel that [`Self::has_room`] has admitted.
     pub(super) fn label(&mut self, path: Path, parcel: u64, share: Share) {
         if self.has_queue(path) {
             self.labels.insert(parcel, share);

@@ -6,10 +6,10 @@
 //! * Private work searches, is retransmitted and is acknowledged on private paths only, so no plain
 //!   frame mirrors a private one.
 //! * A contact that was met privately is not dialled at plain addresses, nor a welcomed stranger
-//!   that was met plainly at private ones. Their cards may be a bait for the other address.
+//!   that was met plainly at private ones. Their cards may be bait to reveal the other address.
 //!
-//! Both cards have the same key, so whoever meets the peer on both kinds of carrier can link them.
-//! Only a peer without plain carriers is anonymous.
+//! Both cards have the same key, so an observer on both kinds of carrier can link them. Only a peer
+//! without plain carriers is anonymous.
 
 use core::time::Duration;
 
@@ -30,7 +30,7 @@ const LONGEST_SEARCH: Duration = Duration::from_secs(300);
 const SHORTEST_SHARING: Duration = Duration::from_secs(1);
 const LONGEST_SHARING: Duration = Duration::from_secs(3600);
 
-/// When a private path to a contact is next looked for.
+/// The schedule of searches for a private path to a contact.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PrivateSearch {
     /// The time of the last search, and the interval after it.

@@ -1,4 +1,4 @@
-//! Flow control: a receiver whose inbox is full tells its senders when to go on.
+//! Flow control: a receiver whose inbox is full tells its senders when to resume.
 //!
 //! ```text
 //!   sender                               receiver
@@ -23,26 +23,27 @@ use crate::keys::Public;
 use crate::outbox::Draft;
 use crate::parcel::{Id, Item, Kind};
 
-/// The longest interval between a sender's questions, unless its path is slower.
+/// The maximum interval between a sender's `Want` items, unless its path is slower.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// A sender up to 0.1.2 skips `Full`, and would never back off if it kept hearing its receiver.
+/// The minimum interval between `Full` items to a sender that has sent no `Want`. Senders up to
+/// 0.1.2 ignore `Full`, and would never back off if they kept hearing from the receiver.
 const OLD_SENDER_PAUSE: Duration = Duration::from_secs(8);
 
-/// What a sender may still send to a receiver that has been full.
+/// A sender's flow-control credit at a receiver whose inbox was full.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Credit {
-    /// A body has to be shorter than this.
+    /// The exclusive upper bound on the length of the next body.
     bytes: usize,
-    /// No question is asked before.
+    /// The earliest time for the next `Want`.
     pub(super) pause: Option<Time>,
     delay: Duration,
     is_unanswered: bool,
 }
 
-/// What a receiver knows of a sender that it had no room for.
+/// A receiver's state for a sender whose message found the inbox full.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Refused {
-    /// No `Full` is sent before.
+    /// The earliest time for the next `Full`.
     quiet_until: Time,
     has_asked: bool,
 }
@@ -78,7 +79,7 @@ impl Mail {
     pub(super) fn hold_back(&mut self, who: Public, id: Id) {
         let flights = self.own_flights(who);
         let person = self.people.get_mut(who);
-        // A refusal of a letter that was recalled with an earlier one is no news.
+        // Ignore a `Full` for a letter that an earlier `Full` has already recalled.
         let Some(person) = person.filter(|_| flights.iter().any(|it| it.0 == id)) else {
             return;
         };

@@ -31,7 +31,8 @@ const RETURN_LIFE: Duration = Duration::from_secs(600);
 /// The number of parcels that are sent once whose marks are kept while their frames wait.
 const POSTED: usize = 1_024;
 
-/// What gateways are told about a frame: its label, if the route needs one, and its share.
+/// The information that gateways get about a frame: its label, if the route needs one, and its
+/// share.
 type Marks = (Option<Label>, Share);
 
 /// Adds the peer of a path to a record, unless the path is a route and so has none.
@@ -98,7 +99,7 @@ impl Known {
     }
 }
 
-/// What the delivery layer knows about routes.
+/// The delivery layer's table of routes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Routed {
     known: BTreeMap<Peer, Known>,
@@ -205,7 +206,7 @@ impl Mail {
         self.path_to(who, wish, cx)
     }
 
-    /// Draws the consequences for routes from an acknowledgement that came by `path`.
+    /// Updates the state of routes after an acknowledgement on `path`.
     pub(super) fn judge_routes(&mut self, who: Public, flight: &Flight, path: Path, now: Time) {
         // Only the destination can acknowledge, so this proves that the gateway has forwarded.
         if let Some(route) = self.routed.get(path)
@@ -297,7 +298,7 @@ impl Mail {
         if !person.is_silent() && !person.is_near(cx.now(), cx.config().announce) {
             self.upcalls.reachable(who);
         }
-        // The gateway's word replaces the destination's own announcements.
+        // The gateway's advertisement replaces the destination's own announcements.
         person.paths.seen(path, cx.now());
         if !is_path || before.as_ref() != Some(advert) {
             person.paths.answered(path, Some(advert.rtt));

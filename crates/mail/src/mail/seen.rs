@@ -1,4 +1,4 @@
-//! [`Seen`]: the ids that must not be taken again, as ranges for each sender.
+//! [`Seen`]: the ids of received items, for deduplication, as ranges for each sender.
 //!
 //! The set is exact: an id is in it only if it was inserted. So the order, loss and relaying of
 //! copies do not matter, and neither does the way in which a sender chooses its ids. That decides
@@ -29,12 +29,12 @@ pub(super) struct Seen {
 struct Range {
     /// The number of ids after the first.
     more: u64,
-    /// When the lives of all of them are over.
+    /// The time by which all of them have expired.
     until: Time,
     row: u64,
 }
 
-/// What an insertion changes on disk.
+/// The changes on disk that an insertion causes.
 pub(super) struct Change {
     pub(super) saved: (u64, Vec<u8>),
     pub(super) deleted: Vec<u64>,
@@ -77,7 +77,7 @@ impl Seen {
         Change { saved, deleted }
     }
 
-    /// Forgets the ranges whose lives were over before `since`, and returns their rows.
+    /// Forgets the ranges that expired before `since`, and returns their rows.
     pub(super) fn forget(&mut self, since: Time) -> Vec<u64> {
         // It is called whenever a message expires, but `since` moves only when a key does.
         if core::mem::replace(&mut self.swept, since) == since {

@@ -1,4 +1,5 @@
-//! [`Upcalls`]: what delivery tells the layers above, because the released [`Event`] cannot grow.
+//! [`Upcalls`]: notifications from delivery to the upper layers. The released [`Event`] cannot
+//! grow.
 
 use core::mem::take;
 use std::collections::BTreeSet;
@@ -14,13 +15,13 @@ use crate::outbox::Draft;
 use crate::parcel::Id;
 use crate::talk::{Event, State};
 
-/// What has happened since the endpoint last asked.
+/// The notifications that the endpoint has not collected yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Upcalls {
     /// Whether there are layers. Without them nothing is kept.
     pub(crate) is_enabled: bool,
-    /// Words the refusal of a request that found no room, given its topic and body, if a layer has
-    /// a format of its own for that.
+    /// Formats the refusal of a request that found no room, given its topic and body, if a layer
+    /// has its own format for that.
     pub(crate) busy: Option<fn(&str, &Bytes) -> Option<String>>,
     /// Whether a queue of transient publications has got room.
     pub(super) has_freed_outlet: bool,

@@ -63,7 +63,7 @@ impl Mail {
         }
     }
 
-    /// Notes how long each visitor has been away, and removes those that the setting says.
+    /// Notes how long each visitor has been away, and removes those absent for `forget_visitors`.
     pub(super) fn review_visitors(&mut self, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         for person in self.people.known.values_mut().filter(|it| it.is_visitor()) {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::paging::{Backlog, Body};
 
-/// How many open messages refer to each row.
+/// The number of open messages that refer to each row.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bodies {
     users: BTreeMap<u64, usize>,

@@ -27,7 +27,7 @@ const SHORTEST_LIFE: Duration = Duration::from_secs(30);
 const LONGEST_LIFE: Duration = Duration::from_secs(300);
 /// Latencies below this count as equal.
 const MIN_LATENCY: Duration = Duration::from_micros(100);
-/// How long a probe waits for a provider without a known path.
+/// The timeout of a probe to a provider without a known path.
 const DEFAULT_PATIENCE: Duration = Duration::from_secs(2);
 const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
@@ -110,7 +110,7 @@ impl<P: Host> Layer<'_, P> {
             return;
         }
         observed.is_probed = true;
-        // Twice the patience leaves time for one retransmission.
+        // Twice the timeout leaves time for one retransmission.
         self.send_attempt(None, to, patience * 2, is_private, cx);
     }
 

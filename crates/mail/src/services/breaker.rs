@@ -73,7 +73,7 @@ pub(super) enum State {
 pub(super) struct Circuits {
     breaker: Option<CircuitBreaker>,
     pub(super) states: BTreeMap<Target, State>,
-    /// How often a circuit has opened.
+    /// The number of times that a circuit has opened.
     pub(super) opened: u64,
 }
 

@@ -35,7 +35,7 @@ use crate::talk::{Command, Tag, Unanswered};
 const OWN_TAG: u64 = 1 << 63;
 /// The interval at which a call checks on its providers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a call avoids a provider that has declined it as busy.
+/// The time for which a call avoids a provider that has declined it as busy.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The calls of this peer.
@@ -67,9 +67,9 @@ pub(super) struct Round {
     pub(super) open: Vec<(Instance, Time)>,
     /// The instances that have interrupted the call, and do not get it again.
     pub(super) interrupted: Vec<Instance>,
-    /// Until when each provider that has declined is avoided.
+    /// The time until which each provider that has declined is avoided.
     pub(super) busy: BTreeMap<Public, Time>,
-    /// When each provider's allowance covers the call. `Time::MAX`: never.
+    /// The time at which each provider's allowance covers the call. `Time::MAX`: never.
     pub(super) limited: BTreeMap<Public, Time>,
     is_waiting: bool,
 }

@@ -13,7 +13,7 @@ use crate::keys::Public;
 use crate::parcel::Id;
 use crate::talk::Tag;
 
-/// What the application asks for.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
@@ -31,7 +31,7 @@ pub enum Request {
     Health {
         /// The tag of the [`Request::Serve`].
         server: Tag,
-        /// Whether it does.
+        /// Whether the service takes calls.
         is_healthy: bool,
     },
     /// Watches the providers that match, until the request is abandoned.
@@ -50,7 +50,7 @@ pub enum Request {
     Breaker(Option<CircuitBreaker>),
 }
 
-/// What the application is told.
+/// A reply to the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {

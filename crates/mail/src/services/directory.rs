@@ -28,7 +28,7 @@ pub(super) struct Entry {
     pub(super) observed: Observed,
 }
 
-/// What calls and probes have shown of one instance of a service.
+/// The health and latency of one service instance, as measured by calls and probes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Observed {
     /// The moving average of the time that a call takes, and when it expires.

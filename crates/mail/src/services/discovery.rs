@@ -30,7 +30,7 @@ const BROADCAST_INTERVAL: Duration = Duration::from_secs(1);
 /// The searches and watches of this peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Discovery {
-    /// When each search is next sent, and the interval that ends then.
+    /// The next send time of each search, and the interval that ends then.
     searches: BTreeMap<Search, (Time, Duration)>,
     watches: BTreeMap<Tag, Watch>,
     next_broadcast: Time,

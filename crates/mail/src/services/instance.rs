@@ -24,7 +24,7 @@ impl Instance {
     }
 }
 
-/// What a call does that needs a provider.
+/// The load balancer's decision for a call that needs a provider.
 pub(super) enum Choice {
     Send(Instance),
     /// A provider may still appear or recover.

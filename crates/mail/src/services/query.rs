@@ -29,7 +29,7 @@ pub struct Query {
     pub(super) priority: Priority,
 }
 
-/// What queries with one name share: a search on all paths, or on private ones.
+/// The search that queries with one name share: on all paths, or on private ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Search {
     pub(super) name: String,

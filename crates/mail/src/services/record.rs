@@ -1,4 +1,4 @@
-//! Service records: what a provider signs about one of its services.
+//! Service records: a provider's signed description of one of its services.
 //!
 //! ```text
 //!   record = protobuf { 1: what is signed, 2: signature }                at most 512 bytes
@@ -6,8 +6,8 @@
 //!                      5: counter, 6: instance, 7: life in ms, 8: status, 9: is public }
 //! ```
 //!
-//! Of two records of one provider and name, the one with the higher counter counts. The life is a
-//! duration, because no two clocks agree.
+//! Of two records of one provider and name, the one with the higher counter wins. The lifetime is a
+//! duration, because the peers' clocks are not synchronized.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -142,7 +142,7 @@ pub(super) struct Record {
     pub(super) signed: Bytes,
 }
 
-/// Why a record is refused.
+/// The reason why a record is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rejection {
     TooLong,

@@ -45,7 +45,7 @@ struct Offer {
     tag: Tag,
     record: Record,
     signed: Time,
-    /// How often the record was sent since it last changed.
+    /// The number of times that the record was sent since it last changed.
     sent: usize,
     due: Time,
     backlog: VecDeque<Waiting>,
@@ -56,7 +56,7 @@ struct Offer {
 struct Waiting {
     number: u64,
     token: u64,
-    /// When its caller has given up. `None`: the application has been told so.
+    /// The caller's deadline. `None` once the application has been told that it has passed.
     deadline: Option<Time>,
 }
 
@@ -116,7 +116,8 @@ impl Serving {
     }
 
     fn next_counter<P: Host>(&mut self, cx: &mut Cx<'_, P>) -> u64 {
-        // By the time, so that a peer restored from a backup does not fall behind its own past.
+        // At least the current time, so that a peer restored from a backup exceeds its old
+        // counters.
         self.counter = (self.counter + 1).max(cx.now().as_nanos() / 1_000_000);
         cx.save(COUNTER, self.counter.to_be_bytes());
         self.counter

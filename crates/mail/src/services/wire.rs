@@ -22,7 +22,7 @@ use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use super::record::{Record, Rejection, millis, text};
 use crate::card::Card;
 
-/// What the services layers of two contacts send each other.
+/// A control item between the services layers of two contacts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Notice {
     /// Asks for the receiver's own record of this name.
@@ -96,12 +96,12 @@ impl Advert {
     }
 }
 
-/// What precedes the argument of a call.
+/// The header that precedes the argument of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Prefix {
     pub(super) instance: u64,
     pub(super) token: u64,
-    /// How many milliseconds the caller waits.
+    /// The caller's timeout in milliseconds.
     pub(super) timeout: u32,
 }
 
@@ -127,7 +127,7 @@ impl Prefix {
     }
 }
 
-/// Why a provider's application gives no answer. Only an interrupted call may have run.
+/// The reason why a provider's application gives no answer. Only an interrupted call may have run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Decline {
     /// The instance has stopped.

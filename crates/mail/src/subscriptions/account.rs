@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use crate::sample::Sample;
 
-/// The most topics that are named for one cause between two announcements.
+/// The maximum number of topics that are logged for one cause between two announcements.
 const MAX_TOPICS: usize = 16;
 
-/// Why a publication has missed a subscription. `docs/reference/subscriptions.md` has the list.
+/// The reason why a publication missed a subscription. See `docs/reference/subscriptions.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Miss {
     Absent,

@@ -6,7 +6,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use crate::headers::Headers;
 use crate::labels::{MAX_TOPIC, batch_topic};
 
-/// What a publication counts besides its body, for the memory that it takes.
+/// The memory overhead that is counted for each publication, in addition to its body.
 const OVERHEAD: usize = 64;
 /// The maximum size of a transient publication.
 pub(super) const MAX_LENGTH: usize = 1 << 20;
@@ -47,8 +47,8 @@ pub(super) struct Batch {
     pub(super) bodies: Vec<Bytes>,
 }
 
-/// What a credit states besides the offset that is read and the count that is lost. Those of
-/// subscribers up to 0.1.3 state none of it.
+/// The fields of a credit besides the read offset and the loss count. Subscribers up to 0.1.3 send
+/// none of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Progress {
     /// The end of the last batch that has arrived.

@@ -78,7 +78,7 @@ pub struct Publish {
     pub skips_full: bool,
     /// Whether the call first waits for room.
     pub waits: bool,
-    /// How long it waits. `None`: without a limit.
+    /// The maximum time to wait, or `None` for no limit.
     pub timeout: Option<Duration>,
     /// Bodies that are published without the disk, instead of that of `draft`.
     pub transient: Vec<Bytes>,
@@ -149,7 +149,7 @@ impl Iterator for Delivery {
     }
 }
 
-/// What the application asks for.
+/// A request from the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[allow(
@@ -177,7 +177,7 @@ pub enum Request {
     TryDrain,
 }
 
-/// What the application is told.
+/// A reply to the application.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {

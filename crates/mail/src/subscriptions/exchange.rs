@@ -30,9 +30,9 @@ use crate::talk::{State, Strangers};
 
 /// The lists of contacts.
 const ROW: &str = "interests";
-/// How long copies may stay unacknowledged before their subscriber is probed.
+/// The time for which copies may stay unacknowledged before their subscriber is probed.
 const PROBE: Duration = Duration::from_secs(10);
-/// How long after its timeout an unanswered query lets subscriptions lapse.
+/// The grace period after a query's timeout, after which subscriptions lapse.
 const LEASE: Duration = Duration::from_secs(120);
 /// The longest interval between the notices of a query, in timeouts.
 const LONGEST_BACKOFF: u32 = 15;
@@ -44,7 +44,7 @@ pub(super) struct Links {
     next_row: u64,
     /// Grows whenever [`Self::interests`] changes.
     pub(super) revision: u64,
-    // These spare a publication a look at every contact.
+    // The next three fields save each publication a scan of all contacts.
     /// The revision of the contacts at which each had a link.
     linked: Option<(u64, usize)>,
     /// Whether no exchange is private.
@@ -69,7 +69,7 @@ pub(super) struct Link {
     is_current: bool,
     /// The version of this peer's list that the contact has. `None`: it has not said.
     acknowledged: Option<Version>,
-    /// When it last sent a notice or acknowledged a message.
+    /// The time when the contact last sent a notice or acknowledged a message.
     heard: Time,
     query: Option<Query>,
     /// Whether a query that timed out was restarted since the contact's last notice.
@@ -80,7 +80,7 @@ pub(super) struct Link {
 #[derive(Clone, Copy, Debug)]
 struct Query {
     since: Time,
-    /// When calls stop waiting for it.
+    /// The time at which calls stop waiting for it.
     deadline: Time,
     /// Strangers must not be able to slow a publisher down.
     is_to_visitor: bool,

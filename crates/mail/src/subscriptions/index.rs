@@ -13,7 +13,7 @@ use super::wire::{Interest, Member};
 /// The subscriptions of this peer and of its contacts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
-    /// What it was built from. `None`: it has to be rebuilt.
+    /// The revisions that it was built from. `None` if it has to be rebuilt.
     pub(super) revision: Option<[u64; 4]>,
     pools: Vec<Pool>,
     root: Node,
@@ -31,7 +31,7 @@ pub(super) struct Pool {
     order: BTreeSet<(Option<u64>, u64, Member)>,
 }
 
-/// Which publications the peer of a subscription gets.
+/// The access that a subscription's peer has to publications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Access {
     All,

@@ -60,23 +60,23 @@ const LAG: &str = "job-lag";
 #[derive(Clone, Debug, Default)]
 pub(super) struct Jobs {
     table: Table,
-    /// How far the dates of jobs are behind those of delivery: the sum of the clock's steps. A step
-    /// therefore rewrites no job.
+    /// The offset by which the dates of jobs lag those of delivery: the sum of the clock's steps. A
+    /// step therefore rewrites no job.
     lag: Duration,
     workers: Workers,
     /// The groups that may have both a waiting job and a free worker.
     ready: BTreeSet<String>,
-    /// When the absent workers are next looked at.
+    /// The time of the next check of the absent workers.
     next_recheck: Time,
-    /// When a worker on another peer was last heard.
+    /// The time when a worker on another peer was last heard.
     heard: Time,
     /// The silent workers whose last poll has failed while no other was heard either.
     unwitnessed: BTreeSet<Member>,
     /// The peers whose workers could not be polled as witnesses, since one was last heard.
     unreachable: BTreeSet<Public>,
-    /// When other workers may next be polled as witnesses.
+    /// The earliest time to poll other workers as witnesses.
     next_witnesses: Time,
-    /// Until when workers may still be reconnecting after an outage of this peer.
+    /// The end of the period in which workers may still be reconnecting after this peer's outage.
     recovering_until: Time,
     alarm: Alarm,
 }

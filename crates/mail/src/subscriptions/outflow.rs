@@ -19,7 +19,7 @@ const RETRY_SPACING: u32 = 4;
 /// A subscriber that ignores this many probes has stalled, even if its peer confirms their frames.
 const MAX_PROBES: u32 = 16;
 
-/// What a call waits for from a stream.
+/// The condition that a call waits for on a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Need {
     Nothing,
@@ -39,22 +39,23 @@ pub(super) struct Outflow {
     pub(super) is_reported: bool,
     /// The bytes that a reader may be behind.
     pub(super) window: u64,
-    /// What the latest credit has stated. `None`: there was none.
+    /// The contents of the latest credit, if there was one.
     progress: Option<Progress>,
     /// The offsets up to which the application has read, and at which a credit was last asked for.
     read: u64,
     asked: u64,
     /// The publications that the subscriber has reported as lost.
     lost: u64,
-    /// When the next probe is counted from, and the offset of the last.
+    /// The time from which the next probe is scheduled, and the offset of the last probe.
     probed: (Time, u64),
     /// The number of probes since the last credit.
     probes: u32,
-    /// When it counts as stalled, unless it answers before.
+    /// The time at which the subscriber counts as stalled, unless it answers first.
     pub(super) stalls_at: Option<Time>,
-    /// When a publication was last offered to it.
+    /// The time when a publication was last offered to the stream.
     offered: Time,
-    /// Until when it is waited for although it has stalled. `None`: it has answered since.
+    /// The deadline for waiting although the subscriber has stalled. `None` if it has answered
+    /// since.
     retried_until: Option<Time>,
     pub(super) behind_since: Option<Time>,
     /// Whether it has been skipped, and has not caught up since. It is not waited for then.

@@ -20,7 +20,7 @@ use crate::talk::{Config, Draft, State, Tag};
 /// Shorter bodies are saved with each copy, because a row of their own would save nothing.
 const MIN_SHARED: usize = 256;
 
-/// When each member of a queue group was last chosen, counted in choices.
+/// The turn at which each member of a queue group was last chosen.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Turns {
     members: BTreeMap<Member, u64>,
@@ -74,7 +74,7 @@ pub(super) struct Target {
 /// The candidates for one copy: a subscription, or the members of a group with the best first.
 pub(super) type Audience = Vec<Target>;
 
-/// What a publication would do now.
+/// The effect that a publication would have now.
 #[derive(Debug, Default)]
 struct Plan {
     chosen: Vec<Target>,

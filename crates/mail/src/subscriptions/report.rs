@@ -21,7 +21,7 @@ const BEGUN: u32 = 8;
 /// It has rejected that job for this many milliseconds.
 const DELAY: u32 = 9;
 
-/// What has become of a job at a member.
+/// The state of a job at a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Held,

@@ -31,11 +31,11 @@ use crate::talk::{Letter, Tag};
 
 /// Marks the jobs that the application has read, by their numbers in the inbox.
 const BEGUN: &str = "begun";
-/// How many outcomes are kept for publishers that have missed their report.
+/// The number of outcomes that are kept for publishers that have missed their report.
 const OUTCOMES: usize = 4_096;
 /// A job that was lost this often runs alone. It leaves two attempts before a dead letter.
 const SUSPECT: u32 = 3;
-/// How long a job waits for those beside which it should not run.
+/// The maximum time that a job waits for the jobs it should not run beside.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 /// A publisher, and whether it is told only by private paths.

@@ -27,8 +27,9 @@ use crate::talk::Tag;
 
 /// The interval between probes while a publication waits.
 const TICK: Duration = Duration::from_millis(250);
-/// How long at least a publication that skips full subscriptions waits for one that has kept up so
-/// far. Any window fills in a burst, so a full one alone does not show that its reader is slow.
+/// The minimum time that a publication which skips full subscriptions waits for one that has kept
+/// up so far. Any window fills in a burst, so a full one alone does not show that its reader is
+/// slow.
 const GRACE: Duration = Duration::from_millis(250);
 /// A reader that is behind for less than this has only got several batches at once.
 const LAG: Duration = Duration::from_millis(50);
@@ -85,7 +86,7 @@ impl AudienceId {
     }
 }
 
-/// Why the streams are settled.
+/// The reason for settling the streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Occasion {
     Timer,
@@ -95,7 +96,7 @@ pub(super) enum Occasion {
     Finish,
 }
 
-/// What a batch would do for one audience.
+/// The effect that a batch would have for one audience.
 enum Choice {
     Send(Target),
     Wait,

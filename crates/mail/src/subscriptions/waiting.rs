@@ -28,7 +28,7 @@ pub(super) struct Waiting {
     /// The queue of each audience. Tags grow with each call.
     queues: BTreeMap<Members, BTreeMap<Tag, Call>>,
     deadlines: BTreeSet<(Time, Tag)>,
-    /// When the pending timers fire. They cannot be cancelled, so calls share them.
+    /// The deadlines of the pending timers. Timers cannot be cancelled, so calls share them.
     timers: BTreeSet<Time>,
 }
 

@@ -7,7 +7,7 @@ use crate::keys::Public;
 
 /// The maximum [`size`] of a list. It is sent whole, so it has to fit into a few frames.
 pub(super) const MAX_LIST: usize = 8 << 10;
-/// What an interest counts besides its pattern and group.
+/// The overhead that is counted for each interest, in addition to its pattern and group.
 pub(super) const OVERHEAD: usize = 16;
 
 /// A subscription and its peer. At a subscriber, the peer is a publisher.
@@ -22,7 +22,7 @@ pub(super) const fn of_peer(who: Public) -> core::ops::RangeInclusive<Member> {
 /// restored backup, and the number of changes since its start.
 pub(super) type Version = (u64, u64);
 
-/// What publishers know of a subscription.
+/// A subscription, as publishers see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Interest {
     /// Random, so that no copy reaches a later subscription.

@@ -1,4 +1,4 @@
-//! [`Link`]: when the next frame of a slow carrier may leave.
+//! [`Link`]: the rate limiter of a slow carrier.
 
 use core::time::Duration;
 
@@ -22,8 +22,8 @@ const SHORTEST_ROUND: usize = 4;
 const SLACK_FRAMES: usize = 3;
 /// A rate near zero is an outage, and must not put retransmissions off for long after it.
 const LONGEST_SLACK: Duration = Duration::from_secs(120);
-/// What is sent only once may wait for one peer and priority: this many seconds of it, within
-/// these bounds in bytes.
+/// The queue limit for frames that are never retransmitted, per peer and priority: this many
+/// seconds at the link's rate, clamped to these bounds in bytes.
 const BACKLOG_SECS: usize = 8;
 const BACKLOG: (usize, usize) = (16 << 10, 1 << 20);
 /// This peer's own frames may take this many times as much in all, and so may forwarded ones. They
@@ -35,7 +35,7 @@ const SENDER_BACKLOGS: usize = 3;
 /// less. It holds the smallest congestion window, below which no sender can slow down.
 const TRANSIENT_RESERVE: usize = 64 << 10;
 
-/// What a link's timer waits for.
+/// The event that a link's timer waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Wait {
     /// The end of the last frame, at this time.
@@ -52,11 +52,11 @@ pub(super) struct Link {
     rate: Option<u64>,
     /// Whether the carrier takes one more frame. `None`: it has never applied back-pressure.
     pub(super) room: Option<bool>,
-    /// Whether the carrier calls itself slow.
+    /// Whether the carrier's tier is `Tier::Slow`.
     pub(super) is_slow: bool,
-    /// When the last frame has been transmitted.
+    /// The time at which the last frame finishes transmitting.
     free_at: Time,
-    /// When that frame began, and its size.
+    /// The start time and the size of that frame.
     last: (Time, usize),
     /// The transient publications that it completes.
     last_contents: Option<Contents>,

@@ -1,4 +1,4 @@
-//! [`Queue`]: the order in which the frames for a slow carrier leave.
+//! [`Queue`]: the scheduler for the frames of a slow carrier.
 //!
 //! Acknowledgements go first. Priorities share the rest by deficit round robin (Shreedhar and
 //! Varghese), and so do the senders within a priority and the addresses within a sender. A flow

@@ -1,4 +1,4 @@
-//! When the next message may leave the outbox.
+//! Admission of messages from the outbox to the congestion window.
 //!
 //! The congestion window of its path decides, in turn with the rounds that wait for that. Each lane
 //! also has a small *reserve* that it may use while the window is full, so that an urgent message
@@ -33,8 +33,8 @@ impl Mail {
         (lane.0 == priority && self.admits(who, lane, None, cx)).then_some(turn)
     }
 
-    /// Returns the oldest resting flight of the most urgent lane that can go on. One that needs a
-    /// private path waits for that without holding up others.
+    /// Returns the oldest suspended flight of the most urgent lane that can proceed. A flight that
+    /// needs a private path waits for one without blocking others.
     pub(super) fn next_resting(&self, who: Public, cx: &Cx<'_, Self>) -> Option<Id> {
         let person = self.people.get(who).filter(|it| !it.is_silent())?;
         let resting = person.flights.iter().filter(|(_, it)| it.rests());

@@ -15,7 +15,7 @@ use crate::parcel::Id;
 use crate::paths::{Path, Wish};
 use crate::talk::Timer;
 
-/// After this many of a path's timeouts, a contact counts as silent.
+/// The number of timeouts without a response after which a contact counts as silent.
 const SILENCE: u32 = 4;
 /// Maximum pause between attempts at a peer that is present but acknowledges nothing.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -44,8 +44,8 @@ impl Mail {
         self.pump(who, cx);
     }
 
-    /// Returns whether a flight may be sent again by `path`, or else by that of its lane. Otherwise
-    /// it rests until the window admits it. A late acknowledgement still counts.
+    /// Returns whether a flight may be retransmitted on `path`, or by default on its lane's path.
+    /// If not, suspends it until the window admits it. A late acknowledgement still counts.
     fn may_repeat(&mut self, who: Public, id: Id, path: Option<Path>, cx: &Cx<'_, Self>) -> bool {
         let flight = self.people.get(who).and_then(|it| it.flights.get(&id));
         let is_admitted =
@@ -77,7 +77,7 @@ impl Mail {
         }
     }
 
-    /// Sends by a second path what takes long by the first.
+    /// Sends a copy on a second path for each flight that is slow on its first.
     fn hedge(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
@@ -113,8 +113,8 @@ impl Mail {
         }
     }
 
-    /// Lets the flights rest that have timed out, and returns them, the oldest first. Each path
-    /// counts one failure for all of them.
+    /// Suspends the flights that have timed out, and returns them, oldest first. Each path counts
+    /// one failure for all of them.
     fn lost_flights(&mut self, who: Public, now: Time) -> Vec<Id> {
         let Some(person) = self.people.get_mut(who) else {
             return Vec::new();
@@ -136,7 +136,7 @@ impl Mail {
         lost.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// Sends something again. False if there is no path for it: then it rests.
+    /// Retransmits a flight. If there is no path, suspends it and returns false.
     pub(super) fn try_again(&mut self, who: Public, id: Id, cx: &mut Cx<'_, Self>) -> bool {
         let person = self.people.get(who);
         let flight = person.and_then(|person| person.flights.get(&id));
@@ -147,7 +147,7 @@ impl Mail {
         // To start again would waste what has arrived, and a large body might never get through.
         let is_resumed = flight.is_some_and(Flight::is_partly_received);
         if what == What::Live && !(is_resumed && self.requests.is_open(id, cx.now())) {
-            // It states its age, so it is encrypted again, unless no caller waits for it.
+            // A request states its age, so it is encrypted again, unless no caller waits for it.
             if let Some(person) = self.people.get_mut(who) {
                 person.remove_flight(id);
                 person.live.push_back(id);
@@ -165,7 +165,7 @@ impl Mail {
             self.launch(who, id, path, cx);
         } else if let Some(person) = self.people.get_mut(who) {
             if wish.barred != 0 {
-                // As a flight that rests, it would hold up those that the routes do carry.
+                // As a suspended flight, it would block those that the routes do carry.
                 person.remove_flight(id);
                 self.put_back(who, id, what);
                 return true;

@@ -12,8 +12,8 @@
 //! its queue. The subscriber drops what is overtaken, so a queue changes its path only when the
 //! earlier batches have arrived or are overdue.
 //!
-//! Whatever has no round outstanding may send one even if the window is full. Nothing starves
-//! therefore, and the answer to that round frees the bytes of all that were lost before it.
+//! A flight or queue with no round outstanding may send one even if the window is full. This
+//! prevents starvation, and the response to that round frees the bytes of all earlier lost ones.
 
 use core::time::Duration;
 
@@ -40,7 +40,7 @@ const MIN_SHARE: usize = 24;
 /// The time without an answer after which the queued batches are lost.
 const ABANDONED: Duration = Duration::from_secs(10);
 
-/// What sends the next round.
+/// The source of the next round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
     Queue(usize),

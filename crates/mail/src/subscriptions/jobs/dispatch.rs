@@ -18,7 +18,7 @@ use crate::subscriptions::wire::{Interest, Member, of_peer};
 use crate::subscriptions::{Host, Layer, Timer};
 use crate::talk::Draft;
 
-/// The shortest interval between two looks at all absent workers. Most returns are noticed at once.
+/// The minimum interval between checks of all absent workers. Most returns are noticed at once.
 const RECHECK: Duration = Duration::from_secs(1);
 /// The pause in which other inputs are handled while a backlog is sorted.
 const SORTING: Duration = Duration::from_millis(1);

@@ -19,7 +19,7 @@ pub(super) const MAX_FAILURES: u32 = 5;
 pub(super) struct Job {
     pub(super) group: String,
     pub(super) topic: String,
-    /// Of the topic and the body, as the limits count it.
+    /// The size of the topic and the body, as the limits count it.
     pub(super) length: usize,
     pub(super) headers: Headers,
     pub(super) is_public: bool,
@@ -28,10 +28,10 @@ pub(super) struct Job {
     pub(super) until: Time,
 }
 
-/// How the earlier leases of a job have ended.
+/// The outcomes of a job's earlier leases.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Attempts {
-    /// How many workers may have seen it and lost it, and how many of those had read it.
+    /// The number of workers that may have seen it and lost it, and of those that had read it.
     pub(super) deliveries: u32,
     pub(super) failures: u32,
     pub(super) rejections: u32,

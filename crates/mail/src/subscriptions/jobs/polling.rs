@@ -1,4 +1,4 @@
-//! The polls that ask workers for their reports, and what it proves if none comes.
+//! Polling workers for their reports, and detecting failed workers.
 //!
 //! An unanswered poll does not show which end is cut off. A worker's silence therefore counts only
 //! while it is *witnessed*: while workers on other peers answer. Idle ones are polled for that.
@@ -18,14 +18,14 @@ use crate::subscriptions::report::{MAX_PREFETCH, Outcome, Report};
 use crate::subscriptions::wire::Member;
 use crate::subscriptions::{Host, Layer, Timer};
 
-/// How long after its timeout an unanswered poll makes a member silent, and how much of that
-/// silence must be witnessed before it loses its jobs.
+/// The grace period after a poll's timeout, after which a member counts as silent. This much of the
+/// silence must also be witnessed before the member loses its jobs.
 const SILENCE: Duration = Duration::from_secs(10);
 /// The interval between the polls of a silent member, unless its jobs are about to move.
 const SILENT_POLL: Duration = Duration::from_secs(30);
 /// The longest backoff with which a transport redials.
 const REDIAL: Duration = Duration::from_secs(60);
-/// How many idle workers are polled as witnesses at a time.
+/// The number of idle workers that are polled as witnesses at a time.
 const WITNESSES: usize = 3;
 /// The shortest interval between those polls, which is below any timeout. A round that begins
 /// sooner after one could have no witness.

@@ -13,7 +13,7 @@ use super::job::{Attempts, Job};
 use crate::headers::Priority;
 use crate::subscriptions::index::Index;
 
-/// What the jobs of a lane have in common.
+/// The properties that the jobs of a lane share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Class {
     priority: Priority,
@@ -64,7 +64,7 @@ impl Run {
 pub(super) struct Queue {
     /// None is empty.
     lanes: BTreeMap<Class, VecDeque<Run>>,
-    /// How often workers with a new pattern have come.
+    /// The number of times that workers with a new pattern have joined.
     generation: u64,
     was_retry: bool,
     /// All unfinished jobs, their bytes, and how many of them are leased.

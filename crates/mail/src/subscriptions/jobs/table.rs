@@ -21,7 +21,7 @@ const LEASE: &str = "lease";
 /// The labels of the rows of jobs.
 pub(crate) const JOB_ROWS: [&str; 2] = [JOB, LEASE];
 
-/// What a row in memory takes besides its bytes.
+/// The memory overhead of a row, in addition to its bytes.
 const OVERHEAD: usize = 96;
 /// The most jobs that one handler expires or lines up again, which bounds its saves and its time.
 const BATCH: usize = 4_096;

@@ -1,4 +1,4 @@
-//! [`Workers`]: what a publisher knows of its workers, indexed so that no job looks at all of them.
+//! [`Workers`]: a publisher's state for its workers, indexed so that no job scans all of them.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,9 +70,9 @@ pub(super) struct Silence {
     /// The first poll and the last.
     pub(super) since: Time,
     pub(super) polled: Time,
-    /// From when the worker gets no new jobs.
+    /// The time from which the worker gets no new jobs.
     pub(super) silent_at: Time,
-    /// For how much of it other workers have answered.
+    /// The part of the silence during which other workers have answered.
     pub(super) witnessed: Duration,
 }
 
