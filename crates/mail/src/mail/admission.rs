@@ -30,7 +30,7 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// `tag` is that of the event, `Queued` or `Refused`, that ends the send.
+    /// Creates a send. `tag` is returned in the `Queued` or `Refused` event that completes it.
     #[must_use]
     pub const fn new(tag: Tag, to: Public, draft: Draft, headers: Headers) -> Self {
         Self {
@@ -123,7 +123,7 @@ impl Admission {
 }
 
 impl Mail {
-    /// Takes a message, refuses it, or lets it wait for room.
+    /// Queues a message, refuses it, or lets it wait for room.
     pub(crate) fn send_or_wait(
         &mut self,
         ticket: Tag,
@@ -209,7 +209,7 @@ impl Mail {
         Some((to, ticket))
     }
 
-    /// Also refuses a new message that would take the room for which an earlier one waits.
+    /// Like `check`, but also refuses a message that would take the room an earlier send waits for.
     pub(super) fn check_in_turn(
         &self,
         to: Public,
@@ -231,8 +231,8 @@ impl Mail {
             || (!self.admission.has_any(to) && self.is_within_share(to, count, bytes, config))
     }
 
-    /// Returns whether a contact may take `count` more messages of `bytes` in all, whatever the
-    /// others have taken. One that answers and has nothing waiting may take a message of any size.
+    /// Returns whether `count` more messages of `bytes` in total fit into a contact's fair share. A
+    /// responsive contact with an empty queue may take one message up to the outbox's size.
     pub(super) fn is_within_share(
         &self,
         to: Public,
@@ -276,7 +276,8 @@ pub(crate) const fn fits_share(own: usize, all: usize, limit: usize, parties: us
     own <= limit / parties && all <= limit.saturating_mul(2)
 }
 
-/// Returns why even an empty outbox would refuse a message that has found it `full`.
+/// Returns the refusal for a message that would not fit even into an empty outbox. `full` is the
+/// error that it has just caused.
 fn lasting_refusal(draft: &Draft, full: &Unsent, config: &Config) -> Option<Unsent> {
     let (length, limit) = (draft.length(), config.room);
     if length > limit {

@@ -18,7 +18,8 @@ const SHRINKAGE: u32 = 3;
 pub(crate) const FREE_COPIES: u8 = 4;
 
 impl Mail {
-    /// A peer that `Strangers::Welcome` has added is still a stranger: keys cost nothing.
+    /// Returns the payer for a key. A peer that `Strangers::Welcome` has added still counts as a
+    /// stranger, because keys cost nothing.
     pub(crate) fn payer(&self, key: Public) -> Payer {
         let is_stranger = self
             .people

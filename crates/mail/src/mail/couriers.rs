@@ -19,8 +19,8 @@ use crate::paths::Path;
 use crate::talk::Strangers;
 
 impl Mail {
-    /// Returns whether a forwarded letter may leave although the window is full. One always may:
-    /// the courier's own messages fill the window for as long as the receiver has not added it.
+    /// Returns whether a forwarded letter may be sent although the window is full. One always may,
+    /// because the courier's own messages fill the window until the receiver adds it as a contact.
     pub(super) fn has_spare_slot(&self, person: &Person) -> bool {
         let mut flights = person.flights.values();
         !person.is_silent() && !flights.any(|it| !it.rests() && self.is_forward(it.what))
@@ -114,13 +114,13 @@ impl Mail {
     }
 }
 
-/// Returns whether an item is a courier's work, and nothing that the courier has written itself.
+/// Returns whether an item is relay traffic, rather than a message from the courier itself.
 fn is_forwarding(item: &Item) -> bool {
     item.forwarded().is_some() || matches!(item, Item::Ack { .. } | Item::Card(_))
 }
 
-/// Returns whether the body of an item begins with the pass of this hash. Comparing hashes keeps
-/// the time taken from revealing the pass.
+/// Returns whether the body of an item begins with the pass that has this hash. Comparing hashes
+/// prevents a timing attack on the pass.
 fn shows_pass(item: &Item, hash: Key) -> bool {
     let (Item::Letter { body, .. } | Item::Ask { body, .. }) = item else {
         return false;

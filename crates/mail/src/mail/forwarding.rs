@@ -24,7 +24,7 @@ use crate::paths::Wish;
 use crate::seal::{is_sealed_for, sealed_len};
 use crate::talk::State;
 
-/// The most deferred parcels for a contact that are put back in line at a time.
+/// The maximum number of a contact's deferred parcels that are requeued at a time.
 const RESUMED_AT_ONCE: usize = 20;
 /// Maximum size of a parcel apart from the message in it: a card, ids and lengths.
 const OVERHEAD: usize = 2048;
@@ -103,7 +103,8 @@ impl Mail {
         }
     }
 
-    /// A receiver who is no friend may still acknowledge what this peer has forwarded to it.
+    /// Returns whether this peer relays from `from` to `to`. A receiver that is not a friend may
+    /// still send back acknowledgements.
     fn may_hold(&self, from: Public, to: Public, length: usize) -> bool {
         let is_friend = self.people.get(from).is_some_and(|person| person.is_friend);
         let is_reply = || length <= sealed_len(OVERHEAD) && self.outbox.has_forwarded(to, from);
@@ -133,7 +134,7 @@ impl Mail {
         }
     }
 
-    /// Puts some of the deferred parcels for a contact back in line.
+    /// Requeues some of a contact's deferred parcels.
     pub(super) fn resume_deferred(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let person = self.people.get_mut(who);
         let Some(person) = person.filter(|person| !person.deferred.is_empty()) else {
@@ -146,8 +147,8 @@ impl Mail {
         self.pump(who, cx);
     }
 
-    /// Opens a parcel that a friend has forwarded. `Ok(false)`: it cannot be taken yet, because its
-    /// sender is no contact or the inbox is full.
+    /// Decrypts and handles a parcel that a friend has forwarded. Returns `Ok(false)` if it cannot
+    /// be accepted yet, because its sender is not a contact or the inbox is full.
     pub(super) fn open_held(
         &mut self,
         friend: Public,

@@ -8,9 +8,9 @@
 //!   alice ◀── carol ◀──stored ack, for alice ── bob
 //! ```
 //!
-//! A held parcel is encrypted for its receiver: the friend sees only its recipient and length. It
-//! is an ordinary letter on each leg, and is delivered once, because the inner message has its own
-//! id.
+//! A held parcel is encrypted for its receiver: the friend sees its recipient, length, lifetime and
+//! priority. It is an ordinary letter on each leg, and is delivered once, because the inner message
+//! has its own id.
 //!
 //! Every friend who is present gets a copy, since the sender cannot know which of them reaches the
 //! receiver. Only the receiver's acknowledgement ends a message. Until then the sender repeats its
@@ -71,8 +71,8 @@ impl Mail {
         }
     }
 
-    /// Hands each friend who is present the next messages for `who` that it was not yet asked to
-    /// hold.
+    /// Asks each friend that is online to hold the next messages for `who` that it has not been
+    /// asked for yet.
     pub(super) fn entrust(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
             let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
@@ -93,8 +93,8 @@ impl Mail {
         self.entrust(who, cx);
     }
 
-    /// Asks friends again to hold the oldest messages for `who`, and before those the oldest for
-    /// which they had no room.
+    /// Repeats the hold requests for the oldest messages to `who`. Those that a friend refused as
+    /// full go first.
     fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
             let had_no_room = |(_, draft): &(Turn, &Draft)| {
@@ -137,7 +137,7 @@ impl Mail {
         open.filter_map(|turn| Some((*turn, self.outbox.get(turn.1)?)))
     }
 
-    /// Returns those of them that a friend may hold.
+    /// Returns the open messages that a friend may hold: this peer's own, unless they are private.
     fn holdable(&self, who: Public) -> impl Iterator<Item = (Turn, &Draft)> {
         let waiting = self.waiting_for(who);
         waiting.filter(|(_, draft)| draft.kind == Kind::Own && !draft.is_private)
@@ -247,7 +247,7 @@ impl Mail {
     }
 }
 
-/// Returns the first of these messages, as many as one repetition takes.
+/// Returns the leading messages that fit into one repetition.
 fn repetition<'a>(drafts: impl Iterator<Item = (Turn, &'a Draft)>) -> Vec<Turn> {
     let mut bytes = 0;
     let first = drafts.take_while(|(_, draft)| {

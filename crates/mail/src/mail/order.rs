@@ -1,4 +1,4 @@
-//! The order of messages: a gap is skipped only when nothing will fill it.
+//! Message ordering: a gap is skipped only when nothing will fill it.
 //!
 //! Each letter names the latest earlier message of its lane that is still open at the sender, and
 //! waits in the inbox until that has been handed over. The predecessor may never come: it may
@@ -27,7 +27,7 @@ use crate::outbox::{Draft, Turn};
 use crate::parcel::{Id, Item, Kind, Order};
 use crate::paths::Wish;
 
-/// The number of predecessors whose lives are looked up for a letter. An upper bound stands in for
+/// The number of predecessors whose expiry is looked up for a letter. An upper bound stands in for
 /// the others, so that exporting a long queue takes linear time.
 const INSPECTED: usize = 64;
 
@@ -84,7 +84,7 @@ impl Mail {
         drafts.filter(|(_, draft)| draft.kind == Kind::Own)
     }
 
-    /// Handles an [`Item::Gap`]. Silence means that the missing message will come.
+    /// Handles an [`Item::Gap`]. Sends no reply if the missing message is still going to be sent.
     pub(super) fn explain_gap(
         &mut self,
         origin: Origin,
@@ -141,7 +141,7 @@ impl Mail {
         }
     }
 
-    /// Skips the gap before a waiting message if its time is over, or asks the sender about it.
+    /// Skips the gap before a waiting message if its deadline has passed, or queries the sender.
     pub(super) fn check_gap(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let date = self.date(cx);
         let Some(message) = self.inbox.waiting(number) else {

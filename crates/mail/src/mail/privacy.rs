@@ -3,8 +3,8 @@
 //! A *private* carrier hides who talks to whom, and every other is *plain*. A peer may have both:
 //!
 //! * It has two cards, and a carrier shows the one with its own kind of address.
-//! * Private work searches, is retransmitted and is acknowledged on private paths only, so no plain
-//!   frame mirrors a private one.
+//! * Searches, retransmissions and acknowledgements for private traffic use only private paths, so
+//!   no plain frame mirrors a private one.
 //! * A contact that was met privately is not dialled at plain addresses, nor a welcomed stranger
 //!   that was met plainly at private ones. Their cards may be bait to reveal the other address.
 //!

@@ -24,11 +24,11 @@ use crate::paths::{Path, ROUTE, Wish, is_route};
 
 /// Handles of routes have this bit, and those of addresses never do.
 const VIRTUAL: u32 = 1 << 31;
-/// The maximum number of return routes, which gateways can make up.
+/// The maximum number of return routes, because gateways can fabricate them.
 const MAX_RETURNS: usize = 1_024;
-/// How long an unused return route is kept: as long as a request may wait for its answer.
+/// The lifetime of an unused return route: as long as a request may wait for its answer.
 const RETURN_LIFE: Duration = Duration::from_secs(600);
-/// The number of parcels that are sent once whose marks are kept while their frames wait.
+/// The maximum number of remembered marks, for queued parcels that are never retransmitted.
 const POSTED: usize = 1_024;
 
 /// The information that gateways get about a frame: its label, if the route needs one, and its
@@ -117,8 +117,8 @@ impl Routed {
         peer.0 & VIRTUAL != 0
     }
 
-    /// Returns whether a parcel is what the gateways on its path were told: from the peer at the
-    /// start of the route, and within the label of its last frame.
+    /// Returns whether a parcel matches what the gateways were told: it is from the peer at the far
+    /// end of the route, and its items are covered by the label of its last frame.
     pub(super) fn admits(&self, path: Path, from: Public, parcel: &Parcel) -> bool {
         let is_covered = |label: &Label| parcel.items.iter().all(|item| label.covers(item));
         !is_route(path.carrier)
@@ -183,13 +183,12 @@ const fn path(peer: Peer) -> Path {
 }
 
 impl Mail {
-    /// Returns one bit for each path to `who`, in their order, that is set if the path must not
-    /// carry `item`.
+    /// Returns a bitmask of the paths to `who`, in their order, that must not carry `item`.
     pub(super) fn barred(&self, who: Public, item: &Item) -> u64 {
         self.barred_for(who, || Label::of(item))
     }
 
-    /// Returns the same for a parcel in flight.
+    /// Like `barred`, for a parcel in flight.
     pub(super) fn barred_flight(&self, who: Public, id: Id) -> u64 {
         let flight = || self.people.get(who)?.flights.get(&id);
         self.barred_for(who, || self.label_of(id, flight()?))

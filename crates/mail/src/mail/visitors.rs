@@ -16,7 +16,7 @@ use crate::keys::Public;
 use crate::paths::Path;
 use crate::talk::{Config, Strangers};
 
-/// An absent visitor is dialled for the life of a message, and at least this long.
+/// The minimum time for which an absent visitor is still dialled. `Config::life` may extend it.
 const SHORTEST_CALLING: Duration = Duration::from_secs(24 * 3600);
 
 impl Mail {
@@ -84,7 +84,7 @@ impl Mail {
         }
     }
 
-    /// Returns how many contacts have to go before a stranger can be added.
+    /// Returns the number of contacts to evict before a stranger can be added.
     fn places_needed(&self) -> usize {
         let default = self.identity.group().map_or(usize::MAX, |_| MAX_MEMBERS);
         let max = self.presence.max_peers.unwrap_or(default);
@@ -118,7 +118,7 @@ impl Person {
         self.is_visitor() && self.last_heard().is_some_and(|heard| heard + time <= now)
     }
 
-    /// The providers that gateways introduce have a bound of their own.
+    /// Returns whether this is a visitor. Providers that gateways introduce have their own limit.
     const fn is_visitor(&self) -> bool {
         matches!(self.standing, Standing::Welcomed | Standing::Member)
     }

@@ -17,11 +17,11 @@ use crate::paths::Path;
 
 /// The bytes that a lane may always have in flight.
 const RESERVE: usize = 10 << 10;
-/// The window admits no more messages than this, because each input looks at all in flight.
+/// The maximum number of messages that the window admits, because each input scans all flights.
 const MAX_FLIGHTS: usize = 256;
 
 impl Mail {
-    /// Returns the next message of a priority, if it may leave.
+    /// Returns the next message of a priority, if it may be sent.
     pub(in crate::mail) fn next_due(
         &self,
         who: Public,
@@ -51,7 +51,8 @@ impl Mail {
         Some(*id)
     }
 
-    /// Returns whether another message of a lane may take a path. `None`: that of its latest.
+    /// Returns whether another message of a lane may be sent on `path`. `None` stands for the path
+    /// of the lane's latest message.
     pub(super) fn admits(
         &self,
         who: Public,

@@ -34,8 +34,8 @@ use crate::paths::{Path, Wish};
 use crate::pipe::{Batch, BatchQueue, Head, Outlet, Pipe, Switch};
 use crate::talk::Config;
 
-/// A frame of a batch counts at least as this part of a full one. Unlike messages, batches have no
-/// other bound on their number, and the queue of a carrier has one.
+/// The minimum cost of a batch's round is a full frame divided by this. Unlike messages, batches
+/// have no other limit on their number, but a carrier's queue does.
 const MIN_SHARE: usize = 24;
 /// The time without an answer after which the queued batches are lost.
 const ABANDONED: Duration = Duration::from_secs(10);
@@ -168,7 +168,8 @@ impl Mail {
         batches.any(|batch| batch.publications > 0)
     }
 
-    /// Returns how many for a contact have not left completely, from a queue or from the pacer.
+    /// Returns the number of a contact's transient publications that are still in a queue or in the
+    /// pacer.
     pub(crate) fn unsent_publications(&self, to: Public, now: Time) -> usize {
         self.people.get(to).map_or(0, |person| {
             let batches = person.queues.iter().flat_map(|queue| &queue.batches);
@@ -390,9 +391,9 @@ impl Mail {
         if queue.is_counted {
             let cost = round.cost.max(limits.frame * UNIT / MIN_SHARE);
             queue.turn = congestion.send(cost, limits, now);
-            // Closing waits for the answer to the end of the queue.
+            // Shutdown waits for the `GOT` of the last batch in the queue.
             let is_last = is_over && batch.has_waited && queue.batches.len() == 1;
-            // A probe is a question already, and the answer shows whether its path works.
+            // A probe always requests a `GOT`, which shows whether its path works.
             let is_probe = batch.publications == 0;
             if congestion.unmarked() >= units * UNIT || !was_open || is_last || is_probe {
                 round.ask(if was_open { 1 } else { ASKING });
@@ -436,7 +437,7 @@ impl Mail {
         }
     }
 
-    /// Handles a `GOT`, and returns true, if it is for a batch.
+    /// Handles a `GOT` if it is for a batch, and returns whether it was.
     pub(super) fn got_for_batch(
         &mut self,
         from: Path,
@@ -463,8 +464,8 @@ impl Mail {
         true
     }
 
-    /// Lets the batches without an answer go on, by a better path if there is one, or gives them
-    /// up. Their streams count those.
+    /// Handles batches that have timed out: continues them, on a better path if there is one, or
+    /// drops them. Their streams count the losses.
     pub(super) fn time_out_batches(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -520,7 +521,7 @@ impl Mail {
 }
 
 impl Person {
-    /// Passes a `GOT` to the window of a path, and returns its measurement.
+    /// Passes a `GOT` to a path's window, and returns the delivered bytes and the RTT.
     pub(super) fn take_got(
         &mut self,
         path: Path,
