@@ -1,9 +1,9 @@
-//! [`blocking`]: work that waits for a disk, off the threads of the runtime.
+//! [`blocking`]: runs blocking work off the runtime's worker threads.
 
-/// Runs `work` on a thread for blocking work, and passes its panic on.
+/// Runs `work` on a blocking thread, and propagates its panic.
 ///
-/// A runtime that shuts down does not begin it. Then this never ends, and is dropped with its task:
-/// nothing that was to follow the work happens.
+/// A runtime that is shutting down does not start the work. The future then never completes and is
+/// dropped with its task, so no code after it runs.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(done) => done,

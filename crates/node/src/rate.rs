@@ -26,20 +26,20 @@ use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Under a limit, a block is written in so many slices a second.
+/// The number of slices per second in which a rate-limited block is written.
 const SLICES: u64 = 20;
 
-/// Bytes a second. Peers take who is slower than [`Rate::LEAST`] for gone.
+/// A rate in bytes per second. Peers time out on a sender slower than [`Rate::LEAST`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate(u64);
 
-/// A text that is no rate.
+/// An error from parsing or creating a rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum RateError {
-    /// It is not written like one.
+    /// The text is malformed.
     #[error("a rate is a number of bytes a second, like 500K or 2M, or `none` for no limit")]
     Text,
-    /// Nothing would arrive.
+    /// The rate is below the minimum.
     #[error(
         "the rate is too slow: peers time out when a block takes more than a minute. Use 20K or \
          more"
@@ -48,10 +48,10 @@ pub enum RateError {
 }
 
 impl Rate {
-    /// The lowest that there is: 20 KiB a second.
+    /// The minimum rate: 20 KiB per second.
     pub const LEAST: Self = Self(20 << 10);
 
-    /// So many bytes a second, if that is enough.
+    /// Creates a rate of `bytes` per second. Fails if that is below the minimum.
     pub fn new(bytes: u64) -> Result<Self, RateError> {
         match bytes >= Self::LEAST.0 {
             true => Ok(Self(bytes)),
@@ -59,7 +59,7 @@ impl Rate {
         }
     }
 
-    /// Bytes a second.
+    /// Returns the rate in bytes per second.
     #[must_use]
     pub const fn bytes(self) -> u64 {
         self.0
@@ -69,7 +69,7 @@ impl Rate {
 impl FromStr for Rate {
     type Err = RateError;
 
-    /// An [`Amount`] a second.
+    /// Parses an [`Amount`] per second.
     fn from_str(text: &str) -> Result<Self, RateError> {
         let Amount(bytes) = text.trim().trim_end_matches("/s").parse()?;
         Self::new(bytes)
@@ -82,11 +82,11 @@ impl fmt::Display for Rate {
     }
 }
 
-/// Bytes, as people type them: `500000`, `500K`, `2M` or `1.5G`, where K is 1,024.
+/// A byte count as users type it: `500000`, `500K`, `2M` or `1.5G`, where K is 1,024.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Amount(pub u64);
 
-/// What letters stand for, as a power of two.
+/// The unit suffixes, with their powers of two.
 const UNITS: [(&str, u32); 4] = [("T", 40), ("G", 30), ("M", 20), ("K", 10)];
 
 impl FromStr for Amount {
@@ -119,19 +119,19 @@ impl fmt::Display for Amount {
     }
 }
 
-/// The limits of both directions. Clones are handles to the same.
+/// The rate limits of both directions. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Rates {
-    /// What is sent.
+    /// The upload limit.
     pub up: Arc<Limit>,
-    /// What is taken.
+    /// The download limit.
     pub down: Arc<Limit>,
 }
 
 /// A limit that can be changed at any time.
 #[derive(Debug, Default)]
 pub struct Limit {
-    /// Whoever holds it pays next.
+    /// Admits waiters in FIFO order.
     turn: tokio::sync::Mutex<()>,
     account: Mutex<Account>,
     changed: Notify,
@@ -146,13 +146,13 @@ struct Account {
 }
 
 impl Limit {
-    /// What it is; `None`: there is no limit.
+    /// Returns the current rate, or `None` if there is no limit.
     #[must_use]
     pub fn get(&self) -> Option<Rate> {
         self.lock().rate
     }
 
-    /// Changes it. Whoever waits feels it at once.
+    /// Sets the rate. The change also applies to tasks that are already waiting.
     pub fn set(&self, rate: Option<Rate>) {
         let mut account = self.lock();
         *account = Account {
@@ -163,7 +163,7 @@ impl Limit {
         self.changed.notify_waiters();
     }
 
-    /// Waits until so many bytes may move.
+    /// Waits until the limit admits `bytes`.
     #[doc(hidden)]
     pub async fn take(&self, bytes: u64) {
         if self.get().is_none() {
@@ -182,7 +182,7 @@ impl Limit {
         }
     }
 
-    /// Writes what was [taken](Self::take), no faster than the rate.
+    /// Writes data that [`take`](Self::take) has admitted, paced at the rate.
     pub(crate) async fn write<S: AsyncWrite + Unpin>(
         &self,
         stream: &mut S,
@@ -208,7 +208,7 @@ impl Limit {
 }
 
 impl Account {
-    /// Owes so many bytes from now on, or says after which pause that is possible.
+    /// Charges `bytes`, or returns the time to wait until the previous charge is paid off.
     fn owe(&mut self, bytes: u64) -> Option<Duration> {
         let rate = self.rate?;
         let now = Instant::now();

@@ -1,4 +1,4 @@
-//! Which peers have which blocks of some content.
+//! Surveys which peers have which blocks of a DAG.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

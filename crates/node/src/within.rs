@@ -1,7 +1,7 @@
-//! What stands at a CID, or at a path below one: `CID/photos/one.jpg`.
+//! Resolves and lists a CID, or a path below one: `CID/photos/one.jpg`.
 //!
-//! Only the directories on the way are fetched, a block at a time, and of a large directory only
-//! the parts that lead to the name.
+//! Only the directories on the path are fetched, one block at a time. Of a large directory, only
+//! the shards that lead to the name are fetched.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -18,28 +18,28 @@ use crate::driver::requests::{Answer, Ask};
 use crate::error::{GetError, Stopped};
 use crate::node::{Node, PeerInfo};
 
-/// How many folders are looked into, or single blocks fetched, at once.
+/// Maximum number of directories listed, or single blocks fetched, concurrently.
 const AT_ONCE: usize = 16;
-/// The codec of a block that is a file, or a part of one, and nothing else.
+/// The multicodec code of a raw block, which holds only file data.
 pub(crate) const RAW: u64 = 0x55;
 
-/// A file in a folder that was not fetched.
+/// A file in a directory that was listed but not downloaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inside {
-    /// Names separated by slashes. They may be anybody's.
+    /// The path, with names separated by slashes. The names are untrusted.
     pub path: String,
-    /// The file.
+    /// The file's CID.
     pub cid: Cid,
-    /// About how many bytes it has.
+    /// The approximate size in bytes.
     pub bytes: u64,
 }
 
-/// What is in a folder.
+/// The files below a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listing {
     /// All files, by path.
     pub files: Vec<Inside>,
-    /// Folders that could not be read, and those beyond the limit.
+    /// The number of entries that could not be read or were beyond the limit.
     pub missing: usize,
 }
 
@@ -48,15 +48,15 @@ pub struct Listing {
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Arrival {
-    /// Its sender, unless it was here.
+    /// The block's sender, or `None` if it was already stored.
     pub from: Option<PeerId>,
     /// The bytes that were received.
     pub bytes: u64,
 }
 
 impl Node {
-    /// Lists the files below `root`, about so many at most. Of them and of folders no more than the
-    /// first block is fetched.
+    /// Lists up to about `most` files below `root`. Fetches directory blocks, but at most the first
+    /// block of each file.
     pub async fn list(
         &self,
         root: Cid,
@@ -95,7 +95,7 @@ impl Node {
         Ok(listing)
     }
 
-    /// Whether it is a file, and what is in it otherwise.
+    /// Returns whether `at` is not a directory, and otherwise its entries.
     async fn entries(
         &self,
         at: &Inside,
@@ -142,7 +142,7 @@ impl Node {
         node.read(resolve, path, sources).await
     }
 
-    /// Looks whether a file, a directory or a link stands at `cid`, without fetching it.
+    /// Determines whether `cid` is a file, a directory or a link, without fetching its content.
     pub async fn look(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Found, GetError> {
         let look = move |store: &DiskStore| export::look(store, &cid);
         let node = self.for_fetching(cid, sources);
@@ -174,7 +174,7 @@ impl Node {
         }
     }
 
-    /// Reads something, and fetches the blocks that are missing for it.
+    /// Runs `read` on the store, fetching each block that it finds missing.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl Fn(&DiskStore) -> Result<T, ExportError> + Send + Sync + 'static,

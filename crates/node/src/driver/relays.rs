@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   observed address is not local ──▶ behind a NAT ──▶ candidates: configured relays,
-//!                                                      bootstrap peers, group members
+//!                                                      bootstrap peers, volunteers
 //!   candidate connected, offers relaying ──▶ asked ──▶ serves ──▶ tickets get the relayed address
 //!        ▲                                     │ refused, lost
 //!        └──────── exponential backoff ────────┘

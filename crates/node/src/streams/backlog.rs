@@ -1,4 +1,4 @@
-//! [`Backlog`]: how long written bytes may still be on their way.
+//! [`Backlog`]: estimates how long written bytes may remain in flight.
 //!
 //! A write returns when the transport has buffered it, and the buffers of a fast link hold
 //! megabytes. If that link becomes slow, it needs minutes to drain them, and the next write makes
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 const SLOWEST: u64 = 12_500;
 /// The most that a transport buffers for one stream.
 const BUFFERED: u64 = 16 << 20;
-/// How long after the last write a stream is kept open for the backlog at most.
+/// Maximum time after the last write for which the backlog keeps a stream open.
 const LINGER: Duration = Duration::from_secs(300);
 
 /// A leaky bucket that drains at the slowest supported rate.

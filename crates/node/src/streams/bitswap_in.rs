@@ -1,17 +1,16 @@
 //! Receives block exchange messages on one inbound stream. Streams are one-way: nothing is written
 //! here.
 //!
-//! A block is hashed and stored before the protocol hears of it (contract, "bulk data does not
-//! travel through protocols"), on threads made for blocking. Only blocks that were asked of this
-//! peer are stored, so no peer can fill our disk. Others are hashed and reported, and the protocol
-//! judges them.
+//! A block is hashed and stored on a blocking thread before the protocol is notified (contract,
+//! "bulk data does not travel through protocols"). Only blocks requested from this peer are stored,
+//! so no peer can fill our disk. Others are hashed and reported, and the protocol decides on them.
 //!
 //! ```text
 //!   read frames ──▶ [queue] ──▶ two at once: decode, hash, store ──▶ driver, in their order
 //! ```
 //!
-//! Reading goes on while a frame is stored. When the disk is slower than the network, the queue is
-//! full, nothing is read, and the remote's window closes. A frame holds its part of the memory
+//! Reading continues while a frame is stored. When the disk is slower than the network, the queue
+//! fills, reading stops, and the remote's window closes. A frame holds its part of the memory
 //! budget until its blocks are stored.
 
 use std::pin::pin;
@@ -37,19 +36,19 @@ use crate::disk::Disk;
 use crate::driver::inputs::Input;
 use crate::swarm::OpenError;
 
-/// How long a stream may be silent. Longer than senders keep theirs open.
+/// The stream's idle timeout. It exceeds the time for which senders keep an idle stream open.
 const IDLE: Duration = Duration::from_secs(300);
-/// A frame of this size has a block in it, or so much else that it counts like one.
+/// A frame of at least this size is rate-limited as block data.
 const MOSTLY_BLOCK: u64 = 4096;
 /// Small frames read ahead of those being stored. One large frame fills the queue alone.
 const AHEAD: usize = 64;
 /// One block is hashed while the disk writes another.
 const AT_ONCE: usize = 2;
 
-/// A frame, and its room in the queue.
+/// A frame, and its permit for the queue.
 type Queued = (Frame, OwnedSemaphorePermit);
 
-/// Receives until the stream ends, is idle or breaks the rules.
+/// Receives messages until the stream ends, is idle or violates the protocol.
 pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, disk: Arc<Disk>) {
     let (queue, frames) = mpsc::channel(AHEAD);
     tokio::join!(
@@ -67,7 +66,7 @@ async fn read<S: AsyncRead + Unpin>(
     let room = Budget::new(TOGETHER);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
     let is_awaited = || disk.asked().is_asked(link.peer);
-    // A driver without room for this hears it again soon.
+    // A progress report is dropped if the driver's queue is full. The next follows soon.
     let peer = link.peer;
     let trickles = |bytes| drop(link.inputs.try_send(Input::Arriving { peer, bytes }));
     loop {
@@ -93,7 +92,7 @@ async fn read<S: AsyncRead + Unpin>(
             }
             Ok(None) => return,
             Err(FrameError::Slow) => {
-                // Its sender may have written all, and will not notice: it has to be asked again.
+                // The sender may have finished writing and will not notice, so request again.
                 let (peer, why) = (link.peer, OpenError::Io(FrameError::Slow.to_string()));
                 let _ = link.send(Input::TransferLost { peer, why }).await;
                 return;
@@ -131,16 +130,16 @@ async fn store(frames: mpsc::Receiver<Queued>, link: &Link, disk: &Arc<Disk>) {
     }
 }
 
-/// What became of the blocks of one frame.
+/// The result of processing one frame's blocks.
 struct Sorted {
     blocks: Vec<Named>,
-    /// Those of them that were not stored, because they were not asked for.
+    /// The blocks that were not stored because they were unsolicited.
     unstored: Vec<Cid>,
-    /// What could not be stored: the protocol does not hear of it.
+    /// Reports of blocks that could not be stored. The protocol is not told of these blocks.
     failed: Vec<Input>,
 }
 
-/// Stores a frame's blocks, and adds to `inputs` what the driver is to hear of it. Blocks.
+/// Stores a frame's blocks, and appends the driver's inputs to `inputs`. This call blocks.
 fn handle(
     frame: Frame,
     link: &Link,
@@ -149,8 +148,8 @@ fn handle(
 ) -> Result<(), WireError> {
     let body = Bytes::from_owner(frame.body);
     let mut wire = WireMessage::decode(&body)?;
-    // The data of blocks is in the store, if anywhere. That of an empty block is nowhere in the
-    // frame.
+    // Record the frame only up to the first block's data, which belongs in the store. An empty
+    // block has no position in the frame.
     let first = wire.blocks.iter().find(|block| !block.data.is_empty());
     let data =
         first.and_then(|block| (block.data.as_ptr() as usize).checked_sub(body.as_ptr() as usize));

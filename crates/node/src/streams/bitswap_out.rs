@@ -1,21 +1,19 @@
 //! Sends block exchange messages to one peer.
 //!
-//! They go over one stream while there is something to say. After a few quiet seconds it is closed,
-//! and the next message opens another: Helia resets a stream on which it heard nothing for 10 s,
-//! and what is under way at that moment would be lost.
+//! Messages share one stream, which is closed after a few idle seconds and reopened on demand.
+//! Helia resets a stream that was idle for 10 s, which would lose any data in flight.
 //!
 //! While wants are unanswered or blocks may still be in buffers, empty messages keep the stream open
 //! instead. On a slow link, negotiating a new stream would wait behind those blocks and time out.
 //!
 //! ```text
 //!   queue of messages ──▶ read block n+2 on a blocking thread ──▶ [2 ready] ──▶ write frame n
-//!                                                                                 │ could not be
-//!                                                  stream on a good connection ◀──┘ written
+//!                                                                                 │ write
+//!                                                  stream on a good connection ◀──┘ failed
 //! ```
 //!
-//! What could not be written is written again on another stream. What was written and lost with its
-//! connection cannot be known, but of what was asked for and has not come, it is enough to ask
-//! again ([`Unanswered`]).
+//! A failed write is retried on another stream. Data that was written but lost with its connection
+//! cannot be identified, so the unanswered wants are retransmitted instead ([`Unanswered`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,26 +33,25 @@ use crate::driver::inputs::Input;
 use crate::rate::Limit;
 use crate::swarm::{OpenError, Substream};
 
-/// Messages that may wait for one peer.
+/// Capacity of a peer's message queue.
 pub(crate) const QUEUE: usize = 1024;
 /// How long the task waits for messages after its stream is closed.
 const IDLE: Duration = Duration::from_secs(60);
-/// How long a stream stays open without any.
+/// Idle time after which the stream is closed or sent a keep-alive.
 const QUIET: Duration = Duration::from_secs(8);
-/// How often a frame is tried to be written. One that the peer does not take in time counts twice:
-/// it may only be slow.
+/// Maximum number of attempts to write a frame. A timeout counts twice: the peer may only be slow.
 const TRIES: u32 = 3;
-/// How often is asked again for the same, when connections are lost.
+/// Maximum number of retransmissions of the same wants after lost connections.
 const AGAIN: u32 = 3;
-/// How long a frame may take to be written, beyond what the [`Backlog`] allows.
+/// The write timeout, in addition to the time that the [`Backlog`] allows.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Blocks that are read before the stream can take them.
+/// Number of pieces that are read ahead of the writer.
 const AHEAD: usize = 2;
 /// A frame with an empty change of the wantlist.
 const KEEP_ALIVE: [u8; 3] = [2, 0x0a, 0];
 
-/// Sends what comes out of `messages`, until nothing does for a while. It reports the blocks that
-/// it has written, and the protocol holds further ones back until then.
+/// Sends `messages` until the queue has been idle for a while. Reports the written blocks; the
+/// protocol holds further ones back until then.
 pub(crate) async fn run(
     link: Link,
     protocol: StreamProtocol,
@@ -91,7 +88,7 @@ struct Writer<'l> {
     stream: Option<Substream>,
     backlog: Backlog,
     unanswered: Unanswered,
-    /// How often was asked again since the protocol had something to say.
+    /// The number of retransmissions since the protocol's last message.
     again: u32,
 }
 
@@ -159,7 +156,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Closes the quiet stream, unless an exchange may still be under way.
+    /// Closes the idle stream, or sends a keep-alive if an exchange may still be in flight.
     async fn on_quiet(&mut self) {
         let is_needed = self.backlog.may_be_buffered() || self.unanswered.is_pending();
         let Some(stream) = self.stream.as_mut().filter(|_| is_needed) else {
@@ -177,7 +174,7 @@ impl Writer<'_> {
         }
     }
 
-    /// A connection was lost on which something was asked.
+    /// Retransmits the unanswered wants after a connection that carried some was lost.
     async fn ask_again(&mut self) -> Result<(), OpenError> {
         let wants = self.unanswered.wants();
         if wants.is_empty() {
@@ -195,8 +192,7 @@ impl Writer<'_> {
         self.write(piece, true).await
     }
 
-    /// The peer knows by the end of a stream that nothing is cut off; whether it still hears it
-    /// does not matter.
+    /// Closes the stream, which tells the peer that nothing was truncated. Errors are ignored.
     async fn hang_up(&mut self) {
         if let Some(mut stream) = self.stream.take() {
             let _ = timeout(PATIENCE, stream.close()).await;

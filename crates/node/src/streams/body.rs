@@ -1,13 +1,12 @@
-//! The bytes of a frame, and memory for large ones that is used again.
+//! Frame bodies, and a buffer pool for large ones.
 //!
-//! A block of a large file comes in a frame of a MiB. Memory of that size goes back to the system
-//! as soon as it is free, and the next frame finds fresh pages in its place, each with a fault and
-//! zeroes to be written before the bytes. So large bodies are kept when they are done with, up to
-//! [`KEPT`] bytes of them, and lent out again.
+//! A block of a large file arrives in a frame of about 1 MiB. Allocators return memory of that size
+//! to the system when it is freed, so each frame would pay for page faults and zeroing. Large
+//! buffers are therefore pooled, up to [`KEPT`] bytes.
 //!
-//! A large body *ends* where a page ends. A block is the last thing in its frame, as our senders
-//! write it, and whole pages long, so it then also begins where a page begins: that is what a disk
-//! needs to take it from where it is, without a copy (`peerglass_store`, downloads).
+//! A large body *ends* on a page boundary. Our senders put the block last in its frame, and it is a
+//! whole number of pages long, so it also starts on a page boundary. The disk needs that alignment
+//! to write it without a copy (`peerglass_store`, downloads).
 //!
 //! ```text
 //!   memory   ├─page─┼─page─┼─ … ─┼─page─┤
@@ -20,19 +19,19 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What a large body ends at a multiple of.
+/// The alignment of a large body's end.
 const PAGE: usize = 4096;
-/// From this size on, memory is used again: allocators keep smaller pieces themselves.
+/// Minimum size of a pooled buffer. Allocators reuse smaller ones themselves.
 const LARGE: usize = 128 << 10;
-/// Bytes of memory that are kept for large bodies to come.
+/// Maximum size of the pool, in bytes.
 const KEPT: usize = 8 << 20;
 
-/// Memory that waits for the next large body.
+/// The pool of buffers for large bodies.
 #[derive(Clone, Default)]
 pub(super) struct Spares(Arc<Mutex<Vec<Vec<u8>>>>);
 
 impl Spares {
-    /// A body of `length` bytes that starts with `first`; what else is in it means nothing.
+    /// Returns a body of `length` bytes that starts with `first`. The other bytes are unspecified.
     pub(super) fn body(&self, first: &[u8], length: usize) -> Body {
         if length < LARGE {
             let mut memory = Vec::with_capacity(length);
@@ -57,7 +56,8 @@ impl Spares {
         body
     }
 
-    /// At least `wanted` bytes, and not many more: the budget counts what was asked for.
+    /// Returns a buffer of at least `wanted` bytes, and not many more: the budget counts only
+    /// `wanted`.
     fn take(&self, wanted: usize) -> Vec<u8> {
         let spare = {
             let mut spares = self.lock();
@@ -92,7 +92,7 @@ pub struct Body {
     memory: Vec<u8>,
     start: usize,
     length: usize,
-    /// Where large memory goes when it is done with.
+    /// The pool to which a large buffer returns on drop.
     home: Option<Spares>,
 }
 

@@ -1,13 +1,12 @@
 //! Frames on a stream: a varint length, then that many bytes.
 //!
-//! The sender claims the length and then decides when the bytes come, so a reader is bounded in
-//! three ways: the length is checked before anything is allocated; the buffer grows as bytes
-//! arrive, never to a length that is only claimed; and what all streams together hold is taken from
-//! one [`Budget`]. A frame must make progress: one that takes longer than its size allows is given
-//! up.
+//! The sender controls both the claimed length and the pace, so a reader is bounded in three ways:
+//! the length is checked before any allocation; the buffer grows only as bytes arrive; and all
+//! streams draw their memory from one [`Budget`]. A frame also has a timeout that depends on its
+//! size.
 //!
-//! Small frames are read through a buffer of 4 KiB, so that ten of them cost one read; what is
-//! larger goes straight to where it stays.
+//! Small frames are read through a 4 KiB buffer, so that ten of them cost one read. Larger ones are
+//! read directly into their body.
 
 use std::io;
 use std::sync::Arc;
@@ -24,29 +23,29 @@ use super::body::Spares;
 
 pub use super::body::Body;
 
-/// The buffer that small frames are read through.
+/// The size of the read buffer for small frames.
 const HEAD: usize = 4096;
-/// What a body may take before any byte of it is there.
+/// The allocation that a body may get before any of it has arrived.
 const FIRST: usize = 64 << 10;
-/// How much more a body may take than has arrived of it. Large enough that the largest block is
-/// moved only once, with what comes before it, while it is still small.
+/// Maximum ratio of a body's allocation to the bytes received. It is large enough that a frame with
+/// the largest block is copied only once, while it is still small.
 const GROWTH: usize = 40;
-/// How long a frame of no bytes may take.
+/// The base timeout of a frame, to which time for its size is added.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The slowest a frame may come, in bytes per second: what Bitswap implementations put up with.
+/// The minimum rate of a frame, in bytes per second, as tolerated by Bitswap implementations.
 const SLOWEST: u64 = 12_500;
 
-/// Memory that all streams share.
+/// A memory budget shared by streams.
 #[derive(Clone, Debug)]
 pub struct Budget {
     /// Free KiB.
     free: Arc<Semaphore>,
-    /// Not counted: bounded by themselves.
+    /// The buffer pool. It has its own limit and is not charged to the budget.
     spares: Spares,
 }
 
 impl Budget {
-    /// A budget of `bytes`.
+    /// Creates a budget of `bytes`.
     #[must_use]
     pub fn new(bytes: usize) -> Self {
         Self {
@@ -58,14 +57,14 @@ impl Budget {
     /// Takes `bytes` from the budget until the permit is dropped; waits while others hold it.
     pub async fn take(&self, bytes: usize) -> OwnedSemaphorePermit {
         let kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX);
-        // The semaphore is never closed, and this is where it would show.
+        // Acquiring fails only on a closed semaphore, and this one is never closed.
         Arc::clone(&self.free)
             .acquire_many_owned(kib)
             .await
             .expect("the budget is never closed")
     }
 
-    /// How many bytes are free.
+    /// Returns the number of free bytes.
     #[must_use]
     pub fn free(&self) -> usize {
         self.free.available_permits() * 1024
@@ -77,23 +76,23 @@ impl Budget {
 pub struct Frame {
     /// The body.
     pub body: Body,
-    /// Gives the memory back when dropped.
+    /// Returns the memory to the budget when dropped.
     pub memory: Option<OwnedSemaphorePermit>,
 }
 
-/// Why no frame could be read.
+/// An error from reading a frame.
 #[derive(Debug, Error)]
 pub enum FrameError {
-    /// The stream broke.
+    /// The stream failed.
     #[error("the stream broke: {0}")]
     Io(#[from] io::Error),
-    /// The peer broke the rules.
+    /// The peer violated the wire format.
     #[error("the frame is not valid: {0}")]
     Wire(#[from] WireError),
     /// The frame came too slowly.
     #[error("the frame did not arrive in time")]
     Slow,
-    /// Nothing came for so long that the stream was given up.
+    /// No frame began within the idle timeout.
     #[error("the stream was idle")]
     Idle,
     /// Other streams held all memory for too long.
@@ -102,14 +101,15 @@ pub enum FrameError {
 }
 
 impl FrameError {
-    /// Whether the peer broke the rules, and was not only gone or slow: a bad link is no offence.
+    /// Returns whether the peer violated the protocol. A slow or lost connection is not a
+    /// violation.
     #[must_use]
     pub fn is_violation(&self) -> bool {
         matches!(self, FrameError::Wire(_))
     }
 }
 
-/// The stream ended in the middle of a frame, as it does when the program at its other end is ended.
+/// Returns the error for a stream that ended inside a frame, as when the remote process exits.
 fn cut_short() -> FrameError {
     io::Error::new(
         io::ErrorKind::UnexpectedEof,
@@ -130,7 +130,7 @@ pub struct FrameReader<R> {
 }
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
-    /// A reader of frames of at most `limit` bytes.
+    /// Creates a reader for frames of at most `limit` bytes.
     pub fn new(stream: R, limit: usize, budget: Budget) -> Self {
         Self {
             stream,
@@ -142,20 +142,20 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         }
     }
 
-    /// The stream, for writing.
+    /// Returns the underlying stream, for writing.
     pub fn stream(&mut self) -> &mut R {
         &mut self.stream
     }
 
-    /// The next frame, or `None` when the remote closed its side between two frames. Waits for its
-    /// first byte for at most `idle`.
+    /// Reads the next frame. Returns `None` if the remote closed its side between frames. Waits at
+    /// most `idle` for the first byte.
     pub async fn next(&mut self, idle: Duration) -> Result<Option<Frame>, FrameError> {
         self.next_block(idle, || false, |_| {}).await
     }
 
-    /// The same where blocks come. One that `is_awaited` may be half as fast: it may share a slow link
-    /// with another. `trickles` gets the bytes of it so far, at most once in
-    /// [`PROGRESS_INTERVAL`].
+    /// Like `next`, for frames with blocks. If `is_awaited`, the minimum rate is halved, because
+    /// the frame may share a slow link with another. `trickles` receives the byte count so far, at
+    /// most once per [`PROGRESS_INTERVAL`].
     pub(crate) async fn next_block(
         &mut self,
         idle: Duration,
@@ -182,7 +182,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             .map(Some)
     }
 
-    /// Reads what is there into the head buffer, which is empty or holds the beginning of a length.
+    /// Reads available bytes into the head buffer, which is empty or holds a partial length.
     async fn fill(&mut self) -> io::Result<usize> {
         self.head.copy_within(self.start..self.end, 0);
         self.end -= self.start;
@@ -276,7 +276,7 @@ mod tests {
         })
     }
 
-    /// Gives the bytes it holds, then nothing for ever.
+    /// A stream that yields its bytes and then stays pending.
     struct Silent(Vec<u8>);
     impl AsyncRead for Silent {
         fn poll_read(

@@ -1,8 +1,8 @@
-//! Carries the frames of a protocol that runs beside the node's own, one way a stream.
+//! Carries the frames of a hosted protocol, on one-way streams.
 //!
-//! Frames go over one stream while there is something to say; after a quiet minute it is closed,
-//! and the next frame opens another. What is lost with a connection is lost: a protocol hears that
-//! its peer cannot be reached only when no new stream can be opened, which is tried at once.
+//! Frames share one stream, which is closed after an idle minute and reopened on demand. Frames
+//! lost with a connection are not retransmitted. A new stream is attempted immediately, and the
+//! protocol is told that its peer is unreachable only if that fails.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,21 +17,21 @@ use super::link::Link;
 use crate::driver::inputs::Input;
 use crate::swarm::{OpenError, Substream};
 
-/// The longest frame.
+/// Maximum length of a frame, in bytes.
 pub(crate) const LIMIT: usize = 4 << 20;
-/// Frames that may wait for one peer.
+/// Maximum number of queued frames per peer.
 const QUEUE: usize = 1024;
-/// KiB that they may hold together.
+/// Maximum total size of those frames, in KiB.
 const ROOM: usize = 16 << 10;
 /// How long a stream stays open without frames.
 const QUIET: Duration = Duration::from_secs(60);
-/// How long an inbound stream may be silent: longer than senders keep theirs open.
+/// The idle timeout of an inbound stream. It exceeds that of the sender.
 const IDLE: Duration = Duration::from_secs(300);
-/// How long a frame may take to be written, plus what its size allows at a slow rate.
+/// The base write timeout. The time that the frame needs at the slowest rate is added.
 const PATIENCE: Duration = Duration::from_secs(10);
 const SLOWEST: u64 = 12_500;
 
-/// A frame that waits to be written, and its part of the room.
+/// A queued frame, and its permit for the queue's size limit.
 type Waiting = (Vec<u8>, OwnedSemaphorePermit);
 
 /// The queue of frames for one peer.
@@ -42,19 +42,19 @@ pub(crate) struct Pipe {
 }
 
 impl Pipe {
-    /// A queue, and its other end for [`send`].
+    /// Creates a queue, and its receiver for [`send`].
     pub(crate) fn new() -> (Self, mpsc::Receiver<Waiting>) {
         let (frames, waiting) = mpsc::channel(QUEUE);
         let room = Arc::new(Semaphore::new(ROOM));
         (Self { frames, room }, waiting)
     }
 
-    /// Whether the task at the other end is still there.
+    /// Returns whether the sending task still accepts frames.
     pub(crate) fn is_open(&self) -> bool {
         !self.frames.is_closed()
     }
 
-    /// Puts a frame into the queue. False if there is no room.
+    /// Queues a frame. Returns `false` if the queue is full or closed.
     pub(crate) fn put(&self, frame: Vec<u8>) -> bool {
         let kib = u32::try_from(frame.len().div_ceil(1024)).unwrap_or(u32::MAX);
         let permit = Arc::clone(&self.room).try_acquire_many_owned(kib);
@@ -62,7 +62,7 @@ impl Pipe {
     }
 }
 
-/// Sends the frames of the protocol called `of`, until none come for a while.
+/// Sends the frames of the protocol called `of`, until the queue has been idle for a while.
 pub(crate) async fn send(
     link: Link,
     of: &'static str,
@@ -81,7 +81,7 @@ pub(crate) async fn send(
         let next = tokio::select! {
             next = timeout(QUIET, frames.recv()) => next,
             () = lost => {
-                // Is the peer still there?
+                // Check that the peer is still reachable.
                 match link.open(protocol.clone()).await {
                     Ok(open) => stream = Some(open),
                     Err(why) => return gone(&link, of, &why).await,
@@ -93,7 +93,7 @@ pub(crate) async fn send(
             Ok(Some((frame, _room))) => frame,
             Ok(None) => break,
             Err(_) => {
-                // What slips in between the last look and here is still sent.
+                // Frames queued just before the close are still sent.
                 frames.close();
                 continue;
             }
@@ -108,13 +108,12 @@ pub(crate) async fn send(
         stream = write(open, &frame, frames.is_empty()).await;
     }
     if let Some(mut stream) = stream {
-        // The peer knows by the end of a stream that nothing is cut off; whether it still hears it
-        // does not matter.
+        // Closing tells the peer that nothing was truncated. Errors are ignored.
         let _ = timeout(PATIENCE, stream.close()).await;
     }
 }
 
-/// Writes a frame, and gives the stream back if it is still good.
+/// Writes a frame. Returns the stream if the write succeeded.
 async fn write(mut stream: Substream, frame: &[u8], flush: bool) -> Option<Substream> {
     let patience = PATIENCE + Duration::from_millis(frame.len() as u64 * 1000 / SLOWEST);
     let written = timeout(patience, async {
@@ -126,18 +125,18 @@ async fn write(mut stream: Substream, frame: &[u8], flush: bool) -> Option<Subst
 
 async fn gone(link: &Link, of: &'static str, why: &OpenError) {
     let (peer, why) = (link.peer, why.to_string());
-    // If the driver is gone, nobody needs to know.
+    // Sending fails only when the driver has stopped.
     let _ = link.send(Input::GuestLost { of, peer, why }).await;
 }
 
-/// Hands a protocol what it sends to itself, as the simulator does.
+/// Delivers the frames that a protocol sends to itself, as the simulator does.
 pub(crate) async fn send_back(link: Link, of: &'static str, mut frames: mpsc::Receiver<Waiting>) {
     while let Some((frame, _room)) = frames.recv().await {
         receive(&frame[..], link.clone(), of).await;
     }
 }
 
-/// Receives frames for the protocol called `of` until the stream ends, is idle or breaks the rules.
+/// Receives frames for the protocol `of` until the stream ends, is idle or violates the format.
 pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, of: &'static str) {
     let mut reader = FrameReader::new(stream, LIMIT, link.budget.clone());
     loop {

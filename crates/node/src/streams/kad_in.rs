@@ -1,10 +1,10 @@
 //! Serves Kademlia requests on one inbound stream.
 //!
-//! A stream carries any number of requests, answered in their order (Go reuses streams, the Rust
-//! crate opens one each). One request is handled at a time, so the order needs no bookkeeping and a
-//! remote that asks faster than it is answered fills its own window. ADD_PROVIDER has no answer.
-//! There are no error messages in this protocol: a request that is refused, or broken, resets the
-//! stream (libp2p kad-dht specification, "RPC messages").
+//! A stream carries any number of requests, answered in order (Go reuses streams, the Rust crate
+//! opens one per request). Requests are handled one at a time, so ordering needs no bookkeeping,
+//! and a remote that sends too fast fills its own window. ADD_PROVIDER has no response. The
+//! protocol has no error messages: a refused or malformed request resets the stream (libp2p kad-dht
+//! specification, "RPC messages").
 
 use std::time::Duration;
 
@@ -21,10 +21,10 @@ use crate::driver::inputs::{Input, Reply};
 pub(crate) const LIMIT: usize = 4 << 20;
 /// How long a stream may wait for its next request.
 const IDLE: Duration = Duration::from_secs(60);
-/// How long an answer may take to be made, and to be taken.
+/// The timeout for producing a response, and for writing it.
 const ANSWER: Duration = Duration::from_secs(10);
 
-/// Serves `stream` until it ends, is idle or breaks the rules.
+/// Serves `stream` until it ends, is idle or violates the protocol.
 pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(stream: S, link: Link) {
     let mut reader = FrameReader::new(stream, LIMIT, link.budget.clone());
     loop {
@@ -35,7 +35,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(stream: S, link: Li
                 }
             }
             Ok(None) => {
-                // The remote asks no more: our side ends too.
+                // The remote has closed its side, so close ours.
                 let _ = timeout(ANSWER, reader.stream().close()).await;
                 return;
             }
@@ -44,7 +44,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(stream: S, link: Li
     }
 }
 
-/// Handles one request. `None` when the stream is to be reset.
+/// Handles one request. Returns `None` if the stream is to be reset.
 async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
     reader: &mut FrameReader<S>,
     frame: Frame,

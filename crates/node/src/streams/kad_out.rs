@@ -1,7 +1,7 @@
-//! Asks one peer Kademlia's questions, over one outbound stream that is used again.
+//! Sends Kademlia requests to one peer, over a reused outbound stream.
 //!
-//! Answers come in the order of the requests and carry no ids, so requests go one at a time. Three
-//! rules of the wire shape the rest (reference, `libp2p-kad.md` section 4):
+//! Responses arrive in request order and carry no IDs, so requests are sent one at a time. Three
+//! rules of the wire protocol shape the rest (reference, `libp2p-kad.md` section 4):
 //!
 //! * some implementations serve one request per stream and then close it. A *reused* stream that
 //!   ends instead of answering says nothing about the peer: the request is sent once more on a
@@ -27,30 +27,30 @@ use super::link::{Link, OnWire};
 use crate::driver::inputs::{Input, Silence};
 use crate::swarm::Substream;
 
-/// Questions that may wait for one peer.
+/// Capacity of a peer's request queue.
 pub(crate) const QUEUE: usize = 32;
-/// How long a stream waits for the next question.
+/// How long a stream stays open for the next request.
 const IDLE: Duration = Duration::from_secs(30);
-/// How long a question may take to be written.
+/// The timeout for writing a request.
 const WRITE: Duration = Duration::from_secs(10);
 
-/// How often a question is asked when streams are lost.
+/// Maximum number of attempts per request when streams are lost.
 const TRIES: u32 = 3;
-/// How long after its streams a connection ends.
+/// The delay between a stream's end and the report that its connection has closed.
 const MOMENT: Duration = Duration::from_millis(50);
 
-/// A question on its way.
+/// A queued request.
 #[derive(Debug)]
 pub(crate) struct Ask {
-    /// The protocol's number for it.
+    /// The protocol's request ID.
     pub(crate) id: u64,
-    /// What is asked, to understand the answer by.
+    /// The request, which is needed to decode the response.
     pub(crate) request: Request,
-    /// The same as a frame.
+    /// The encoded request.
     pub(crate) frame: Vec<u8>,
 }
 
-/// Asks what comes out of `asks`, until nothing does for a while.
+/// Sends the requests from `asks` until the queue has been idle for a while.
 pub(crate) async fn run(
     link: Link,
     protocol: StreamProtocol,
@@ -68,8 +68,8 @@ pub(crate) async fn run(
             return;
         }
     }
-    // What slips in between the last look and here is still asked: the driver makes a new task only
-    // once this one takes no more.
+    // Requests queued just before the close are still sent: the driver starts a new task only once
+    // this queue is closed.
     asks.close();
     while let Some(ask) = asks.recv().await {
         if asking.ask(ask).await.is_none() {
@@ -94,7 +94,7 @@ enum Outcome {
 }
 
 impl Asking {
-    /// `None` when the driver is gone.
+    /// Sends a request and reports its outcome. Returns `None` if the driver has stopped.
     async fn ask(&mut self, ask: Ask) -> Option<()> {
         let mut outcome = self.attempt(&ask).await;
         for _ in 1..TRIES {
@@ -178,7 +178,7 @@ impl Asking {
     }
 }
 
-/// What it means that a stream ended instead of answering.
+/// Classifies a stream that ended without a response.
 async fn ended(reused: bool, lost: impl Future<Output = ()>) -> Result<Outcome, Lost> {
     // Streams end a moment before their connection is known to be gone.
     if reused || timeout(MOMENT, lost).await.is_ok() {
@@ -187,6 +187,5 @@ async fn ended(reused: bool, lost: impl Future<Output = ()>) -> Result<Outcome, 
     Ok(Outcome::Silent(Silence::Reset))
 }
 
-/// The stream ended for a reason that has nothing to do with the question: it had answered before,
-/// or its connection is gone.
+/// The stream ended for a reason unrelated to the request: it was reused, or its connection closed.
 struct Lost;

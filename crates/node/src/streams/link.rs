@@ -1,5 +1,4 @@
-//! What a stream task is given of the driver: where to send what arrives, and how to get a stream
-//! to a peer.
+//! A stream task's access to the driver, for sending inputs and opening streams.
 
 use libp2p::StreamProtocol;
 use peerglass_core::Peer;
@@ -12,40 +11,40 @@ use crate::driver::inputs::Input;
 use crate::rate::Rates;
 use crate::swarm::{OpenError, Substream};
 
-/// A task's end of the driver.
+/// A task's handle to the driver.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
-    /// Whom the task talks to.
+    /// The remote peer.
     pub(crate) peer: Peer,
-    /// Where inputs go.
+    /// The driver's input queue.
     pub(crate) inputs: mpsc::Sender<Input>,
-    /// Memory that all streams share.
+    /// The memory budget shared by all streams.
     pub(crate) budget: Budget,
-    /// How fast blocks may move.
+    /// The rate limits for blocks.
     pub(crate) rates: Rates,
     /// Whether records keep the bytes of messages.
     pub(crate) keeps_bytes: bool,
 }
 
-/// A message as it stood on the wire.
+/// A message's wire size and recorded bytes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OnWire {
-    /// How long its frame is.
+    /// The length of the frame, in bytes.
     pub(crate) bytes: u64,
-    /// The frame, or the first bytes of it; none where records do not keep them.
+    /// The frame or a prefix of it. Empty if records do not keep wire bytes.
     pub(crate) kept: Vec<u8>,
 }
 
-/// What is kept of a frame at most: queues hold these bytes beyond the budget.
+/// Maximum number of bytes kept of a frame. Queues hold them outside the budget.
 const MOST_KEPT: usize = 64 << 10;
 
 impl OnWire {
-    /// A frame with this body, of which records may want the bytes.
+    /// Describes the frame with this body, keeping its bytes if `keep` is set.
     pub(crate) fn body(body: &[u8], keep: bool) -> Self {
         Self::first_of(body, keep.then_some(MOST_KEPT))
     }
 
-    /// A frame with this body, of which the `first` bytes are kept, if any.
+    /// Describes the frame with this body, keeping up to `first` bytes of the body.
     fn first_of(body: &[u8], first: Option<usize>) -> Self {
         let bytes = (varint_len(body.len() as u64) + body.len()) as u64;
         let mut kept = Vec::new();
@@ -56,7 +55,7 @@ impl OnWire {
         Self { bytes, kept }
     }
 
-    /// A whole frame, of which records may want the bytes.
+    /// Describes a complete frame, keeping its bytes if `keep` is set.
     pub(crate) fn frame(frame: &[u8], keep: bool) -> Self {
         let kept = if keep {
             frame[..frame.len().min(MOST_KEPT)].to_vec()
@@ -70,17 +69,17 @@ impl OnWire {
     }
 }
 
-/// The driver is gone: the task ends too.
+/// The driver has stopped, so the task must end.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gone;
 
 impl Link {
-    /// Gives the driver an input; waits while its queue is full.
+    /// Sends an input to the driver, waiting while its queue is full.
     pub(crate) async fn send(&self, input: Input) -> Result<(), Gone> {
         self.inputs.send(input).await.map_err(|_| Gone)
     }
 
-    /// A frame that arrived with this body, of which at most `first` bytes may be kept.
+    /// Describes a received frame, keeping at most `first` bytes of its body.
     pub(crate) fn arrived(&self, body: &[u8], first: usize) -> OnWire {
         OnWire::first_of(body, self.keeps_bytes.then_some(first))
     }
@@ -97,7 +96,7 @@ impl Link {
     /// Reports that reading from the peer failed, if that was the peer's fault.
     pub(crate) async fn complain(&self, protocol: &'static str, error: &FrameError) {
         if error.is_violation() {
-            // If the driver is gone, nobody needs to know.
+            // Sending fails only when the driver has stopped.
             let _ = self
                 .send(Input::Violation {
                     peer: self.peer,

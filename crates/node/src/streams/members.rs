@@ -36,10 +36,10 @@ const MAX_LENGTH: usize = 128 << 10;
 /// The pauses between requests. Members leave, and those behind a NAT get their addresses late.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// A source is given up when this many requests in a row have failed.
+/// Number of consecutive failed requests after which a source is no longer asked.
 const TRIES: u32 = 3;
 
-/// Asks for the members of the swarm of `cid` again and again, until the source does not answer.
+/// Polls for the members of the swarm of `cid`, until the source stops answering.
 pub(crate) async fn request(link: Link, ends: Ends, tag: Tag, cid: Cid) {
     let mut failures = 0;
     for round in 0.. {

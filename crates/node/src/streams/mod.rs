@@ -34,5 +34,5 @@ mod piece;
 pub(crate) mod proof;
 mod unanswered;
 
-/// Small blocks go to and from the disk together, until they are so many bytes.
+/// The size in bytes up to which small blocks are batched for disk access.
 const TOGETHER: usize = 64 << 10;

@@ -1,9 +1,9 @@
 //! From queued messages to frames that are ready to be written: [`Piece`].
 //!
-//! A message names blocks; their bytes are read only when the stream is writable, so what is queued
-//! for a slow peer is names and not blocks. Blocks follow the rest of their message in a frame of
-//! their own, so a block whose file has changed can still become a DONT_HAVE. Small blocks that wait
-//! together are read together and share a frame: handling a frame costs more than a small block.
+//! A queued message holds only the CIDs of its blocks. Their bytes are read when the stream is
+//! writable, so a slow peer's queue stays small. Blocks follow the rest of their message in a
+//! separate frame, so a block whose file has changed can still become a DONT_HAVE. Queued small
+//! blocks are read together and share a frame: handling a frame costs more than a small block.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use super::link::{Gone, Link};
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
 
-/// What a block counts for beyond its bytes. It keeps the blocks of a frame well below the number
-/// that a decoder accepts.
+/// The size charged per block in addition to its bytes. It keeps the number of blocks in a frame
+/// well below a decoder's limit.
 const OVERHEAD: usize = 64;
 
 /// A part of a message.
@@ -28,13 +28,14 @@ enum Part {
     Block(Block),
 }
 
-/// Frames, ready to be written: what comes before the last block's bytes, and these.
+/// Frames that are ready to be written: `data` is the last block's bytes, `head` all that precedes
+/// it.
 #[derive(Default)]
 pub(super) struct Piece {
     pub(super) head: Vec<u8>,
     pub(super) data: Bytes,
     pub(super) wants: Vec<Want>,
-    /// Held for its blocks, if it has any.
+    /// The memory permit for its blocks, if it has any.
     pub(super) memory: Option<OwnedSemaphorePermit>,
     /// The sizes of its blocks, including those that could not be read.
     pub(super) block_bytes: u64,
@@ -103,7 +104,7 @@ impl Preparer<'_> {
             let next = tokio::select! {
                 next = messages.recv() => next,
                 () = idle.notified() => {
-                    // What slips in between the last look and here is still sent.
+                    // Messages queued just before the close are still sent.
                     messages.close();
                     continue;
                 }
@@ -130,8 +131,8 @@ impl Preparer<'_> {
     }
 
     async fn prepare(&self, parts: Vec<Part>) -> Result<(), Gone> {
-        // First a place, then memory, then the blocks: a slow peer makes us hold three pieces and no
-        // more.
+        // Reserve a queue slot, then memory, then read the blocks: a slow peer holds at most three
+        // pieces.
         let place = self.pieces.reserve().await.map_err(|_| Gone)?;
         let sizes = parts.iter().filter_map(|part| match part {
             Part::Words(_) => None,
@@ -162,8 +163,7 @@ fn parts_of(mut message: Message) -> impl Iterator<Item = Part> {
     words.into_iter().chain(blocks.into_iter().map(Part::Block))
 }
 
-/// The frames of these parts, and what to tell of blocks that cannot be read. Blocks, if there are
-/// any to read.
+/// Encodes `parts`. Also returns reports of unreadable blocks. This call blocks if it reads any.
 fn piece_of(
     parts: Vec<Part>,
     disk: &Disk,

@@ -1,9 +1,9 @@
-//! [`Unanswered`]: what was asked of a peer over connections that may break.
+//! [`Unanswered`]: the wants to retransmit when a connection breaks.
 //!
-//! A want that was on its way when its connection broke is lost, and so is its answer, and nobody
-//! is told which. The protocol would notice by its timers, after seconds. So the wants sent to a
-//! peer are kept here until their blocks have come (which the store's side knows), and when a
-//! connection that carried some is gone, those still open are asked once more.
+//! When a connection breaks, the wants and responses in flight are lost, and neither side learns
+//! which. The protocol's timeouts would notice only after seconds. So the wants sent to a peer are
+//! kept here until their blocks arrive (which `Asked` tracks). When a connection that carried wants
+//! closes, the outstanding ones are retransmitted.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use peerglass_transfer::Want;
 use crate::disk::Disk;
 use crate::swarm::Substream;
 
-/// Wants that are kept before those answered are looked for.
+/// Minimum number of kept wants at which the answered ones are swept.
 const MANY: usize = 2048;
 
 /// Wants of one peer.
@@ -27,9 +27,9 @@ pub(super) struct Unanswered {
     peer: Peer,
     disk: Arc<Disk>,
     wants: HashMap<Cid, Want>,
-    /// When to look for answered ones.
+    /// The number of wants that triggers the next sweep.
     sweep_at: usize,
-    /// Connections that carried wants, and the end of each.
+    /// The connections that carried wants. `ends` resolves as each one closes.
     carriers: Vec<ConnectionId>,
     ends: FuturesUnordered<BoxFuture<'static, ConnectionId>>,
 }
@@ -46,7 +46,7 @@ impl Unanswered {
         }
     }
 
-    /// These went over `stream`.
+    /// Records that `wants` were sent on `stream`.
     pub(super) fn sent(&mut self, wants: Vec<Want>, stream: &Substream) {
         if wants.is_empty() {
             return;
@@ -69,7 +69,7 @@ impl Unanswered {
         }
     }
 
-    /// Waits until a connection is gone that carried wants.
+    /// Waits until a connection that carried wants closes.
     pub(super) async fn lost(&mut self) {
         match self.ends.next().await {
             Some(carrier) => self.carriers.retain(|known| *known != carrier),
@@ -77,7 +77,7 @@ impl Unanswered {
         }
     }
 
-    /// What has not come yet, most urgent first.
+    /// Returns the outstanding wants, highest priority first.
     pub(super) fn wants(&mut self) -> Vec<Want> {
         self.sweep();
         let mut wants: Vec<Want> = self.wants.values().copied().collect();
@@ -85,7 +85,7 @@ impl Unanswered {
         wants
     }
 
-    /// Returns whether anything has not come yet.
+    /// Returns whether any want is outstanding.
     pub(super) fn is_pending(&mut self) -> bool {
         self.sweep();
         !self.wants.is_empty()

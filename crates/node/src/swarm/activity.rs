@@ -1,19 +1,19 @@
-//! [`Activity`]: what moved on one connection, as its streams saw it.
+//! [`Activity`]: the traffic on one connection, as counted by its streams.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Written bytes that count as a sign of life. A remote that is gone takes none: buffers on the way
-/// are full soon.
+/// The number of written bytes that counts as a sign of life. Writes to a dead peer soon stall,
+/// because the buffers fill up.
 const TAKEN: u64 = 64 << 10;
-/// On a slow link bytes move in bursts, with up to this long between them.
+/// Maximum gap between bursts of traffic on a slow but busy link.
 const LATELY: Duration = Duration::from_secs(8);
 
-/// Shared by all streams of a connection.
+/// Traffic counters shared by all streams of a connection.
 #[derive(Debug)]
 pub(super) struct Activity {
     began: Instant,
-    /// Milliseconds from the beginning to the last byte.
+    /// Milliseconds from `began` to the last byte.
     last: AtomicU64,
     read: AtomicU64,
     written: AtomicU64,
@@ -43,22 +43,23 @@ impl Activity {
         self.last.store(now, Ordering::Relaxed);
     }
 
-    /// When the last byte moved, or the connection began.
+    /// Returns the time of the last byte, or of the connection's start.
     pub(super) fn last_used(&self) -> Instant {
         self.began + Duration::from_millis(self.last.load(Ordering::Relaxed))
     }
 
-    /// Bytes in both directions so far.
+    /// Returns the total bytes in both directions.
     pub(super) fn bytes(&self) -> u64 {
         self.read.load(Ordering::Relaxed) + self.written.load(Ordering::Relaxed)
     }
 
-    /// Whether much has moved since there were so many [bytes](Self::bytes), and still does.
+    /// Returns whether at least `TAKEN` bytes have moved since the given [total](Self::bytes), and
+    /// the last of them recently.
     pub(super) fn is_busy_since(&self, bytes: u64) -> bool {
         self.bytes() >= bytes + TAKEN && self.last_used().elapsed() < LATELY
     }
 
-    /// A number that grows while the remote is alive and something is going on.
+    /// Returns a counter that grows while the remote is alive and there is traffic.
     pub(super) fn signs_of_life(&self) -> u64 {
         self.read.load(Ordering::Relaxed) + self.written.load(Ordering::Relaxed) / TAKEN
     }

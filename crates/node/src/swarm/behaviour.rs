@@ -1,12 +1,12 @@
-//! [`Streams`]: opens raw streams on named connections and reports the remote's.
+//! [`Streams`]: opens raw streams on specific connections, and reports inbound ones.
 //!
-//! Every open has a token and is answered exactly once. The answer comes from the handler; when the
-//! connection closes first, no handler will answer any more, so all its outstanding tokens fail
-//! here. Streams are opened on a *connection*, not on a peer: two connections to one peer are
-//! normal (both dialled at once, QUIC next to TCP), and which to use is the driver's policy.
+//! Every open request has a token and is answered exactly once, normally by the handler. If the
+//! connection closes first, its outstanding tokens fail here. Streams are opened on a *connection*,
+//! not on a peer: two connections to one peer are normal (simultaneous dials, QUIC beside TCP), and
+//! the driver chooses between them.
 //!
-//! It also sees to it that there is room: everybody may connect, and what is idle for longest goes
-//! (see `crowd`). A connection whose remote does not answer pings is closed.
+//! The behaviour also enforces the connection limit: new connections are accepted, and idle ones
+//! are evicted (see `crowd`). A connection whose remote does not answer pings is closed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -29,61 +29,61 @@ use super::ping::PING;
 use super::substream::Substream;
 use super::transport::BaseEvent;
 
-/// Connections at most, unless told otherwise.
+/// The default connection limit.
 const CONNECTIONS: usize = 256;
-/// Connections to one peer at most. Both sides may have dialled over two transports.
+/// Maximum number of connections per peer. Both sides may have dialled over two transports.
 const TO_ONE_PEER: usize = 4;
 
-/// Names one opening of a stream.
+/// Identifies a request to open a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
-/// What [`Streams`] reports.
+/// An event from [`Streams`].
 #[derive(Debug)]
 pub enum StreamEvent {
-    /// A stream asked for is open.
+    /// A requested stream is open.
     Opened {
-        /// Of the request.
+        /// The token of the request.
         token: Token,
         /// The stream.
         stream: Substream,
     },
-    /// A stream asked for could not be opened.
+    /// A requested stream could not be opened.
     Failed {
-        /// Of the request.
+        /// The token of the request.
         token: Token,
-        /// Why.
+        /// The cause of the failure.
         error: OpenError,
     },
     /// The remote opened a stream.
     Inbound {
-        /// Who.
+        /// The remote peer.
         peer: PeerId,
-        /// On which connection.
+        /// The connection that carries the stream.
         connection: ConnectionId,
         /// The stream.
         stream: Substream,
     },
     /// The remote opened a stream and it was reset.
     Refused {
-        /// Who.
+        /// The remote peer.
         peer: PeerId,
-        /// On which connection.
+        /// The connection on which the stream was opened.
         connection: ConnectionId,
-        /// Of which protocol.
+        /// The stream's protocol.
         protocol: StreamProtocol,
-        /// Why.
+        /// The reason for the refusal.
         why: Refusal,
     },
-    /// The remote serves other protocols than before.
+    /// The remote's supported protocols have changed.
     Remote {
-        /// Who.
+        /// The remote peer.
         peer: PeerId,
-        /// On which connection it was learnt.
+        /// The connection on which the change was reported.
         connection: ConnectionId,
-        /// Whether they were added; otherwise removed.
+        /// `true` if the protocols were added, `false` if they were removed.
         added: bool,
-        /// Which.
+        /// The affected protocols.
         protocols: Vec<StreamProtocol>,
     },
 }
@@ -96,15 +96,15 @@ struct Connection {
 
 type Action = ToSwarm<BaseEvent, ToHandler>;
 
-/// The behaviour that lends raw streams.
+/// The behaviour that provides raw streams.
 pub struct Streams {
     served: Arc<[StreamProtocol]>,
     limits: Limits,
     connections: BTreeMap<ConnectionId, Connection>,
     crowd: Crowd<ConnectionId>,
-    /// The peers that never make room.
+    /// The peers that are exempt from eviction.
     protected: BTreeSet<PeerId>,
-    /// Of the connection whose handler was just made.
+    /// The counters of the connection whose handler was created last.
     activity: Arc<Activity>,
     queue: VecDeque<Action>,
     waker: Option<Waker>,
@@ -112,7 +112,7 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// A behaviour that accepts `served` within `limits`.
+    /// Creates a behaviour that accepts `served` within `limits`.
     #[must_use]
     pub fn new(served: Vec<StreamProtocol>, limits: Limits) -> Self {
         Self {
@@ -128,7 +128,7 @@ impl Streams {
         }
     }
 
-    /// The same with room for so many connections.
+    /// Sets the connection limit.
     #[must_use]
     pub fn with_room_for(mut self, connections: usize) -> Self {
         self.crowd = Crowd::new(connections);
@@ -154,7 +154,7 @@ impl Streams {
         token
     }
 
-    /// Accepts these protocols from now on, on all connections. Peers that run identify are told.
+    /// Sets the protocols accepted on all connections. Peers that run identify are notified.
     pub fn serve(&mut self, protocols: Vec<StreamProtocol>) {
         self.served = with_ping(protocols);
         let connections: Vec<_> = self
@@ -167,7 +167,7 @@ impl Streams {
         }
     }
 
-    /// How many opens have not been answered yet.
+    /// Returns the number of unanswered open requests.
     #[must_use]
     pub fn outstanding(&self) -> usize {
         self.connections
@@ -176,13 +176,13 @@ impl Streams {
             .sum()
     }
 
-    /// Tells the other behaviours of an address that others may reach us at.
+    /// Reports an external address candidate to the other behaviours.
     pub fn suggest(&mut self, address: Multiaddr) {
         self.push(ToSwarm::NewExternalAddrCandidate(address));
     }
 
-    /// Exempts exactly these peers from making room. A relay looks idle, because its traffic is
-    /// not on our streams.
+    /// Exempts exactly these peers from eviction. A relay looks idle, because its traffic is not on
+    /// our streams.
     pub(crate) fn protect(&mut self, peers: BTreeSet<PeerId>) {
         self.protected = peers;
     }
@@ -229,20 +229,20 @@ impl Streams {
             .iter()
             .filter(|(_, known)| known.peer == peer);
         let older: Vec<_> = older.map(|(id, _)| *id).collect();
-        // It may have been killed and have come back. What waits for the dead connection then would
-        // keep it waiting too.
+        // The peer may have been killed and restarted. Ping its older connections, so that requests
+        // do not stall on a dead one.
         for id in older {
             self.notify(peer, id, ToHandler::Ping);
         }
         self.connections.insert(connection, known);
         self.crowd.enter(connection, address);
-        // The list may have changed between the making of the handler and now.
+        // The list may have changed since the handler was created.
         let served = Arc::clone(&self.served);
         self.notify(peer, connection, ToHandler::Serve(served));
         self.make_room(peer);
     }
 
-    /// Somebody came: closes what is too much now, of the same peer or of all.
+    /// Evicts a connection if a new one exceeds the per-peer or the total limit.
     fn make_room(&mut self, newcomer: PeerId) {
         let last_used = |known: &Connection| known.activity.last_used();
         let of_peer: Vec<_> = self
@@ -266,7 +266,7 @@ impl Streams {
     }
 
     fn close(&mut self, connection: ConnectionId) {
-        // It gives up its place at once: closing may take a while.
+        // Free the slot immediately, because closing may take a while.
         self.crowd.leave(&connection);
         if let Some(known) = self.connections.get(&connection) {
             self.push(ToSwarm::CloseConnection {
@@ -300,7 +300,7 @@ impl Streams {
         })));
     }
 
-    /// Whether `token` was still to be answered; it no longer is.
+    /// Marks `token` as answered. Returns whether it was outstanding.
     fn settle(&mut self, connection: ConnectionId, token: Token) -> bool {
         self.connections
             .get_mut(&connection)
@@ -398,7 +398,7 @@ impl NetworkBehaviour for Streams {
     }
 }
 
-/// What a connection accepts: these protocols, and pings in any case.
+/// Returns `protocols` with ping added, which every connection accepts.
 fn with_ping(mut protocols: Vec<StreamProtocol>) -> Arc<[StreamProtocol]> {
     protocols.push(PING);
     protocols.into()

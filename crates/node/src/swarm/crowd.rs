@@ -1,12 +1,11 @@
-//! [`Crowd`]: places that nobody can take from all others.
+//! [`Crowd`]: a fair eviction policy for a limited number of slots.
 //!
-//! A fixed limit lets whoever comes first keep the rest out, and a limit for each address is either
-//! too low for a school behind one router or too high to help. So a newcomer always gets in. When
-//! all places are taken, the address that holds the most of them gives one up, and of its places
-//! the one that was idle for longest:
+//! A plain limit lets the first clients lock out the rest, and a per-address limit is either too
+//! low for a school behind one NAT or too high to help. So a new client is always admitted. When
+//! all slots are taken, the address that holds the most loses its longest-idle one:
 //!
 //! ```text
-//!   198.51.100.7   ▪▪▪▪▪▪▪▪▪▪▪▪▪▪▪  ◀── gives one up
+//!   198.51.100.7   ▪▪▪▪▪▪▪▪▪▪▪▪▪▪▪  ◀── loses a slot
 //!   203.0.113.4    ▪▪
 //!   2001:db8:1::   ▪                ◀── a whole /64 counts as one address: it is one customer's
 //! ```
@@ -18,7 +17,7 @@ use libp2p::Multiaddr;
 
 use crate::scope::ip_of;
 
-/// Whose a place is.
+/// The address to which a slot is charged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     V4(Ipv4Addr),
@@ -40,7 +39,7 @@ impl Origin {
     }
 }
 
-/// Who has a place.
+/// The occupied slots and their origins.
 #[derive(Debug)]
 pub(super) struct Crowd<K> {
     most: usize,
@@ -48,7 +47,7 @@ pub(super) struct Crowd<K> {
 }
 
 impl<K: Copy + Ord> Crowd<K> {
-    /// A crowd of `most` at most.
+    /// Creates an empty set with `most` slots.
     pub(super) fn new(most: usize) -> Self {
         Self {
             most,
@@ -56,7 +55,7 @@ impl<K: Copy + Ord> Crowd<K> {
         }
     }
 
-    /// `key` comes from `address`.
+    /// Gives `key` a slot, charged to `address`.
     pub(super) fn enter(&mut self, key: K, address: &Multiaddr) {
         self.places.insert(key, Origin::of(address));
     }
@@ -69,8 +68,8 @@ impl<K: Copy + Ord> Crowd<K> {
         self.places.contains_key(key)
     }
 
-    /// Who has to go, if there are too many. `used` says when a place was last of use, or `None` if
-    /// it must stay.
+    /// Returns the key to evict, if the limit is exceeded. `used` returns when a slot was last
+    /// used, or `None` if it is exempt.
     pub(super) fn surplus<T: Ord>(&self, used: impl Fn(&K) -> Option<T>) -> Option<K> {
         if self.places.len() <= self.most {
             return None;
@@ -105,7 +104,7 @@ mod tests {
             assert_eq!(enter(&mut crowd, key, "198.51.100.7"), None);
         }
         assert_eq!(enter(&mut crowd, 10, "192.0.2.1"), Some(1));
-        // However many more the crowded address sends, only it loses by it.
+        // Further connections from the busiest address evict only its own.
         for key in 11..100 {
             let gone = enter(&mut crowd, key, "198.51.100.7").unwrap();
             assert!(gone != 0 && gone != 10 && gone < key);

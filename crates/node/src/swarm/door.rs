@@ -1,22 +1,22 @@
-//! How connections come in and go out.
+//! Admission of inbound connections, and the source port of outbound ones.
 //!
-//! **In.** A connection counts once its handshake is over. Until then it costs a socket and a task,
-//! and whoever opened it may say nothing. So handshakes are short, and there are places for a fixed
-//! number of them, which no address can keep from others ([`Crowd`]).
+//! **Inbound.** A connection counts towards the limit once its handshake is complete. Until then it
+//! costs a socket and a task, and the remote may stay silent. Handshakes therefore have a short
+//! timeout and a fixed number of slots, which no address can monopolize ([`Crowd`]).
 //!
-//! **Out.** libp2p dials over TCP from the port it listens on. When two peers do so in the same
-//! moment, the system makes *one* connection of both attempts (simultaneous open, RFC 9293, 3.5).
-//! Each side then takes itself for the client, and the handshake fails on both:
+//! **Outbound.** libp2p dials TCP from its listen port. When two peers dial each other at the same
+//! moment, the system merges both attempts into *one* connection (simultaneous open, RFC 9293,
+//! 3.5). Each side then acts as the client, and the handshake fails on both:
 //!
 //! ```text
 //!   A :4001  ── SYN ──▶ ◀── SYN ──  :4001 B     one connection, two clients
 //!
-//!   A :53211 ── SYN ──▶             :4001 B     from ports of their own: two connections,
+//!   A :53211 ── SYN ──▶             :4001 B     from ephemeral ports: two connections,
 //!   A :4001             ◀── SYN ── :61234 B     each with a client and a server
 //! ```
 //!
-//! So TCP dials from a port of its own. Only hole punching wants the simultaneous open, and there
-//! one side has the role of the listener. QUIC tells connections apart by ids and may share a port.
+//! So TCP dials from an ephemeral port. Only hole punching needs the simultaneous open, and there
+//! one side takes the listener's role. QUIC distinguishes connections by ID and can share a port.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -40,16 +40,16 @@ use tokio::time::timeout;
 use super::crowd::Crowd;
 use super::head_start::HeadStart;
 
-/// Handshakes of others that may be under way at once.
+/// Maximum number of concurrent inbound handshakes.
 const HANDSHAKES: usize = 256;
-/// How long one may take. As long as QUIC's.
+/// The timeout of an inbound handshake, the same as QUIC's.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 
 /// A connection that is ready for streams.
 pub(super) type Ready = (PeerId, StreamMuxerBox);
 pub(super) type Handshake = BoxFuture<'static, io::Result<Ready>>;
 
-/// All transports, behind one door.
+/// Wraps all transports with the admission and dialling rules.
 pub(super) struct Door {
     transports: Boxed<Ready>,
     head_start: HeadStart,
@@ -128,13 +128,13 @@ impl Transport for Door {
     }
 }
 
-/// Where others are until their handshake is over.
+/// The pending inbound handshakes.
 #[derive(Clone)]
 struct Hall(Arc<Mutex<Guests>>);
 
 struct Guests {
     crowd: Crowd<u64>,
-    /// Dropped to send one away.
+    /// Dropping a sender aborts its handshake.
     stays: BTreeMap<u64, oneshot::Sender<()>>,
     next: u64,
 }
@@ -148,7 +148,7 @@ impl Hall {
         })))
     }
 
-    /// The handshake with `address`, which ends early when others need its place.
+    /// Wraps a handshake with `address`, so that it fails on timeout or eviction.
     fn admit<F>(&self, handshake: F, address: &Multiaddr) -> Handshake
     where
         F: Future<Output = io::Result<Ready>> + Send + 'static,
@@ -193,7 +193,7 @@ impl Guests {
     }
 }
 
-/// A place in the hall, until it is dropped.
+/// A handshake slot, released on drop.
 struct Place {
     hall: Hall,
     number: u64,

@@ -5,8 +5,8 @@ use std::io::ErrorKind;
 use libp2p::core::transport::TransportError;
 use libp2p::swarm::DialError;
 
-/// Whether somebody was there and the connection broke before it was ready. That may be chance; a
-/// refusal, or silence, is none.
+/// Returns whether the peer responded but the handshake failed. That may be transient, unlike a
+/// refusal or a timeout.
 pub(crate) fn is_broken(error: &DialError) -> bool {
     let DialError::Transport(failures) = error else {
         return false;
@@ -27,8 +27,7 @@ pub(crate) fn is_broken(error: &DialError) -> bool {
     })
 }
 
-/// What went wrong, in few words: the innermost reasons, and of which address when there were
-/// several.
+/// Describes a dial error briefly: the root causes, each with its address if there are several.
 pub(crate) fn dial_error(error: &DialError) -> String {
     match error {
         DialError::Transport(failures) if failures.len() > 1 => {
@@ -50,7 +49,7 @@ pub(crate) fn dial_error(error: &DialError) -> String {
     }
 }
 
-/// The reason at the bottom of a chain of errors.
+/// Returns the message of the root cause of `error`.
 pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
     let mut error = error;
     while let Some(source) = error.source() {
@@ -59,15 +58,15 @@ pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
     error.to_string()
 }
 
-/// The kind of the innermost input or output error of a chain. Transports wrap those of the system
-/// in others of their own.
+/// Returns the kind of the innermost I/O error in a chain. Transports wrap system errors in their
+/// own.
 pub(crate) fn io_kind(error: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     let mut kind = None;
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(io) = error.downcast_ref::<std::io::Error>() {
             kind = Some(io.kind());
-            // An error made of another has that one inside, not behind.
+            // `io::Error::source` skips the wrapped error itself, so inspect it here.
             if let Some(inner) = io.get_ref() {
                 kind = io_kind(inner).or(kind);
             }

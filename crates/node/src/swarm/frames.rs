@@ -1,15 +1,15 @@
-//! Cuts large Yamux frames into small ones while they arrive.
+//! Splits large inbound Yamux frames into small ones as they arrive.
 //!
-//! The specification lets a frame be as long as the window of its stream, and js-libp2p sends them
-//! so long: up to 16 MiB. The `yamux` crate ends the connection at 1 MiB, and takes memory for the
-//! length that a header claims. So it gets to see no frame above [`PIECE`]:
+//! The specification allows a frame as long as its stream's window, and js-libp2p sends frames of
+//! up to 16 MiB. The `yamux` crate closes the connection at 1 MiB, and allocates the length that a
+//! header claims. This adapter therefore passes on no frame above [`PIECE`]:
 //!
 //! ```text
 //!   socket   │header 150 KiB, FIN│ ················ body ················· │
 //!   Yamux    │header 64 KiB│ ····· │header 64 KiB│ ····· │header 22 KiB, FIN│ ·· │
 //! ```
 //!
-//! What a remote may send is bounded as before: Yamux holds every piece against the window.
+//! Flow control is unaffected: Yamux charges every piece to the window.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -17,7 +17,7 @@ use std::task::{Context, Poll, ready};
 
 use futures::{AsyncRead, AsyncWrite};
 
-/// No frame passed on has a longer body.
+/// Maximum body length of a frame that is passed on.
 pub(super) const PIECE: u32 = 64 << 10;
 /// Version, type, flags (2 bytes), stream (4), length (4).
 const HEADER: usize = 12;
@@ -34,9 +34,9 @@ pub(super) struct ShortFrames<S> {
     arrived: usize,
     /// Bytes of the header that were passed on.
     passed: usize,
-    /// What is to come of the body of this piece.
+    /// Remaining bytes of the current piece's body.
     piece: usize,
-    /// What follows in further pieces.
+    /// Bytes of the frame that belong to later pieces.
     rest: u32,
     /// Flags that the last piece carries.
     ending: u8,
@@ -55,7 +55,7 @@ impl<S> ShortFrames<S> {
         }
     }
 
-    /// A whole header is there: decides on the first piece.
+    /// Starts the first piece, once a complete header has arrived.
     fn begin(&mut self) {
         let [_, kind, _, _, _, _, _, _, a, b, c, d] = self.header;
         if kind != DATA {
@@ -69,7 +69,7 @@ impl<S> ShortFrames<S> {
         self.cut();
     }
 
-    /// The next piece of the same frame.
+    /// Starts the next piece of the same frame.
     fn go_on(&mut self) {
         self.header[2..4].fill(0);
         self.passed = 0;
@@ -165,7 +165,7 @@ mod tests {
         frame
     }
 
-    /// Everything that comes through, read in steps of `step` bytes.
+    /// Returns the adapter's output, read in steps of `step` bytes.
     fn through(bytes: Vec<u8>, step: usize) -> io::Result<Vec<u8>> {
         let mut socket = ShortFrames::new(Cursor::new(bytes));
         let (mut all, mut buf) = (Vec::new(), vec![0; step]);
@@ -177,7 +177,7 @@ mod tests {
         }
     }
 
-    /// Flags and body of each data frame; all must be short.
+    /// Returns the flags and body of each data frame, and asserts that all are short.
     fn pieces(mut bytes: &[u8]) -> Vec<(u8, Vec<u8>)> {
         let mut pieces = Vec::new();
         while let Some((header, rest)) = bytes.split_at_checked(HEADER) {

@@ -1,10 +1,9 @@
 //! The handler of one connection: negotiates protocol ids and hands raw streams out.
 //!
-//! Two rules keep it correct. Every push onto the queue wakes the stored waker: a command that
-//! arrives between two polls and wakes nobody is the classic hang. And every inbound stream is
-//! counted against a cap per protocol, because nothing in libp2p stops a remote from opening
-//! streams once they are negotiated; over the cap the stream is reset and the refusal is an event,
-//! never silent.
+//! Two rules keep it correct. First, every push onto the queue wakes the stored waker; otherwise a
+//! command that arrives between two polls would hang. Second, inbound streams are capped per
+//! protocol, because libp2p does not limit negotiated streams. A stream over the cap is reset, and
+//! the refusal is reported as an event.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::convert::Infallible;
@@ -27,24 +26,24 @@ use super::ping::{self, PING, Pings};
 use super::substream::{Place, Shared, Substream};
 use super::upgrade::Protocols;
 
-/// What the behaviour tells a handler.
+/// A command from the behaviour to a handler.
 #[derive(Debug)]
 pub enum ToHandler {
     /// Open a stream. Answered exactly once by [`FromHandler::Opened`] or [`FromHandler::Failed`],
     /// unless the connection closes first.
     Open {
-        /// Comes back.
+        /// The token that the answer will carry.
         token: Token,
-        /// The id to ask for.
+        /// The protocol ID to negotiate.
         protocol: StreamProtocol,
     },
     /// Accept these protocols from now on.
     Serve(Arc<[StreamProtocol]>),
-    /// Find out at once whether the remote is still there.
+    /// Ping the remote immediately.
     Ping,
 }
 
-/// What a handler tells the behaviour.
+/// An event from a handler to the behaviour.
 #[derive(Debug)]
 pub enum FromHandler {
     /// The remote opened a stream.
@@ -55,25 +54,25 @@ pub enum FromHandler {
     Opened(Token, Substream),
     /// A stream could not be opened.
     Failed(Token, OpenError),
-    /// The remote now serves these protocols too, or no longer.
+    /// The remote's supported protocols have changed.
     Remote {
-        /// Whether they were added; otherwise removed.
+        /// `true` if the protocols were added, `false` if they were removed.
         added: bool,
-        /// Which.
+        /// The affected protocols.
         protocols: Vec<StreamProtocol>,
     },
-    /// The remote answered a ping after this time, or does not answer any more.
+    /// The round-trip time of a ping, or `None` if the remote no longer answers.
     Ping(Option<Duration>),
 }
 
-/// Why an inbound stream was refused.
+/// The reason why an inbound stream was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The remote holds as many streams of this protocol open as it may.
+    /// The remote has reached the limit of open streams for this protocol.
     TooMany,
 }
 
-/// Why a stream could not be opened.
+/// An error from opening a stream.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum OpenError {
     /// The remote did not answer in time.
@@ -85,7 +84,7 @@ pub enum OpenError {
     /// The connection failed while the stream was being opened.
     #[error("the connection failed: {0}")]
     Io(String),
-    /// The connection is gone, or was never there.
+    /// The connection is closed or unknown.
     #[error("there is no connection to the peer any more")]
     Closed,
     /// The peer could not be dialled.
@@ -96,12 +95,12 @@ pub enum OpenError {
 /// Limits of a handler.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// How many inbound streams of one protocol may be open on one connection.
+    /// Maximum number of open inbound streams per protocol and connection.
     pub inbound_per_protocol: usize,
-    /// How many opens may wait for the remote's answer on one connection. Others queue: Yamux ends
-    /// a connection that opens too many streams.
+    /// Maximum number of concurrent outbound negotiations per connection. Further requests are
+    /// queued, because Yamux closes a connection that opens too many streams.
     pub opening: usize,
-    /// How long the negotiation of one stream may take.
+    /// The timeout for negotiating one stream.
     pub negotiation: Duration,
 }
 
@@ -115,10 +114,10 @@ impl Default for Limits {
     }
 }
 
-/// So many times longer a negotiation may take that has to wait behind blocks on a slow link.
+/// The factor by which the timeout grows for a negotiation queued behind blocks on a slow link.
 const BEHIND_BLOCKS: u32 = 6;
 
-/// Who asked for a stream; the handler itself, if nobody.
+/// The token of a stream request, or `None` for the handler's own ping.
 type Asker = Option<Token>;
 type Event = ConnectionHandlerEvent<Protocols, Asker, FromHandler>;
 
@@ -134,16 +133,16 @@ pub struct Handler {
     limits: Limits,
     places: BTreeMap<String, Place>,
     queue: VecDeque<Event>,
-    /// Opens that wait for their turn.
+    /// Queued open requests.
     patient: VecDeque<(Token, StreamProtocol)>,
     opening: usize,
-    /// Opens that are tried for the first time, each with the bytes that had moved before.
+    /// Open requests in their first attempt, each with the connection's byte count at its start.
     first_tries: HashMap<Token, (StreamProtocol, u64)>,
     waker: Option<Waker>,
 }
 
 impl Handler {
-    /// A handler of the connection `id`, which the remote opened if it is `accepted`.
+    /// Creates a handler for connection `id`. `accepted` is set for an inbound connection.
     pub(super) fn new(
         id: ConnectionId,
         accepted: bool,
@@ -203,7 +202,7 @@ impl Handler {
         ConnectionHandlerEvent::OutboundSubstreamRequest { protocol }
     }
 
-    /// An open was answered, so the next may go.
+    /// Reports the result of an open request, and starts the next queued one.
     fn answered(&mut self, answer: FromHandler) {
         self.opening -= 1;
         self.tell(answer);
@@ -218,7 +217,7 @@ impl Handler {
             return self.pings.answer(stream);
         }
         let place = self.places.entry(protocol.as_ref().to_owned()).or_default();
-        // One count is the map's own.
+        // The map holds one of the references.
         if Arc::strong_count(place) > self.limits.inbound_per_protocol {
             return self.tell(FromHandler::Refused(protocol, Refusal::TooMany));
         }
@@ -253,14 +252,14 @@ impl Handler {
             && error == OpenError::Timeout
             && self.connection.activity.is_busy_since(moved)
         {
-            // The connection is full, not dead. To give it up would lose the block that is on it.
+            // The connection is congested, not dead. Abandoning it would lose the block in flight.
             let patience = self.limits.negotiation * BEHIND_BLOCKS;
             return self.push(Self::request(protocol, asker, patience));
         }
         match asker {
             Some(token) => self.answered(FromHandler::Failed(token, error)),
             None if error == OpenError::Unsupported => self.pings.refused(),
-            // Then the ping has no answer, which is noticed in time.
+            // The ping stays unanswered, and its timeout handles that.
             None => {}
         }
     }
@@ -306,8 +305,8 @@ impl ConnectionHandler for Handler {
         Poll::Pending
     }
 
-    /// Who dialled wanted something, and says by closing that it wants no more. Others may come
-    /// back to a connection after minutes, and not dial again (Kubo).
+    /// Keeps inbound connections open, because closing is up to the dialer. Some peers (Kubo) reuse
+    /// a connection after minutes and do not redial.
     fn connection_keep_alive(&self) -> bool {
         self.accepted
     }

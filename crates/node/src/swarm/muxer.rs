@@ -1,15 +1,15 @@
 //! Yamux with bounded windows.
 //!
-//! `libp2p-yamux` leaves the receive windows of a connection to grow to 1 GiB: a stream's window
-//! doubles whenever its half is used up within two round trips, and a remote that delays its pongs
-//! decides how long a round trip is. Its settings are not exposed, so this is the adapter again,
-//! about as long, with bounds that can be stated:
+//! `libp2p-yamux` lets a connection's receive windows grow to 1 GiB: a stream's window doubles
+//! whenever half of it is consumed within two round trips, and a remote can inflate the round-trip
+//! time by delaying its pongs. Its settings are not exposed, so this module reimplements the
+//! adapter, at about the same length, with explicit bounds:
 //!
 //! ```text
 //!   16 streams that wait for the connection's task, 32 being negotiated,
 //!   32 open of each of two protocols: 112 x 256 KiB                       28 MiB
 //!   + windows grown for streams that are read fast                        16 MiB
-//!   = what one connection can make us hold, if it fills all of it         44 MiB
+//!   = the most memory that one connection can occupy                      44 MiB
 //! ```
 //!
 //! Streams over these caps are reset; a remote that opens them faster than they can be reset, past
@@ -34,18 +34,18 @@ use yamux::{Connection, ConnectionError, Mode};
 
 use super::frames::{PIECE, ShortFrames};
 
-/// Streams that Yamux keeps count of on one connection, both sides together, those just reset
-/// included.
+/// Maximum number of streams that Yamux tracks per connection, in both directions and including
+/// those just reset.
 pub const MAX_STREAMS: usize = 512;
-/// By how much the windows of one connection may grow, all together.
+/// Maximum total growth of one connection's windows, in bytes.
 const GROWTH: usize = 16 << 20;
-/// The window of every stream at first, fixed by the specification.
+/// The initial window of every stream, fixed by the specification.
 const FIRST_WINDOW: usize = 256 << 10;
-/// Streams the remote opened that wait for the connection's task. More are reset.
+/// Maximum number of inbound streams queued for the connection's task. Further ones are reset.
 const WAITING: usize = 16;
 
-/// How long a remote may take to hear that the connection ends. One that is gone never does, and
-/// the connection would count as open until the system gives it up.
+/// The timeout for a graceful close. Without it, a connection to a dead peer would count as open
+/// until the system times it out.
 const CLOSING: Duration = Duration::from_secs(2);
 
 /// Yamux, as an upgrade of an encrypted connection.
@@ -104,7 +104,7 @@ pub struct Muxer<C> {
     connection: Connection<ShortFrames<C>>,
     waiting: VecDeque<yamux::Stream>,
     waker: Option<Waker>,
-    /// Until when it is closed tidily.
+    /// The deadline of a graceful close.
     closing: Option<Pin<Box<Sleep>>>,
 }
 
@@ -118,7 +118,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
         }
     }
 
-    /// Moves the connection on. Yamux does all its reading and writing while it looks for new
+    /// Drives the connection. Yamux does all its reading and writing while it is polled for inbound
     /// streams.
     fn poll_connection(&mut self, cx: &mut Context<'_>) -> Poll<Result<yamux::Stream, YamuxError>> {
         self.connection
@@ -177,13 +177,13 @@ impl<C: AsyncRead + AsyncWrite + Unpin + 'static> StreamMuxer for Muxer<C> {
         if let Some(waker) = self.waker.take() {
             waker.wake();
         }
-        // There may be more to do: come back soon, after others had their turn.
+        // There may be more work: yield, and be polled again soon.
         cx.waker().wake_by_ref();
         Poll::Pending
     }
 }
 
-/// Why a Yamux connection ended.
+/// The error that ended a Yamux connection.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct YamuxError(ConnectionError);

@@ -1,4 +1,4 @@
-//! [`Names`]: resolves the DNS names in an address, and races all that they stand for.
+//! [`Names`]: resolves the DNS names in an address, and dials all results concurrently.
 //!
 //! libp2p's DNS transport dials the results one after another. Where UDP or IPv6 is blocked, the
 //! first would use up the time of the whole dial.

@@ -1,8 +1,8 @@
-//! Pings: answers those of the remote, and notices when it is gone.
+//! Pings: answers the remote's, and detects a dead connection.
 //!
-//! A machine that is switched off, or changes its network, closes nothing. The system gives up a
-//! TCP connection only after a quarter of an hour, and all that is said on it until then is lost.
-//! So a quiet connection is asked for a sign of life:
+//! A machine that is switched off or changes its network does not close its connections. The system
+//! times a TCP connection out only after about 15 minutes, and everything sent until then is lost.
+//! So an idle connection is probed:
 //!
 //! ```text
 //!   quiet for 15 s ──▶ ping ──▶ answered within 10 s ──▶ quiet …
@@ -11,17 +11,17 @@
 //!                        └──▶ ping again ──▶ not answered either: the connection is closed
 //! ```
 //!
-//! When the same peer comes on another connection, it may have been killed and started again: then
-//! the older ones are asked at once, and an answer may take 1.5 s.
+//! When the same peer opens another connection, it may have been restarted. Its older connections
+//! are then pinged immediately, with a timeout of 1.5 s.
 //!
-//! Who receives blocks pings too. On a slow link the sender's own pings wait behind them, and it
-//! would hear nothing for minutes.
+//! The receiver of blocks pings too. On a slow link the sender's own pings queue behind the blocks,
+//! so it would otherwise receive nothing for minutes.
 //!
-//! What counts as an answer: the same bytes, any other byte or ping that arrives meanwhile, and "I do
-//! not serve ping", which js-libp2p peers may say. (`libp2p-ping` takes that for a reason not to answer
-//! the remote's pings any more; hence this module.)
+//! These count as an answer: the echo, any other byte or ping that arrives meanwhile, and a refusal
+//! of the ping protocol, which js-libp2p peers may send. (After such a refusal, `libp2p-ping` stops
+//! answering the remote's pings; hence this module.)
 //!
-//! The protocol is `/ipfs/ping/1.0.0`: 32 bytes that come back, any number of times on a stream.
+//! The protocol is `/ipfs/ping/1.0.0`: 32 bytes are echoed, any number of times per stream.
 
 use std::io;
 use std::pin::Pin;
@@ -39,30 +39,30 @@ use super::activity::Activity;
 
 /// The protocol's id.
 pub(super) const PING: StreamProtocol = StreamProtocol::new("/ipfs/ping/1.0.0");
-/// How long a connection may be quiet before the remote is asked.
+/// Idle time after which the remote is pinged.
 const QUIET: Duration = Duration::from_secs(15);
-/// How long an answer may take.
+/// The ping timeout.
 const ANSWER: Duration = Duration::from_secs(10);
-/// The same when the peer has come on another connection.
+/// The ping timeout after the peer has opened another connection.
 const HURRIED: Duration = Duration::from_millis(1500);
-/// Pings without an answer after which the remote is gone.
+/// Number of unanswered pings after which the connection is considered dead.
 const UNANSWERED: u32 = 2;
-/// Streams on which the remote may ping at once. js-libp2p opens one for each ping.
+/// Maximum number of concurrent inbound ping streams. js-libp2p opens one for each ping.
 const ANSWERING: usize = 8;
-/// How long such a stream may be silent.
+/// The idle timeout of an inbound ping stream.
 const IDLE: Duration = Duration::from_secs(120);
-/// So many signs of life between two looks are blocks that come in.
+/// The traffic between two checks that indicates incoming blocks.
 const BLOCKS: u64 = 64 << 10;
 const LENGTH: usize = 32;
 
-/// What the handler has to do.
+/// An action or result for the handler.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Open a stream for a ping, and tell how that went.
+    /// Open a stream for a ping, and report the outcome.
     Open,
     /// The remote answered.
     Alive(Duration),
-    /// The remote is gone.
+    /// The remote no longer answers.
     Gone,
 }
 
@@ -70,13 +70,13 @@ pub(super) enum Next {
 pub(super) struct Pings {
     activity: Arc<Activity>,
     seen: u64,
-    /// Whether the remote has pinged since the last look. That is no use of the connection.
+    /// Set if the remote has pinged since the last check. Pings do not count as activity.
     was_pinged: bool,
-    /// When to look next: at the end of a quiet time, or of the wait for an answer.
+    /// The next check: at the end of an idle period, or at the ping timeout.
     alarm: Pin<Box<Sleep>>,
-    /// How long an answer may take.
+    /// The current ping timeout.
     patience: Duration,
-    /// Since when an answer is waited for.
+    /// The time at which the pending ping began.
     asked: Option<Instant>,
     asking: Option<BoxFuture<'static, io::Result<()>>>,
     unanswered: u32,
@@ -98,7 +98,7 @@ impl Pings {
         }
     }
 
-    /// The peer has come on another connection: is there anybody on this one?
+    /// Pings immediately with a short timeout, because the peer has opened another connection.
     pub(super) fn hurry(&mut self) {
         self.rest();
         (self.seen, self.was_pinged) = (self.activity.signs_of_life(), false);
@@ -106,7 +106,7 @@ impl Pings {
         self.alarm.as_mut().reset(Instant::now());
     }
 
-    /// The remote opened a stream to ping on.
+    /// Serves an inbound ping stream.
     pub(super) fn answer<S>(&mut self, stream: S)
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -117,7 +117,7 @@ impl Pings {
         }
     }
 
-    /// The stream asked for is open.
+    /// Sends the pending ping on the requested stream.
     pub(super) fn opened<S>(&mut self, stream: S)
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -127,7 +127,7 @@ impl Pings {
         }
     }
 
-    /// The remote does not serve pings: that too is an answer.
+    /// Handles a refusal of the ping protocol, which also counts as an answer.
     pub(super) fn refused(&mut self) {
         self.asking = Some(std::future::ready(Ok(())).boxed());
     }
@@ -138,7 +138,7 @@ impl Pings {
             && let Poll::Ready(result) = asking.poll_unpin(cx)
         {
             self.asking = None;
-            // A stream may end for many reasons. Only silence says something, and the alarm is set.
+            // A stream may fail for many reasons. Only the timeout, already set, counts as failure.
             if result.is_ok()
                 && let Some(asked) = self.asked.take()
             {
@@ -173,7 +173,7 @@ impl Pings {
         Poll::Pending
     }
 
-    /// All is well: nothing is asked for a while.
+    /// Resets the state, and schedules the next check after the idle period.
     fn rest(&mut self) {
         (self.asked, self.asking, self.unanswered) = (None, None, 0);
         self.patience = ANSWER;
@@ -181,7 +181,7 @@ impl Pings {
     }
 }
 
-/// Gives back what comes, until nothing does.
+/// Echoes pings until the stream ends or is idle.
 async fn echo<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) {
     let mut bytes = [0; LENGTH];
     while let Ok(Ok(())) = timeout(IDLE, stream.read_exact(&mut bytes)).await {
@@ -193,9 +193,9 @@ async fn echo<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) {
     let _ = timeout(ANSWER, stream.close()).await;
 }
 
-/// One ping on a fresh stream.
+/// Sends one ping on a fresh stream, and checks the echo.
 async fn ask<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> io::Result<()> {
-    // Any bytes do, as long as they differ from those of the ping before.
+    // Any payload works, as long as it differs from the previous ping's.
     let now = std::time::SystemTime::UNIX_EPOCH
         .elapsed()
         .unwrap_or_default()
@@ -221,7 +221,7 @@ mod tests {
 
     use super::*;
 
-    /// Runs the pings of a remote until it counts as gone, or answered `most` times.
+    /// Polls the pings until the remote counts as dead, or `most` events have occurred.
     async fn run(
         activity: &Arc<Activity>,
         most: usize,

@@ -1,13 +1,13 @@
-//! What gets connections through routers, composed of libp2p's behaviours.
+//! NAT traversal, composed of libp2p's behaviours.
 //!
-//! | behaviour | does | runs |
+//! | behaviour | purpose | enabled |
 //! |---|---|---|
-//! | relay client | has a relay pass on who dials us; dials others through theirs | always: it does nothing unasked |
-//! | DCUtR | makes a direct connection of a relayed one | always, likewise |
-//! | relay | passes connections on for others | on networks of one's own, while others can reach us |
-//! | AutoNAT v2 | has others try an address of ours, and tries theirs | on networks of one's own |
+//! | relay client | accepts and dials connections through relays | always; idle until used |
+//! | DCUtR | upgrades a relayed connection to a direct one | always; idle until used |
+//! | relay | relays connections for other peers | on private networks, while reachable |
+//! | AutoNAT v2 | has peers test our addresses, and tests theirs | on private networks |
 //!
-//! Who is asked for what is the driver's policy (`driver::relays`).
+//! The driver decides which peers are asked to relay (`driver::relays`).
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -29,15 +29,15 @@ use thiserror::Error;
 use crate::nat::RelayBudget;
 use crate::scope::{ip_of, is_global};
 
-/// Peers that we pass connections on to at most.
+/// Maximum number of reservations that this relay grants.
 const RESERVATIONS: usize = 128;
-/// Connections passed on at once.
+/// Maximum number of concurrent circuits (relayed connections).
 const CIRCUITS: usize = 64;
-/// The same of one peer.
+/// Maximum number of concurrent circuits per peer.
 const CIRCUITS_OF_ONE: usize = 8;
-/// How long one may last. Bytes are limited for all circuits together, by the [`RelayBudget`].
+/// Maximum duration of a circuit. Bytes are limited across all circuits, by the [`RelayBudget`].
 const CIRCUIT_LASTS: Duration = Duration::from_secs(24 * 3600);
-/// How many connections a peer may have passed on in a row, and after which time one more.
+/// The per-peer rate limit on new circuits: the burst size, and below it the refill interval.
 const IN_A_ROW: NonZeroU32 = NonZeroU32::new(60).expect("it is not 0");
 const ONE_MORE: Duration = Duration::from_secs(5);
 
@@ -45,29 +45,29 @@ const ONE_MORE: Duration = Duration::from_secs(5);
 #[derive(NetworkBehaviour)]
 #[behaviour(to_swarm = "RouterEvent")]
 pub struct Routers {
-    /// Has relays pass on who dials us, and dials through relays.
+    /// The relay client, which accepts and dials relayed connections.
     pub client: relay::client::Behaviour,
-    /// Passes connections on for others.
+    /// The relay server, which relays connections for other peers.
     pub relay: Toggle<relay::Behaviour>,
-    /// Makes direct connections of relayed ones.
+    /// Upgrades relayed connections to direct ones by hole punching.
     pub dcutr: dcutr::Behaviour,
-    /// Has others try our addresses.
+    /// The AutoNAT client, which has other peers test our addresses.
     pub asks: Toggle<Outside<autonat::v2::client::Behaviour>>,
-    /// Tries those of others.
+    /// The AutoNAT server, which tests other peers' addresses.
     pub tries: Toggle<Outside<autonat::v2::server::Behaviour>>,
 }
 
-/// What it reports. The swarm tells of addresses itself.
+/// An event from NAT traversal. The swarm itself reports address changes.
 #[derive(Debug)]
 pub enum RouterEvent {
-    /// A peer was connected through a hole in both routers, or cannot be.
+    /// Hole punching has succeeded or failed.
     Punched {
-        /// Who.
+        /// The remote peer.
         peer: PeerId,
-        /// On which connection, or why not.
+        /// The new direct connection, or the error.
         result: Result<ConnectionId, String>,
     },
-    /// Nothing that anybody acts on.
+    /// Any other event.
     Other,
 }
 
@@ -98,7 +98,8 @@ of_no_interest!(
 );
 
 impl Routers {
-    /// Behaviours of `me`. On networks of one's `own` peers help each other.
+    /// Creates the behaviours of `me`. With `own` (a private network), the relay server and AutoNAT
+    /// are included.
     pub(super) fn new(
         me: PeerId,
         client: relay::client::Behaviour,
@@ -108,7 +109,7 @@ impl Routers {
         let helps = || own.then(|| relay::Behaviour::new(me, terms(budget.clone())));
         let mut relay: Toggle<_> = helps().into();
         if let Some(relay) = relay.as_mut() {
-            // By itself it would offer itself for an address through another relay, too.
+            // By default it would offer relaying even if its only external address is relayed.
             relay.set_status(Some(relay::Status::Disable));
         }
         Self {
@@ -120,7 +121,7 @@ impl Routers {
         }
     }
 
-    /// Passes connections on for others from now on, or no longer.
+    /// Enables or disables relaying for other peers.
     pub fn offer(&mut self, offers: bool) {
         if let Some(relay) = self.relay.as_mut() {
             relay.set_status(Some(match offers {
@@ -131,7 +132,7 @@ impl Routers {
     }
 }
 
-/// For whom connections are passed on, and how many.
+/// Returns the relay server's limits.
 fn terms(budget: RelayBudget) -> relay::Config {
     let has_budget = move |_: PeerId, _: &Multiaddr, _: Instant| !budget.is_exhausted();
     let terms = relay::Config {
@@ -146,15 +147,15 @@ fn terms(budget: RelayBudget) -> relay::Config {
     terms.circuit_src_per_peer(IN_A_ROW, ONE_MORE)
 }
 
-/// A behaviour that has nothing to do with addresses inside of a network: it hears of none that we may
-/// have there, and dials none, whatever others ask of it.
+/// Restricts a behaviour to global addresses. It is not told of our non-global address candidates,
+/// and cannot dial non-global addresses, whatever a remote requests.
 #[derive(Default)]
 pub struct Outside<B> {
     inner: B,
     dials: HashSet<ConnectionId>,
 }
 
-/// An address that nobody has tried on behalf of others.
+/// The error for a dial of a non-global address on another peer's behalf.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("only addresses that are meant to be reached from everywhere are tried for others")]
 struct NotOutside;

@@ -1,9 +1,9 @@
-//! TLS 1.3 or Noise over TCP, as the remote can. TLS is offered first.
+//! TLS 1.3 or Noise over TCP, whichever the remote supports. TLS is offered first.
 //!
-//! A certificate is valid from one day to another, and whoever checks it needs to know the day. A
-//! machine that has lost its clock thinks it is 1970: it would refuse every certificate, and so
-//! every peer. Noise proves who somebody is without a date, so such a machine speaks only that,
-//! until its clock is right. (QUIC cannot do without TLS; its peers are reached by TCP.)
+//! Verifying a certificate's validity period requires the current date. A machine whose clock was
+//! reset to 1970 would reject every certificate, and so every peer. Noise authenticates without a
+//! date, so such a machine uses only Noise until its clock is right. (QUIC requires TLS, so that
+//! machine connects over TCP.)
 
 use std::io;
 use std::iter::{Chain, Once, Take};
@@ -21,23 +21,23 @@ use thiserror::Error;
 use super::tls::{self, Tls};
 use super::transport::BuildError;
 
-/// The beginning of 2026, in seconds from the Unix epoch. This program is younger than that, so a
-/// clock that shows less is wrong.
+/// The start of 2026, in seconds since the Unix epoch. This program was written later, so an
+/// earlier system time is wrong.
 const WRITTEN: u64 = 1_767_225_600;
 
-/// Tells the time.
+/// A source of the current system time.
 pub type Clock = fn() -> SystemTime;
 
-/// Whether certificates can be judged by this clock.
+/// Returns whether `clock` is plausible enough for verifying certificates.
 pub(crate) fn knows_the_day(clock: Clock) -> bool {
     clock() >= UNIX_EPOCH + Duration::from_secs(WRITTEN)
 }
 
-/// What a connection is after the handshake.
+/// An encrypted connection.
 type Secured<C> = Either<TlsStream<C>, noise::Output<C>>;
 type Handshake<C> = BoxFuture<'static, Result<(PeerId, Secured<C>), SecurityError>>;
 
-/// Both, as one upgrade of a connection.
+/// TLS and Noise as a single connection upgrade.
 #[derive(Clone)]
 pub(super) struct Security {
     tls: Tls,
@@ -56,7 +56,7 @@ impl Security {
     }
 }
 
-/// Why a handshake failed.
+/// A handshake error.
 #[derive(Debug, Error)]
 pub(super) enum SecurityError {
     #[error("the TLS handshake failed")]
@@ -117,7 +117,7 @@ where
     }
 }
 
-/// Brings one of the two handshakes into the form of both.
+/// Converts a TLS or Noise handshake to the common type.
 fn secured<C: 'static, S: 'static, E: 'static>(
     handshake: impl Future<Output = Result<(PeerId, S), E>> + Send + 'static,
     stream: fn(S) -> Secured<C>,

@@ -1,10 +1,10 @@
 //! [`Substream`]: a raw stream under a negotiated protocol id.
 //!
-//! It holds its place among the inbound streams of its connection and protocol, and gives it back
-//! when it is dropped: so the cap counts streams that are really open, however the task that reads
-//! them ends. Dropping a stream that was not closed resets it at the remote.
+//! An inbound stream holds a slot of its connection and protocol, and releases it on drop. The cap
+//! therefore counts the streams that are really open, however their tasks end. Dropping a stream
+//! that was not closed resets it.
 //!
-//! An operation that waits fails when the connection ends. Yamux does not see to that if this side
+//! A pending operation fails when the connection ends. Yamux does not guarantee that if this side
 //! closes the connection.
 
 use std::fmt;
@@ -21,16 +21,15 @@ use tokio::sync::watch;
 
 use super::activity::Activity;
 
-/// A place among the streams that may be open at once. Counted by how many clones of the `Arc` are
-/// alive.
+/// A slot for an open stream. The `Arc`'s reference count is the number of slots in use.
 pub(super) type Place = Arc<()>;
 
-/// What a stream shares with the others of its connection.
+/// The state shared by all streams of a connection.
 #[derive(Clone)]
 pub(super) struct Shared {
     pub(super) id: ConnectionId,
     pub(super) activity: Arc<Activity>,
-    /// Ends with the connection.
+    /// Closed when the connection ends.
     pub(super) gone: watch::Receiver<()>,
 }
 
@@ -44,7 +43,8 @@ pub struct Substream {
     stream: Stream,
     protocol: StreamProtocol,
     connection: Shared,
-    /// The end of the connection, for a reader and for a writer, which may be different tasks.
+    /// Futures for the connection's end: one each for reader and writer, which may be separate
+    /// tasks.
     ends: Box<[Option<End>; 2]>,
     _place: Option<Place>,
 }
@@ -65,19 +65,19 @@ impl Substream {
         }
     }
 
-    /// The protocol id agreed on.
+    /// Returns the negotiated protocol ID.
     #[must_use]
     pub fn protocol(&self) -> &StreamProtocol {
         &self.protocol
     }
 
-    /// On which connection it is.
+    /// Returns the ID of the stream's connection.
     #[must_use]
     pub fn connection(&self) -> ConnectionId {
         self.connection.id
     }
 
-    /// Waits until the stream's connection is gone, and the stream with it.
+    /// Waits until the stream's connection is closed.
     pub fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut gone = self.connection.gone.clone();
         async move {
@@ -86,7 +86,7 @@ impl Substream {
         }
     }
 
-    /// Polls an `operation` of the stream, and makes it fail instead of waiting for ever.
+    /// Polls an `operation` on the stream, and fails it if the connection has ended.
     fn poll<T>(
         &mut self,
         side: usize,

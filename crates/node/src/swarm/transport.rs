@@ -1,10 +1,10 @@
-//! TCP and QUIC with DNS, and the behaviour composed of ours and of what libp2p does well.
+//! The transports (TCP and QUIC, with DNS), and the behaviour that combines ours with libp2p's.
 //!
 //! TCP runs Yamux over TLS 1.3 or Noise; TLS is offered first because its library encrypts faster.
-//! Both are behind one `Door`, which says what holds for all connections.
+//! One `Door` wraps all transports and applies the common admission rules.
 //!
-//! Memory: a remote may send what the windows allow before anybody reads. For Yamux see
-//! [`muxer`](super::muxer). QUIC allows 6 MiB a connection, and 16 MiB for 32 of them.
+//! Memory: a remote may fill the flow-control windows before any task reads. For Yamux see
+//! [`muxer`](super::muxer). QUIC allows 6 MiB per connection, and 16 MiB for 32 of the connections.
 
 use std::convert::Infallible;
 use std::io;
@@ -33,35 +33,35 @@ use super::routers::{RouterEvent, Routers};
 use super::security::{Clock, Security};
 use crate::nat::{Nat, RelayBudget};
 
-/// Our software.
+/// Our agent string for identify.
 pub(crate) const AGENT: &str = concat!("peerglass/", env!("CARGO_PKG_VERSION"));
 
 /// The composed behaviour.
 #[derive(NetworkBehaviour)]
 #[behaviour(to_swarm = "BaseEvent")]
 pub struct Base {
-    /// Raw streams for our protocols; and which connections stay.
+    /// Provides raw streams for our protocols, and enforces the connection limit.
     pub streams: Streams,
-    /// Tells peers our addresses and protocols, and ours theirs.
+    /// Exchanges addresses and supported protocols with peers.
     pub identify: identify::Behaviour,
     /// Finds peers on the local network.
     pub mdns: Toggle<mdns::tokio::Behaviour>,
-    /// Gets connections through routers.
+    /// NAT traversal.
     pub routers: Routers,
 }
 
-/// What the composed behaviour reports.
+/// An event from the composed behaviour.
 #[derive(Debug)]
 pub enum BaseEvent {
-    /// Of our streams.
+    /// A raw stream event.
     Streams(StreamEvent),
-    /// What a peer says of itself.
+    /// An identify event.
     Identify(Box<identify::Event>),
     /// A round-trip time, or a peer that does not answer.
     Ping(ping::Event),
-    /// A peer on the local network.
+    /// An mDNS discovery event.
     Mdns(mdns::Event),
-    /// A connection through routers, or none.
+    /// A NAT traversal event.
     Routers(RouterEvent),
 }
 
@@ -89,26 +89,26 @@ impl From<RouterEvent> for BaseEvent {
     }
 }
 
-/// What to compose.
+/// The configuration of the composed behaviour.
 #[derive(Clone, Debug)]
 pub struct Composition {
-    /// Protocols accepted at first.
+    /// The protocols accepted initially.
     pub served: Vec<StreamProtocol>,
     /// Limits on streams.
     pub streams: Limits,
-    /// The `protocolVersion` of identify: which network this is.
+    /// Identify's `protocolVersion`, which names the network.
     pub network: String,
-    /// What identify says our software is.
+    /// Identify's `agentVersion`, which names our software.
     pub agent: String,
     /// Whether to look for peers on the local network.
     pub mdns: bool,
-    /// Connections at most. When others come, idle ones make room.
+    /// Maximum number of connections. Idle ones are evicted for new ones.
     pub connections: u32,
     /// How long a connection that we dialled stays open without streams.
     pub idle: Duration,
-    /// Whether peers help each other through routers: they pass connections on, and try addresses.
+    /// Whether to help other peers with NAT traversal, by running a relay server and AutoNAT.
     pub helps: bool,
-    /// Tells the day, by which certificates are judged.
+    /// The clock that decides whether the date is plausible enough for TLS.
     pub clock: Clock,
 }
 
@@ -128,13 +128,13 @@ impl Default for Composition {
     }
 }
 
-/// Why the transports could not be set up.
+/// An error from setting up the transports.
 #[derive(Debug, Error)]
 pub enum BuildError {
     /// TLS or Noise refused the key.
     #[error("the identity key cannot be used to encrypt connections: {0}")]
     Security(String),
-    /// The local network could not be watched.
+    /// mDNS could not start.
     #[error(
         "mDNS could not start ({0}): check that this machine has a network interface with \
          multicast, or choose another network"
@@ -145,7 +145,7 @@ pub enum BuildError {
     Dns(io::Error),
 }
 
-/// A swarm that listens nowhere yet.
+/// Builds a swarm without listeners.
 pub fn build(key: Keypair, composition: &Composition) -> Result<Swarm<Base>, BuildError> {
     build_with(key, composition, &Nat::default(), Shutdown::default())
 }
@@ -174,7 +174,7 @@ pub(crate) fn build_with<B: NetworkBehaviour + From<Base>>(
     Ok(builder.with_swarm_config(tune).build())
 }
 
-/// All transports. A connection through a relay is a stream to the relay, encrypted like any other.
+/// Builds all transports. A relayed connection is a stream to the relay, encrypted like any other.
 fn door(
     key: &Keypair,
     relayed: relay::client::Transport,
