@@ -1,12 +1,12 @@
-//! Finding by a word what strangers publish: the DHT says who has something with that word in its name.
+//! Keyword search for published shares: the DHT maps a word to the peers that have it in a name.
 //!
 //! ```text
-//!   publisher   announces   sha2-256("peerglass/word/1/beach")   for each word of the names that may be found
-//!   searcher    looks for the same, and asks those whom it finds what they publish
+//!   publisher   announces  sha2-256("peerglass/word/1/beach")   for each word of a findable name
+//!   searcher    looks up the same key, and asks its providers what they publish
 //! ```
 //!
-//! Only the owner says which shares may be found so. The peers near a word learn who announces it, and who
-//! looks for it.
+//! The owner decides which shares are findable. The peers closest to a word's key learn who
+//! announces it, and who searches for it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,23 +21,23 @@ use crate::driver::requests::{Ask, Request};
 use crate::error::AskError;
 use crate::node::{Found, Node, PeerInfo};
 
-/// The codec of bytes that are nothing but bytes.
+/// The multicodec code for raw bytes.
 const RAW: u64 = 0x55;
-/// Words of fewer bytes are in too many names, and longer ones are no words.
+/// The length of an indexed word, in bytes. Shorter ones are too common, longer ones are not words.
 const LENGTH: std::ops::RangeInclusive<usize> = 3..=32;
-/// Words that a peer announces at most.
+/// Maximum number of words that a peer announces.
 const MOST_WORDS: usize = 32;
-/// How long to wait before the DHT is asked again.
+/// The pause before the DHT is searched again.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// A text as names are compared: capitals do not matter, and neither does how letters are put together.
-/// Some systems write `é` as one character, others as two.
+/// Normalizes `text` for comparing names: Unicode NFKC, then lower case. Some systems write `é` as
+/// one character, others as two.
 #[must_use]
 pub fn comparable(text: &str) -> String {
     text.nfkc().collect::<String>().to_lowercase()
 }
 
-/// The words in a name by which it can be found.
+/// Returns the indexed words of a name.
 fn words(name: &str) -> Vec<String> {
     let name = comparable(name);
     let words = name.split(|char: char| !char.is_alphanumeric());
@@ -45,22 +45,22 @@ fn words(name: &str) -> Vec<String> {
     words.map(str::to_owned).collect()
 }
 
-/// The words by which these shares can be found.
+/// Returns the words by which these shares can be found.
 pub(crate) fn words_of<'a>(shares: impl Iterator<Item = &'a Entry>) -> BTreeSet<String> {
     let words = shares.flat_map(|share| words(&String::from_utf8_lossy(&share.name)));
     words.take(MOST_WORDS).collect()
 }
 
-/// Where the DHT knows who has something with this word.
+/// Returns the DHT key of a word.
 fn place(word: &str) -> Cid {
     let name = format!("peerglass/word/1/{word}");
     cid_of(RAW, HashKind::Sha256, name.as_bytes())
 }
 
 impl Node {
-    /// Strangers who publish something with a word of `text` in its name, so many at most: first those who
-    /// have most of them. Words of one or two letters are not looked for. Waits for somebody until
-    /// `patience` ends.
+    /// Returns up to `most` peers that publish a name with a word of `text`, those with the most
+    /// matches first. Words shorter than three bytes are ignored. Retries until a peer is found or
+    /// the timeout `patience` expires.
     pub async fn who_publishes(
         &self,
         text: &str,
@@ -73,7 +73,7 @@ impl Node {
         while found.is_empty() && Instant::now() < ends {
             let looking = places.iter().map(async |place| {
                 let mut there = Found::default();
-                // Whoever was found by then counts.
+                // On timeout, keep the providers found so far.
                 let search =
                     timeout_at(ends, self.add_providers(Ask::FindPlace(*place), &mut there)).await;
                 search.unwrap_or(Ok(())).map(|()| there.peers)
@@ -86,7 +86,7 @@ impl Node {
             }
             found.retain(|(_, peer)| peer.id != self.id());
             if found.is_empty() {
-                // Others on the same network are only just being met.
+                // LAN discovery may still be in progress.
                 sleep_until(ends.min(Instant::now() + AGAIN)).await;
             }
         }
@@ -94,8 +94,7 @@ impl Node {
         Ok(found.into_iter().map(|(_, peer)| peer).take(most).collect())
     }
 
-    /// Tells the DHT the words by which something of this node can be found, and no longer those by which
-    /// nothing can.
+    /// Announces the words in `now`, and withdraws those that are only in `before`.
     pub(crate) async fn announce_words(&self, before: &BTreeSet<String>, now: &BTreeSet<String>) {
         for word in before.difference(now) {
             // If the driver is gone, nothing is announced any more.
@@ -105,7 +104,7 @@ impl Node {
                 .send(Request::LeavePlace(place(word)))
                 .await;
         }
-        // That nobody is there to be told is normal for the first peer of a network.
+        // Reaching no peer is normal for the first node of a network.
         join_all(
             now.iter()
                 .map(|word| self.provide(Ask::JoinPlace(place(word)))),

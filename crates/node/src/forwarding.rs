@@ -34,43 +34,43 @@ use crate::nat::Nat;
 use crate::pcp;
 use crate::scope::is_global;
 
-/// For how long a router forwards.
+/// The requested lifetime of a mapping.
 const LEASE: Duration = Duration::from_secs(3600);
-/// How long a router may take to say that it is there. They wait up to two seconds.
+/// The timeout of UPnP discovery. Routers delay their response by up to two seconds.
 const SEARCH: Duration = Duration::from_secs(5);
 /// The interval between requests. It is far below the lease because a router loses its mappings
 /// when it restarts, and this timer stands still while the machine sleeps.
 const RENEW: Duration = Duration::from_secs(300);
-/// The same at least, however short a lease the router grants.
+/// The minimum renewal interval, however short a lease the router grants.
 const MIN_RENEW: Duration = Duration::from_secs(5);
-/// The lead of the protocol in use. Another protocol would be given other ports.
+/// The head start of the protocol in use. Another protocol would be given other ports.
 const LEAD: Duration = Duration::from_secs(3);
-/// The lead of UPnP at first: only it can remove the permanent mappings of killed nodes.
+/// The initial head start of UPnP: only it can remove the permanent mappings of killed nodes.
 const FIRST_LEAD: Duration = Duration::from_millis(300);
 /// How long a router may take to list its mappings.
 const LISTING: Duration = Duration::from_secs(3);
-/// Ports that are tried, and the first that anybody may have.
+/// Maximum number of retries after port conflicts. `FIRST` is the first unprivileged port.
 const TRIES: u16 = 10;
 const FIRST: u16 = 1024;
-/// How long the end of a node may take for this.
+/// The timeout for removing mappings.
 const END: Duration = Duration::from_secs(2);
 
-/// What came of asking the router to let others in.
+/// The status of port forwarding on the local router.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Forwarding {
-    /// It was not asked.
+    /// Forwarding was not requested.
     #[default]
     Unasked,
-    /// It is being asked.
+    /// The request is pending.
     Asked,
-    /// It forwards to this node what comes to these addresses, which are its own.
+    /// The router forwards these external addresses to this node.
     Open(Vec<Multiaddr>),
-    /// It does not: why, and what to do.
+    /// Forwarding failed. Contains the reason and the remedy.
     Closed(String),
 }
 
 impl Forwarding {
-    /// The addresses that lead to this node.
+    /// Returns the external addresses that are forwarded to this node.
     #[must_use]
     pub fn addresses(&self) -> &[Multiaddr] {
         match self {
@@ -80,16 +80,16 @@ impl Forwarding {
     }
 }
 
-/// Asks the router, again and again, until it is closed.
+/// The task that requests and renews port mappings until it is closed.
 #[derive(Debug)]
 pub(crate) struct Asker {
-    /// `None` as long as it is not known.
+    /// The ports to map, or `None` until the listen addresses are known.
     listened: watch::Sender<Option<BTreeSet<Door>>>,
     task: JoinHandle<()>,
 }
 
 impl Asker {
-    /// Tells the driver what comes of it. Nothing is asked before it is known where the node listens.
+    /// Starts the task, which reports to the driver. It waits for the listen addresses first.
     pub(crate) fn start(driver: mpsc::Sender<Input>, nat: Arc<Nat>) -> Self {
         let (listened, doors) = watch::channel(None);
         let nonce = nat.nonce;
@@ -98,7 +98,7 @@ impl Asker {
         Self { listened, task }
     }
 
-    /// The node listens there, and nowhere else.
+    /// Replaces the node's listen addresses.
     pub(crate) fn listens<'a>(&self, addresses: impl Iterator<Item = &'a Multiaddr>) {
         let doors: Option<BTreeSet<Door>> = Some(addresses.filter_map(Door::of).collect());
         self.listened.send_if_modified(|known| {
@@ -108,7 +108,7 @@ impl Asker {
         });
     }
 
-    /// Has the router forward no longer.
+    /// Removes the mappings and ends the task.
     pub(crate) async fn close(self) {
         drop(self.listened);
         // A mapping that is not removed in time expires, or the next node removes it.
@@ -116,7 +116,7 @@ impl Asker {
     }
 }
 
-/// A port of this machine that others can only reach through a router.
+/// A listening port on a private address, which needs a mapping to be reachable from outside.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Door {
     ip: Ipv4Addr,
@@ -163,7 +163,7 @@ impl Door {
         }
     }
 
-    /// The same as others reach it.
+    /// Returns the external multiaddr for this port's transport.
     fn outside(self, ip: IpAddr, port: u16) -> Multiaddr {
         let address = Multiaddr::from(ip);
         match self.is_quic {
@@ -261,7 +261,7 @@ struct Lease {
 
 type Open = BTreeMap<Door, Lease>;
 
-/// Keeps the doors mapped at the router that `find` returns, until `listened` is closed.
+/// Keeps the ports mapped at the router that `find` returns, until `listened` is closed.
 async fn go_on<F: Future<Output = Result<(Ipv4Addr, Mapper), String>>>(
     mut listened: watch::Receiver<Option<BTreeSet<Door>>>,
     driver: mpsc::Sender<Input>,
@@ -303,7 +303,7 @@ async fn go_on<F: Future<Output = Result<(Ipv4Addr, Mapper), String>>>(
         let is_permanent = open.values().any(|lease| lease.lifetime.is_none());
         nat.permanent_mapping.store(is_permanent, Ordering::Relaxed);
         let news = asked.map_or_else(Forwarding::Closed, Forwarding::Open);
-        // If the driver is gone, the end of this is near.
+        // If the driver has stopped, this task is about to end too.
         let _ = driver.send(Input::Forwarding(news)).await;
         let shortest = open.values().filter_map(|lease| lease.lifetime).min();
         let renew = shortest.map_or(renew, |it| (it / 2).max(MIN_RENEW).min(renew));
@@ -315,7 +315,7 @@ async fn go_on<F: Future<Output = Result<(Ipv4Addr, Mapper), String>>>(
     close(open).await;
 }
 
-/// The first router that answers, and our address on its network.
+/// Returns our address on the network of the first router that answers, and that router.
 async fn find(
     ours: BTreeSet<Ipv4Addr>,
     used: Option<Mapper>,
@@ -380,7 +380,7 @@ fn has_no_listener(mapping: &Mapping) -> bool {
     is_free(mapping.inside) && is_free(wildcard)
 }
 
-/// Has `router` forward to these `doors`. Its addresses that then lead to them.
+/// Maps `doors` at `router`. Returns their external addresses, or the last error if all failed.
 async fn ask(
     router: &Mapper,
     doors: impl Iterator<Item = &Door>,
@@ -405,9 +405,9 @@ async fn ask(
     }
 }
 
-/// Has `router` forward its `external` port, or one of the next if that is taken.
+/// Maps the `external` port at `router`, or one of the next ports if that is taken.
 async fn forward(router: &Router, door: Door, external: SocketAddr) -> Result<Lease, IgdError> {
-    /// Errors of `AddPortMapping` that are got around.
+    /// The `AddPortMapping` error codes that have a workaround.
     const TAKEN: u16 = 718;
     const ONLY_FOR_EVER: u16 = 725;
     let (protocol, inside) = (door.protocol(), door.inside());
@@ -422,7 +422,8 @@ async fn forward(router: &Router, door: Door, external: SocketAddr) -> Result<Le
                 });
             }
             Err(IgdError::Refused { code: TAKEN, .. }) if tries.next().is_some() => {
-                // Some routers take a renewal for a conflict. Tickets name the port, so it is kept.
+                // Some routers treat a renewal as a conflict. Tickets contain the port, so it is
+                // kept.
                 let is_ours =
                     |mapping: &Mapping| mapping.port == port && door.is_target_of(mapping);
                 match listed(router).await.iter().any(is_ours) {
@@ -439,7 +440,7 @@ async fn forward(router: &Router, door: Door, external: SocketAddr) -> Result<Le
     }
 }
 
-/// Has routers forward this no longer.
+/// Removes these mappings.
 async fn close(open: Open) {
     for (door, lease) in open {
         lease.router.unmap(door, lease.external.port()).await;

@@ -12,12 +12,12 @@ use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long a server may take to be reached, and to begin its answer.
+/// The timeout for connecting, and for the start of the response.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The longest answer that is read whole.
+/// Maximum size of a response that is read whole, in bytes.
 const LONGEST: usize = 16 << 20;
 
-/// Why a request came to nothing.
+/// An error from an HTTP request.
 #[derive(Debug, Error)]
 pub enum HttpError {
     /// The address cannot be used.
@@ -26,57 +26,57 @@ pub enum HttpError {
          http://127.0.0.1:4318"
     )]
     Address(String),
-    /// The address asks for encryption.
+    /// The address requires TLS.
     #[error(
         "{0} requires TLS encryption, which this client does not support: use http://, on the \
          same machine or through a tunnel"
     )]
     Encrypted(String),
-    /// Nobody is there.
+    /// The connection could not be established.
     #[error(
         "cannot connect to {address} ({why}): check the address, and that the server is running"
     )]
     Unreachable {
-        /// Where.
+        /// The server's address.
         address: String,
-        /// What the system said.
+        /// The underlying error.
         why: String,
     },
-    /// The connection broke, or what came is not HTTP.
+    /// The connection failed, or the response is invalid.
     #[error("the connection to {address} broke ({why})")]
     Broken {
-        /// Where.
+        /// The server's address.
         address: String,
-        /// What went wrong.
+        /// The underlying error.
         why: String,
     },
-    /// The server refuses.
+    /// The server responded with a status other than success.
     #[error("{address} answers {status}: {text}")]
     Refused {
-        /// Where.
+        /// The server's address.
         address: String,
-        /// With which status.
+        /// The HTTP status code.
         status: u16,
-        /// What it says.
+        /// The start of the response body.
         text: String,
     },
 }
 
-/// A server.
+/// An HTTP server to send requests to.
 #[derive(Clone, Debug)]
 pub struct Server {
     /// Host and port.
     address: String,
-    /// What paths begin with.
+    /// The prefix of all request paths.
     base: String,
 }
 
 impl Server {
-    /// The server at `http://HOST:PORT[/PATH]`, or `HOST:PORT`.
+    /// Parses `http://HOST:PORT[/PATH]` or `HOST:PORT`.
     ///
     /// # Errors
     ///
-    /// When that is no address, or one of `https`.
+    /// Fails if the address is malformed or uses `https`.
     pub fn at(address: &str) -> Result<Self, HttpError> {
         let bad = || HttpError::Address(address.to_owned());
         if address.starts_with("https:") {
@@ -99,11 +99,11 @@ impl Server {
         })
     }
 
-    /// Asks for `path`; gives what comes once the server has said that it is fine.
+    /// Sends a GET request for `path`. Returns the response body once a success status arrives.
     ///
     /// # Errors
     ///
-    /// When nobody is there, the connection breaks, or the answer is no success.
+    /// Fails if the server is unreachable, the connection breaks, or the status is not a success.
     pub async fn get(&self, path: &str) -> Result<Answer, HttpError> {
         let request =
             Request::get(format!("{}{path}", self.base)).header(header::HOST, &self.address);
@@ -116,17 +116,17 @@ impl Server {
         .map_err(|failed| failed.why)
     }
 
-    /// Sends a document of JSON to `path`.
+    /// Posts a JSON document to `path`.
     ///
     /// # Errors
     ///
-    /// When nobody is there, the connection breaks, or the answer is no success.
+    /// Fails if the server is unreachable, the connection breaks, or the status is not a success.
     pub async fn post_json(&self, path: &str, json: Vec<u8>) -> Result<(), HttpError> {
         let posted = self.try_json(path, json).await;
         posted.map_err(|failed| failed.why)
     }
 
-    /// The same, for one who tries again: also tells when.
+    /// Like `post_json`, but the error includes the server's `Retry-After`.
     pub(crate) async fn try_json(&self, path: &str, json: Vec<u8>) -> Result<(), Failed> {
         let request =
             Request::post(format!("{}{path}", self.base)).header(header::HOST, &self.address);
@@ -142,8 +142,8 @@ impl Server {
         Ok(())
     }
 
-    /// Sends a document of XML to `path`, for an `action` (SOAP). What comes back, also when the server
-    /// refuses: the reason stands in it.
+    /// Posts an XML document to `path` as the SOAP `action`. Returns the response body whatever the
+    /// status, because it contains the reason for a refusal.
     pub(crate) async fn post_xml(
         &self,
         path: &str,
@@ -164,7 +164,7 @@ impl Server {
         answer.whole().await
     }
 
-    /// Connects, asks, and waits until the answer begins.
+    /// Connects, sends the request, and waits for the response head.
     async fn exchange(
         &self,
         request: Request<Full<Bytes>>,
@@ -186,7 +186,7 @@ impl Server {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| broken(error.to_string()))?;
-        // It ends with the answer, or with whoever reads it.
+        // The task ends when the response is complete or dropped.
         tokio::spawn(connection);
         timeout(PATIENCE, sender.send_request(request))
             .await
@@ -216,11 +216,11 @@ impl Server {
     }
 }
 
-/// A request that came to nothing.
+/// A failed request.
 #[derive(Debug)]
 pub(crate) struct Failed {
     pub(crate) why: HttpError,
-    /// How long the server wants to be left alone.
+    /// The delay that the server requested with `Retry-After`.
     pub(crate) again_after: Option<Duration>,
 }
 
@@ -233,7 +233,7 @@ impl From<HttpError> for Failed {
     }
 }
 
-/// What a `Retry-After` asks for: seconds, or a date (RFC 9110, section 10.2.3).
+/// Parses a `Retry-After` value: seconds, or a date (RFC 9110, section 10.2.3).
 fn waiting(after: &str, now: SystemTime) -> Option<Duration> {
     let after = after.trim();
     match after.parse() {
@@ -245,7 +245,7 @@ fn waiting(after: &str, now: SystemTime) -> Option<Duration> {
     }
 }
 
-/// What a server says.
+/// The body of a response.
 #[derive(Debug)]
 pub struct Answer {
     address: String,
@@ -253,11 +253,11 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The next piece of it, as it comes; `None` at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
     ///
-    /// When the connection breaks.
+    /// Fails if the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, HttpError> {
         loop {
             match self.body.frame().await {
@@ -277,11 +277,11 @@ impl Answer {
         }
     }
 
-    /// All of it.
+    /// Reads the whole body.
     ///
     /// # Errors
     ///
-    /// When the connection breaks, or the answer is longer than is sensible.
+    /// Fails if the connection breaks, or the body exceeds 16 MiB.
     pub async fn whole(mut self) -> Result<Vec<u8>, HttpError> {
         let mut all = Vec::new();
         while let Some(piece) = self.next().await? {

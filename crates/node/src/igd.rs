@@ -1,12 +1,12 @@
-//! As much of UPnP as it takes to have a router forward a port (Internet Gateway Device).
+//! A minimal UPnP Internet Gateway Device (IGD) client for port forwarding.
 //!
 //! ```text
-//!   "who is a router?" to everybody ──▶ "see http://192.168.1.1:5000/igd.xml" ──▶ <controlURL> ──▶ wishes
+//!   SSDP search ──▶ "see http://192.168.1.1:5000/igd.xml" ──▶ <controlURL> ──▶ SOAP actions
 //! ```
 //!
 //! Sources: UPnP Device Architecture 1.1, sections 1.3 (search) and 3 (control); WANIPConnection:1,
-//! section 2.4 (the wishes and their errors). Of the documents only a few elements matter, which are
-//! found by their names. Whoever answers a search can only lead us to itself.
+//! section 2.4 (the actions and their errors). Only a few XML elements matter, and they are found
+//! by name. A device that answers a search can direct us only to its own IP address.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,9 +17,9 @@ use tokio::net::UdpSocket;
 
 use crate::http::{HttpError, Server};
 
-/// Where searches go (UPnP Device Architecture, section 1.3.2).
+/// The SSDP multicast address (UPnP Device Architecture, section 1.3.2).
 const EVERYBODY: (Ipv4Addr, u16) = (Ipv4Addr::new(239, 255, 255, 250), 1900);
-/// What is searched for.
+/// The device types to search for.
 const TARGETS: [&str; 2] = [
     "urn:schemas-upnp-org:device:InternetGatewayDevice:1",
     "urn:schemas-upnp-org:device:InternetGatewayDevice:2",
@@ -31,24 +31,24 @@ const SERVICES: [&str; 3] = [
     "urn:schemas-upnp-org:service:WANPPPConnection:1",
 ];
 
-/// The description by which our mappings are told from those of other programs.
+/// The description that distinguishes our mappings from those of other programs.
 const DESCRIPTION: &str = "peerglass";
 /// The maximum number of entries read from a router's table.
 const MAX_MAPPINGS: usize = 256;
 
-/// Why a router does not do what it is asked to.
+/// An error from a UPnP request.
 #[derive(Debug, Error)]
 pub(crate) enum IgdError {
     /// The network failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It could not be talked to.
+    /// The HTTP request failed.
     #[error(transparent)]
     Http(#[from] HttpError),
-    /// It says no.
+    /// The router returned a UPnP error.
     #[error("{why}, error {code}")]
     Refused { code: u16, why: String },
-    /// Nobody can tell what it says.
+    /// The response could not be parsed.
     #[error("the router's UPnP response is malformed")]
     Malformed,
 }
@@ -56,7 +56,7 @@ pub(crate) enum IgdError {
 /// A router that forwards ports.
 #[derive(Clone, Debug)]
 pub(crate) struct Router {
-    /// Its address on our side.
+    /// The router's LAN address.
     pub(crate) ip: IpAddr,
     server: Server,
     control: String,
@@ -91,8 +91,8 @@ impl Mapping {
 }
 
 impl Router {
-    /// The first that answers a search from `ours`, one of this machine's addresses. Waits for ever if
-    /// there is none.
+    /// Returns the first router that answers a search from `ours`, one of this machine's addresses.
+    /// Never returns if there is none.
     pub(crate) async fn find(ours: Ipv4Addr) -> Result<Self, IgdError> {
         let socket = UdpSocket::bind((ours, 0)).await?;
         for target in TARGETS {
@@ -116,7 +116,7 @@ impl Router {
         }
     }
 
-    /// The router at `ip` that describes itself at `place`.
+    /// Reads the description of the router at `ip` from the URL `place`.
     pub(crate) async fn at(place: &str, ip: IpAddr) -> Result<Self, IgdError> {
         let (server, path) = endpoint(place, ip).ok_or(IgdError::Malformed)?;
         let described = Server::at(&server)?.get(&path).await?.whole().await?;
@@ -140,14 +140,14 @@ impl Router {
         })
     }
 
-    /// Its address on the other side.
+    /// Returns the router's external IP address.
     pub(crate) async fn outside(&self) -> Result<IpAddr, IgdError> {
         let answer = self.act("GetExternalIPAddress", "").await?;
         let address = element(&answer, "NewExternalIPAddress").map(str::parse);
         address.and_then(Result::ok).ok_or(IgdError::Malformed)
     }
 
-    /// Has it forward its `port` to `inside` for so many seconds; 0 is for ever.
+    /// Maps the external `port` to `inside` for `seconds`; 0 means permanently.
     pub(crate) async fn forward(
         &self,
         protocol: &str,
@@ -166,7 +166,7 @@ impl Router {
         self.act("AddPortMapping", &wish).await.map(drop)
     }
 
-    /// Has it forward that port no longer.
+    /// Removes the mapping of the external `port`.
     pub(crate) async fn forget(&self, protocol: &str, port: u16) -> Result<(), IgdError> {
         let wish = format!(
             "<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort>\
@@ -214,14 +214,14 @@ impl Router {
     }
 }
 
-/// Where the answer to a search leads.
+/// Returns the `LOCATION` header of a search response.
 fn location(answer: &str) -> Option<&str> {
     let mut headers = answer.lines().filter_map(|line| line.split_once(':'));
     let found = headers.find(|(name, _)| name.trim().eq_ignore_ascii_case("location"));
     found.map(|(_, place)| place.trim())
 }
 
-/// The server and the path of `url`, if that leads to `ip`.
+/// Splits `url` into server and path, if its host is `ip`.
 fn endpoint(url: &str, ip: IpAddr) -> Option<(String, String)> {
     let uri: Uri = url.parse().ok()?;
     let is_there = uri.host()?.parse() == Ok(ip) && uri.scheme_str() == Some("http");
@@ -230,7 +230,7 @@ fn endpoint(url: &str, ip: IpAddr) -> Option<(String, String)> {
     is_there.then(|| (server, path.to_owned()))
 }
 
-/// The service of a device that forwards ports, and where it takes wishes.
+/// Returns a device's port forwarding service and its control URL.
 fn controlled(device: &str) -> Option<(&'static str, &str)> {
     device.split("<service>").skip(1).find_map(|service| {
         let kind = element(service, "serviceType")?;
@@ -239,7 +239,7 @@ fn controlled(device: &str) -> Option<(&'static str, &str)> {
     })
 }
 
-/// What stands in the first element of this name.
+/// Returns the text of the first element with this name.
 fn element<'a>(document: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = document.split_once(&format!("<{name}"))?;
     let (attributes, rest) = rest.split_once('>')?;

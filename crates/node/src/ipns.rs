@@ -1,8 +1,8 @@
-//! IPNS records: what the owner of a key says stands under its name, and until when. The specification
-//! is `ipns-record`; other IPFS programs read and write the same.
+//! IPNS records: a signed, expiring mapping from a peer ID to a path. The format follows the
+//! `ipns-record` specification, so other IPFS programs can read and write it.
 //!
-//! The key of a record in the DHT is `/ipns/` ‖ binary peer id. Of several records the one with the
-//! highest number holds. Anybody may hand one on: it is signed.
+//! A record's DHT key is `/ipns/` ‖ binary peer ID. Of several records, the one with the highest
+//! sequence number wins. Records are signed, so any peer may pass them on.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -17,21 +17,21 @@ use serde_bytes::ByteBuf;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// What keys of records begin with.
+/// The prefix of a record's DHT key.
 const NAMESPACE: &[u8] = b"/ipns/";
-/// What is signed begins so.
+/// The prefix of the signed bytes.
 const SIGNED: &[u8] = b"ipns-signature:";
-/// The longest record.
+/// Maximum size of a record, in bytes.
 const LONGEST: usize = 10 << 10;
-/// For how long others may keep the answer without asking again.
+/// The record's TTL: how long other peers may cache it.
 const KEPT: Duration = Duration::from_secs(300);
 
-/// Where the record of this peer stands.
+/// Returns the DHT key of this peer's record.
 pub(crate) fn key(peer: &PeerId) -> Vec<u8> {
     [NAMESPACE, &peer.to_bytes()].concat()
 }
 
-/// What is signed. The order is that in which DAG-CBOR wants the names.
+/// The signed data. The fields are in DAG-CBOR's canonical key order.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Said {
@@ -43,19 +43,19 @@ struct Said {
     validity_type: u64,
 }
 
-/// A record that is right.
+/// The content of a valid record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Record {
-    /// Of two records the higher one holds.
+    /// The sequence number. The record with the higher one wins.
     pub(crate) sequence: u64,
-    /// It means nothing after that.
+    /// The expiry time.
     until: OffsetDateTime,
     /// A path, as `/ipfs/CID`.
     pub(crate) value: String,
 }
 
 impl Record {
-    /// A record that holds for so long from `now` on.
+    /// Creates a record that is valid for `lasts` from `now`.
     pub(crate) fn new(value: String, sequence: u64, now: Time, lasts: Duration) -> Self {
         Self {
             sequence,
@@ -70,7 +70,7 @@ impl Record {
         (self.sequence, until as u64)
     }
 
-    /// Signs it.
+    /// Signs and encodes the record.
     pub(crate) fn sign(&self, key: &Keypair) -> Result<Vec<u8>, SigningError> {
         let said = Said {
             ttl: KEPT.as_nanos() as u64,
@@ -79,7 +79,7 @@ impl Record {
             validity: ByteBuf::from(self.until.format(&Rfc3339).unwrap_or_default()),
             validity_type: 0,
         };
-        // Numbers and bytes alone cannot fail to be written.
+        // Serializing only integers and bytes cannot fail.
         let data = serde_ipld_dagcbor::to_vec(&said).unwrap_or_default();
         let signature = key.sign(&[SIGNED, &data].concat())?;
         let mut record = Vec::new();
@@ -88,7 +88,7 @@ impl Record {
         Ok(record)
     }
 
-    /// Reads the record under `key`, and checks all of it but its time.
+    /// Decodes the record under `key`, and validates everything but its expiry.
     pub(crate) fn read(key: &[u8], record: &[u8]) -> Result<Self, Invalid> {
         let name = key.strip_prefix(NAMESPACE);
         let name = name.and_then(|name| PeerId::from_bytes(name).ok());
@@ -127,7 +127,7 @@ impl Record {
     }
 }
 
-/// The fields of a record, as they stand in it.
+/// The raw protobuf fields of a record.
 #[derive(Default)]
 struct Fields<'a> {
     value: Option<&'a [u8]>,
@@ -161,7 +161,7 @@ impl<'a> Fields<'a> {
         Some(found)
     }
 
-    /// What old programs read is not signed as others have it: it must be the same.
+    /// Returns whether the legacy (V1) fields, if present, match the signed data.
     fn agree_with(&self, said: &Said) -> bool {
         (self.value.is_none() && !self.has_old_signature)
             || (self.value == Some(&said.value[..])
@@ -172,9 +172,9 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The key that a peer id is made of: it stands in the record, or in the id itself if it is short.
+/// Returns the public key for a peer ID: from the record, or from the ID if that inlines it.
 fn owner(name: &PeerId, told: Option<&[u8]>) -> Option<PublicKey> {
-    /// The code of a hash that is what was hashed.
+    /// The multihash code of the identity hash.
     const IDENTITY: u64 = 0;
     let hash = name.as_ref();
     let own = (hash.code() == IDENTITY).then(|| hash.digest());
@@ -185,7 +185,7 @@ fn date(time: Time) -> OffsetDateTime {
     OffsetDateTime::UNIX_EPOCH + Duration::from_nanos(time.as_nanos())
 }
 
-/// Lets the DHT keep records of IPNS.
+/// The DHT's validator for IPNS records.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ipns;
 
@@ -240,7 +240,7 @@ mod tests {
         ] {
             assert!(Ipns.validate(&key, &value, now).is_err());
         }
-        // Whatever byte is changed, it is not the owner's any more.
+        // Changing any byte invalidates the record.
         for at in 0..old.len() {
             let mut damaged = old.clone();
             damaged[at] ^= 1;

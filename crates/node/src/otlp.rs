@@ -24,37 +24,37 @@ use crate::error::Stopped;
 use crate::http::{Failed, HttpError, Server};
 use crate::node::Node;
 
-/// Where collectors take traces (OTLP 1.x, "OTLP/HTTP request").
+/// The collector's endpoint for traces (OTLP 1.x, "OTLP/HTTP request").
 const PATH: &str = "/v1/traces";
-/// Spans that are sent at once without waiting for more.
+/// The number of spans at which a batch is sent immediately.
 const BATCH: usize = 512;
-/// How long spans wait for others.
+/// The interval at which smaller batches are sent.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// How long a message waits for its fate, and a root for what comes of it.
+/// How long a span stays open, waiting for a message's delivery outcome or for a root's effects.
 const OPEN: Duration = Duration::from_secs(30);
-/// Batches that may wait for a collector that is away.
+/// Maximum number of batches queued while the collector is unavailable.
 const WAITING: usize = 32;
-/// How long to wait before trying again: the first time, and at most.
+/// The initial and maximum retry backoff.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
-/// A collector that wants to be left alone for longer is asked all the same.
+/// The upper bound on a collector's `Retry-After`.
 const LONGEST: Duration = Duration::from_secs(3600);
-/// How long the last batches may take when the node stops.
+/// The timeout for sending the last batches when the node stops.
 const FAREWELL: Duration = Duration::from_secs(3);
 
-/// How sending goes.
+/// The status of the exporter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OtlpStatus {
-    /// Batches that the collector took.
+    /// The number of batches that the collector accepted.
     pub sent: u64,
-    /// Batches that were let go because it was away for too long.
+    /// The number of batches dropped because the queue was full or the collector rejected them.
     pub lost: u64,
-    /// Records that came too fast to be made into spans.
+    /// The number of records dropped because they arrived too fast.
     pub records_lost: u64,
-    /// Why the last batch was not taken, until one is.
+    /// The error of the latest attempt, or `None` if that succeeded.
     pub trouble: Option<String>,
 }
 
-/// Sends traces, as long as this is kept.
+/// A running trace exporter. It stops when this is dropped.
 #[derive(Debug)]
 pub struct Otlp {
     status: watch::Receiver<OtlpStatus>,
@@ -62,7 +62,7 @@ pub struct Otlp {
     task: JoinHandle<()>,
 }
 
-/// What was let go.
+/// Counters of dropped batches and records.
 #[derive(Debug, Default)]
 struct Losses {
     batches: AtomicU64,
@@ -77,17 +77,17 @@ impl Losses {
 }
 
 impl Otlp {
-    /// Sends the traces of `node` to the collector at `http://HOST:PORT`.
+    /// Starts sending the traces of `node` to the collector at `http://HOST:PORT`. Returns `None`
+    /// if the node already has too many watchers.
     ///
     /// # Errors
     ///
-    /// When the node has stopped, or too many watch it already. That the collector is not there is
-    /// no error: it may come.
+    /// Fails if the node has stopped. An unreachable collector is not an error: it may start later.
     pub async fn start(node: &Node, collector: Server) -> Result<Option<Self>, Stopped> {
         let Some(records) = node.watch(Capture::Full).await? else {
             return Ok(None);
         };
-        // The name tells apart the traces of runs: record numbers begin at 0 each time.
+        // The name distinguishes the traces of different runs, whose record numbers all start at 0.
         let name = format!("{} {}", node.id(), node.inner.network);
         let epoch = unix_time().as_nanos();
         let header = RunHeader::node(&name, 0).with_scenario_hash(&format!("{epoch:x}"));
@@ -98,7 +98,7 @@ impl Otlp {
         let lost = Arc::clone(&losses);
         let task = tokio::spawn(async move {
             gather(records, OtlpStream::new(&header), batches, &lost).await;
-            // What is left must not hold up the end for long.
+            // The remaining batches must not delay shutdown for long.
             if timeout(FAREWELL, &mut sending).await.is_err() {
                 sending.abort();
             }
@@ -110,17 +110,17 @@ impl Otlp {
         }))
     }
 
-    /// How it goes; the receiver is told of changes.
+    /// Returns a watch channel with the exporter's status.
     #[must_use]
     pub fn status(&self) -> watch::Receiver<OtlpStatus> {
         self.status.clone()
     }
 
-    /// Waits, once the node has stopped, until what is left was sent or given up, and tells how it
-    /// went.
+    /// Waits until the node has stopped and the remaining batches are sent or abandoned. Returns
+    /// the final status.
     pub async fn finish(&self) -> OtlpStatus {
         let mut status = self.status.clone();
-        // It changes no more once nothing is sent any more.
+        // The channel closes when the sending task ends.
         while status.changed().await.is_ok() {}
         let mut last = status.borrow().clone();
         self.losses.tell(&mut last);
@@ -134,7 +134,7 @@ impl Drop for Otlp {
     }
 }
 
-/// Makes spans of records until the node stops.
+/// Converts records to spans until the node stops.
 async fn gather(
     mut records: mpsc::Receiver<Watched>,
     mut spans: OtlpStream,
@@ -176,7 +176,7 @@ async fn gather(
     hand_over(&mut spans);
 }
 
-/// Posts batches, one after the other, until there will be no more.
+/// Posts batches in order until the queue closes.
 async fn send(
     collector: Server,
     mut batches: mpsc::Receiver<Vec<u8>>,
@@ -208,13 +208,13 @@ async fn send(
     }
 }
 
-/// How long to wait before a batch is sent again that failed after so many earlier failures; `None`
-/// when it must not be sent again.
+/// Returns the delay before retrying a batch that had failed `failures` times before, or `None` if
+/// it must not be retried.
 ///
-/// "Retryable Response Codes" of the OTLP specification 1.x names four; with any other the same
-/// batch would fail again. A collector may say when it wants to be asked. Otherwise, and when there
-/// is no answer or no connection, the wait doubles each time, with jitter: the nodes of a network
-/// whose collector was away do not come back all at once.
+/// "Retryable Response Codes" of the OTLP specification 1.x lists four; with any other, the batch
+/// would fail again. A collector's `Retry-After` is honoured. Otherwise, and after connection
+/// errors, the backoff is exponential with jitter, so that a network's nodes do not all retry at
+/// once.
 fn waits(failed: &Failed, failures: u32, dice: &mut Rng) -> Option<Duration> {
     if let HttpError::Refused { status, .. } = failed.why
         && !matches!(status, 429 | 502 | 503 | 504)

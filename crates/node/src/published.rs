@@ -26,20 +26,20 @@ use crate::ipns::{self, Record};
 use crate::node::{Node, PeerInfo};
 use crate::within::Listing;
 
-/// What a record begins with that names a folder.
+/// The prefix of a record's value that names a directory.
 const FOLDER: &str = "/ipfs/";
 /// How long the signature of a record is valid. DHT peers drop a record after two days
 /// ([`peerglass_kad::Config::value_lifetime`]), so new followers find it for no longer than that.
 const HOLDS: Duration = Duration::from_secs(7 * 86_400);
 
-/// How long to wait before somebody is asked again.
+/// The interval between lookups of a publisher's record.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Shares that are announced at once.
+/// Maximum number of shares announced concurrently.
 const AT_ONCE: usize = 8;
-/// Files that are listed of one whom somebody follows.
+/// Maximum number of files listed of a followed peer.
 const MOST: usize = 100_000;
 
-/// Why something could not be published, or followed.
+/// An error from publishing or following.
 #[derive(Debug, Error)]
 pub enum PublishError {
     /// The folder could not be written.
@@ -48,19 +48,19 @@ pub enum PublishError {
     /// The folder could not be read.
     #[error(transparent)]
     Folder(#[from] ExportError),
-    /// It could not be fetched.
+    /// The folder could not be fetched.
     #[error(transparent)]
     Get(#[from] GetError),
-    /// It could not be announced.
+    /// The shares could not be announced.
     #[error(transparent)]
     Share(#[from] ShareError),
     /// The record could not be signed.
     #[error("the record cannot be signed with the key of this node: {0}")]
     Key(#[from] SigningError),
-    /// The DHT refused.
+    /// A DHT query failed.
     #[error(transparent)]
     Ask(#[from] AskError),
-    /// The node is gone.
+    /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
 }
@@ -77,8 +77,8 @@ pub struct Publication {
 }
 
 impl Node {
-    /// Publishes these shares too, and leaves out what is shared no more. If they `are_findable`,
-    /// strangers find them by the words of their names. Returns the folder. DHT peers keep the
+    /// Adds `shares` to the publication, and removes those that have ended. If they `are_findable`,
+    /// any peer can find them by the words of their names. Returns the folder. DHT peers keep the
     /// record for two days: call this again once a day.
     ///
     /// The record discloses the folder's CID, and with it every published share, to the peers that
@@ -107,7 +107,7 @@ impl Node {
         };
         let written = tokio::task::spawn_blocking(write).await;
         let (folder, all, [earlier_words, words]) = written.map_err(|_| Stopped)??;
-        // Peers that have gone can hold up each of these for some seconds.
+        // Departed peers can delay each of these by some seconds.
         let told = async {
             let all = all.into_iter().map(|entry| entry.cid).chain([folder]);
             let mut told =
@@ -123,10 +123,10 @@ impl Node {
         Ok(folder)
     }
 
-    /// Signs that `folder` is what this node publishes now.
+    /// Signs and stores the record that names this node's current folder.
     async fn publish_folder(&self, folder: Cid) -> Result<(), PublishError> {
         let key = ipns::key(&self.id());
-        // A clock that was set back must not make a record that nobody believes.
+        // The sequence number must grow even if the clock was set back.
         let before = none_if_unanswered(self.find_value(key.clone()).await)?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());
         let number = before.map_or(0, |record| record.sequence.saturating_add(1));
@@ -146,8 +146,8 @@ impl Node {
         Ok(())
     }
 
-    /// What `who` publishes: the folder, and the files in it, unless it is the one that is `known`
-    /// already. Waits until somebody is there who knows; the caller sets the limit.
+    /// Returns the folder that `who` publishes and, unless that is the `known` one, its files.
+    /// Retries until a record is found; the caller sets the timeout.
     pub async fn follow(
         &self,
         who: &PeerInfo,
@@ -170,7 +170,8 @@ impl Node {
         Ok((folder, Some(listing)))
     }
 
-    /// The folder that `peer` publishes, if any peer knows of one. Fails like [`Node::get_value`].
+    /// Returns the folder that `peer` publishes, if a record is found. Fails like
+    /// [`Node::get_value`].
     pub async fn published_by(&self, peer: PeerId) -> Result<Option<Cid>, AskError> {
         Ok(self.publication_of(peer).await?.map(|it| it.folder))
     }

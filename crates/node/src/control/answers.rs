@@ -1,4 +1,4 @@
-//! Which request gets which answer.
+//! Validates and routes the requests to the control port.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -17,7 +17,7 @@ use super::{metrics, topology, watching};
 use crate::error::Stopped;
 use crate::node::{ConnectionInfo, Node, Status};
 
-/// What goes back.
+/// The type of a response body.
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 const INDEX: &str = "A peerglass node.\n\n\
@@ -35,7 +35,7 @@ pub(super) async fn answer(
     node: Node,
     streams: Streams,
 ) -> Result<Response<Body>, Infallible> {
-    // None of them has a body that matters.
+    // No endpoint reads the request body.
     let (request, _) = request.into_parts();
     Ok(match check(&request) {
         Ok(()) => route(&request, &node, streams)
@@ -72,8 +72,7 @@ async fn route(request: &Parts, node: &Node, streams: Streams) -> Result<Respons
     })
 }
 
-/// Whether a request is one of a program that was given this address, and not of a page in a
-/// browser.
+/// Rejects methods other than GET and HEAD, and requests that may come from a web page.
 fn check(request: &Parts) -> Result<(), (StatusCode, &'static str)> {
     if request.method != Method::GET && request.method != Method::HEAD {
         return Err((
@@ -104,8 +103,9 @@ fn check(request: &Parts) -> Result<(), (StatusCode, &'static str)> {
     Ok(())
 }
 
-/// Whether a page of another origin had a browser ask. Of a picture or a script a browser tells no
-/// origin, but where the request comes from (Fetch Metadata) or the page's address.
+/// Returns whether a browser sent the request for a page of another origin. Image and script
+/// requests have no `Origin` header, so `Sec-Fetch-Site` (Fetch Metadata) and `Referer` are checked
+/// too.
 fn is_from_elsewhere<'a>(
     header: &impl Fn(HeaderName) -> Option<&'a str>,
     host: Option<&str>,
@@ -120,7 +120,7 @@ fn is_from_elsewhere<'a>(
         || header(HeaderName::from_static("sec-fetch-site")).is_some_and(|site| !is_own_site(site))
 }
 
-/// Whether this is an IP address or `localhost`, with a port or without.
+/// Returns whether `host` is an IP address or `localhost`, with an optional port.
 fn is_address(host: &str) -> bool {
     let without_port = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),

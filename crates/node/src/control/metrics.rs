@@ -1,4 +1,4 @@
-//! Counts for Prometheus, in the text format of OpenMetrics 1.0, taken when they are asked for.
+//! Prometheus metrics in the OpenMetrics 1.0 text format, collected on request.
 
 use std::fmt;
 
@@ -13,15 +13,15 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::node::Status;
 use crate::way::is_quic;
 
-/// The type of what is answered.
+/// The content type of the response.
 pub(super) const TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// The metrics of a node.
+/// Renders the metrics of a node.
 pub(super) fn of(status: &Status) -> String {
     let mut registry = Registry::with_prefix("peerglass");
     registry.register_collector(Box::new(Snapshot(status.clone())));
     let mut text = String::new();
-    // Writing into a text cannot fail.
+    // Writing to a `String` cannot fail.
     let _ = encode(&mut text, &registry);
     text
 }

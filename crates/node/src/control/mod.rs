@@ -41,18 +41,18 @@ use tokio::time::{sleep, timeout};
 use crate::node::Node;
 use places::{Places, Streams};
 
-/// Connections at once at most.
+/// Maximum number of concurrent connections.
 const CONNECTIONS: usize = 64;
-/// The longest head of a request.
+/// Maximum size of a request head, in bytes.
 const HEAD: usize = 16 << 10;
-/// How long a request may take to arrive.
+/// The timeout for receiving a request head.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How long a client may take to hear a short answer.
+/// The timeout for a connection that is not streaming records.
 const LISTENING: Duration = Duration::from_secs(10);
-/// How long to wait when no connection can be accepted.
+/// The pause after `accept` fails.
 const BREATH: Duration = Duration::from_millis(100);
 
-/// Why there is no control port.
+/// An error from opening the control port.
 #[derive(Debug, Error)]
 pub enum ControlError {
     /// The address cannot be listened on.
@@ -61,14 +61,14 @@ pub enum ControlError {
          any that is free"
     )]
     Listen {
-        /// Where.
+        /// The requested listen address.
         address: SocketAddr,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
-/// A control port, as long as this is kept.
+/// A running control port. It closes when this is dropped.
 #[derive(Debug)]
 pub struct Control {
     address: SocketAddr,
@@ -76,11 +76,11 @@ pub struct Control {
 }
 
 impl Control {
-    /// Lets `node` be looked at, at `address`.
+    /// Starts serving the control port of `node` at `address`.
     ///
     /// # Errors
     ///
-    /// When the address cannot be listened on.
+    /// Fails if the address cannot be bound.
     pub async fn start(node: Node, address: SocketAddr) -> Result<Self, ControlError> {
         let blame = |source| ControlError::Listen { address, source };
         let listener = TcpListener::bind(address).await.map_err(blame)?;
@@ -91,13 +91,13 @@ impl Control {
         })
     }
 
-    /// Where it listens.
+    /// Returns the bound address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Whether only this machine can reach it.
+    /// Returns whether the port is bound to a loopback address.
     #[must_use]
     pub fn is_local(&self) -> bool {
         self.address.ip().is_loopback()
@@ -114,7 +114,7 @@ async fn accept(listener: TcpListener, node: Node) {
     let mut places = Places::new(CONNECTIONS);
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // Out of files, most likely: others have to close some first.
+            // Most likely out of file descriptors, so wait for some to be closed.
             sleep(BREATH).await;
             continue;
         };
@@ -129,16 +129,16 @@ async fn accept(listener: TcpListener, node: Node) {
 async fn serve(stream: TcpStream, node: Node, streams: Streams) {
     let answer = service_fn(|request| answers::answer(request, node.clone(), Arc::clone(&streams)));
     let mut http = http1::Builder::new();
-    // Whoever has its answer gives its place back.
+    // Without keep-alive, a client frees its slot after one response.
     http.keep_alive(false)
         .timer(TokioTimer::new())
         .header_read_timeout(PATIENCE)
         .max_buf_size(HEAD);
     let connection = http.serve_connection(TokioIo::new(stream), answer);
     tokio::pin!(connection);
-    // A client that breaks the rules, or leaves, has ended its own connection.
+    // Connection errors are ignored: they affect only that client.
     while timeout(LISTENING, &mut connection).await.is_err() {
-        // One that does not listen to a short answer is not waited for.
+        // Only a stream of records may outlast the timeout.
         if !streams.load(Ordering::Relaxed) {
             return;
         }

@@ -1,9 +1,8 @@
-//! [`Places`]: the connections to the control port, none of which keeps a newcomer out.
+//! [`Places`]: the control port's connection slots, with eviction so that new clients get in.
 //!
-//! There are so many places and no more. When all are taken, the connection that has been there
-//! longest goes, unless it streams records: a program that asks gets its answer within a moment, so
-//! the oldest is one that says nothing or does not listen. Streams have a bound of their own
-//! (`driver::watchers`), which is smaller.
+//! When all slots are taken, the oldest connection that is not streaming records is closed. A
+//! normal request is answered quickly, so that connection is one that has stalled. Streams have
+//! their own, lower limit (`driver::watchers`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,10 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::task::AbortHandle;
 
-/// Whether a connection streams records, told by whoever answers on it.
+/// A flag that the request handler sets while its connection streams records.
 pub(super) type Streams = Arc<AtomicBool>;
 
-/// Connections, the oldest first. They end with it.
+/// The open connections, oldest first. They are aborted when this is dropped.
 #[derive(Debug)]
 pub(super) struct Places {
     most: usize,
@@ -29,7 +28,7 @@ impl Places {
         }
     }
 
-    /// Makes room for one more; false when there is none.
+    /// Frees a slot if necessary. Returns `false` if all connections are streaming.
     pub(super) fn make_room(&mut self) -> bool {
         self.taken.retain(|(task, _)| !task.is_finished());
         if self.taken.len() < self.most {
@@ -41,7 +40,7 @@ impl Places {
         gone.map(|(task, _)| task.abort()).is_some()
     }
 
-    /// Gives the place that was made to a connection.
+    /// Assigns the free slot to a connection.
     pub(super) fn take(&mut self, task: AbortHandle, streams: Streams) {
         self.taken.push_back((task, streams));
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::node::{ContactInfo, PeerInfo, Status};
 
-/// The node in the middle, whom it knows and whom it is connected to.
+/// Returns the graph of this node, its contacts and its connections.
 pub(super) fn of(status: &Status, contacts: &[ContactInfo]) -> Value {
     let mut nodes = BTreeMap::new();
     let mut edges = Vec::new();

@@ -1,8 +1,8 @@
-//! The streams of a node, as JSON Lines from now on: its records, or the rows of its replay.
+//! Live streams of a node, as JSON Lines: its records, or the rows of its replay.
 //!
-//! A client that reads too slowly fills its connection, then its queue; from then on records are
-//! left out, and in their place stands a record of kind `fault` called `records_lost` that says how
-//! many. A replay ends with that record, because its open rows might never be closed.
+//! A slow client fills its connection and then its queue. Further records are dropped, and replaced
+//! by a `fault` record named `records_lost` with their number. A replay ends with that record,
+//! because its open rows might never be closed.
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
@@ -26,12 +26,12 @@ use crate::driver::watchers::Watched;
 use crate::error::Stopped;
 use crate::node::Node;
 
-/// Records that go out in one piece at most.
+/// Maximum number of records per chunk.
 const PIECE: usize = 256;
-/// How long a client may read nothing while there is something to be read.
+/// The timeout for a client that does not read pending data.
 const STALLED: Duration = Duration::from_secs(30);
 
-/// What somebody wants to watch.
+/// The parameters of a stream request.
 #[derive(Debug)]
 pub(super) struct Asked {
     capture: Capture,
@@ -39,7 +39,7 @@ pub(super) struct Asked {
 }
 
 impl Asked {
-    /// From `capture=…&filter=…`.
+    /// Parses `capture=…&filter=…`.
     pub(super) fn from_query(query: &str) -> Result<Self, String> {
         let mut asked = Asked {
             capture: Capture::Full,
@@ -84,7 +84,7 @@ fn decoded(text: &str) -> Option<String> {
     String::from_utf8(percent_decode_str(&text.replace('+', " ")).collect()).ok()
 }
 
-/// The path of the stream, for a client.
+/// Returns the request path for a stream of records with these parameters.
 #[must_use]
 pub fn path(capture: Capture, filter: Option<&Filter>) -> String {
     let filter = filter.map_or_else(String::new, |filter| {
@@ -126,7 +126,7 @@ pub(super) async fn stream(
     tokio::spawn(async move {
         let mut next = Some(Bytes::from(header));
         while let Some(lines) = next {
-            // Who does not listen any more gives its place to others.
+            // A client that has stopped reading loses its slot.
             if pieces.send_timeout(lines, STALLED).await.is_err() {
                 break;
             }
@@ -150,7 +150,7 @@ pub(super) async fn stream(
     ))
 }
 
-/// The next lines; `None` when the node stops or the stream has ended.
+/// Returns the next chunk of lines, or `None` when the node stops or the stream has ended.
 async fn piece(records: &mut mpsc::Receiver<Watched>, encoder: &mut Encoder) -> Option<Bytes> {
     let (mut lines, mut batch) = (Vec::new(), Vec::new());
     while lines.is_empty() {
@@ -220,7 +220,7 @@ fn lost(records: u64, until: u64) -> Record {
     }
 }
 
-/// The record with which a replay ends after `last`, because too many of its rows are open.
+/// Returns the record that ends a replay after `last`, because too many of its rows are open.
 fn too_many_rows(last: &Record) -> Record {
     Record {
         seq: last.seq + 1,

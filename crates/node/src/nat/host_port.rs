@@ -1,4 +1,4 @@
-//! [`HostPort`]: the short form of a peer's address, and how to find out who answers there.
+//! [`HostPort`]: the short form of a peer's address, and a probe that identifies the peer there.
 //!
 //! `host:port` names neither a transport nor a key. [`HostPort::probe`] learns both from a
 //! handshake over QUIC and one over TCP. The handshake proves that the peer holds the key, not

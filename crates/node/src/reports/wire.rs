@@ -8,13 +8,13 @@ use super::Claim;
 /// The maximum length of an encoded report in bytes.
 pub(super) const MAX_LENGTH: usize = 2048;
 
-/// What a receiver says about one share.
+/// A receiver's report about one share.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Report {
     /// The CID of the ticket.
     pub root: Cid,
-    /// How far the receiver is.
+    /// The receiver's stage.
     pub stage: Stage,
     /// The bytes that it has verified.
     pub done: u64,
@@ -22,7 +22,7 @@ pub struct Report {
     pub claim: Option<Claim>,
 }
 
-/// How far a receiver is. All but the first are outcomes, which end a stream.
+/// The stage of a receiver. All but the first are outcomes, which end a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stage {
@@ -30,7 +30,7 @@ pub enum Stage {
     Fetching = 1,
     /// Everything is verified and durably written.
     Received = 2,
-    /// A part is: the user selected a path, or entries could not be written.
+    /// Only a part is written: the user selected a path, or entries could not be written.
     Partial = 3,
     /// The user does not want it.
     Declined = 4,

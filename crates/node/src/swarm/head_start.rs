@@ -18,7 +18,7 @@ use crate::scope::ip_of;
 /// Shortly after QUIC's first retransmission. From there QUIC needs one round trip, and TCP three.
 const HEAD_START: Duration = Duration::from_millis(400);
 
-/// The QUIC handshakes that are under way. Clones share them.
+/// The QUIC handshakes in progress. Clones share them.
 #[derive(Clone, Default)]
 pub(super) struct HeadStart(Arc<Mutex<Vec<Weak<Handshake>>>>);
 
@@ -28,7 +28,7 @@ pub(super) struct Handshake {
 }
 
 impl HeadStart {
-    /// Waits until `address` may be dialled. The result must be kept while it is.
+    /// Waits until `address` may be dialled. The result must be kept for the duration of the dial.
     pub(super) async fn wait(&self, address: &Multiaddr) -> Option<Arc<Handshake>> {
         // Loopback loses no packets.
         let ip = ip_of(address).filter(|ip| !ip.is_loopback())?;

@@ -101,7 +101,7 @@ async fn a_thousand_opens_at_once_are_each_answered_once_and_none_is_lost() {
     }
 }
 
-/// Until every token is answered; how many streams the cap refused.
+/// Runs until every token is answered. Returns the number of streams that the cap refused.
 async fn drive_opens(
     a: &mut Swarm<Base>,
     b: &mut Swarm<Base>,

@@ -19,15 +19,15 @@ use super::congestion::lift_window;
 const SHUTDOWN: VarInt = VarInt::from_u32(0x1006);
 /// The bounds of the wait for a close to leave, or to be confirmed.
 const WAIT: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
-/// The interval between looks at a closing connection. quinn has no event for either.
+/// The polling interval for a closing connection. quinn has no event for either condition.
 const POLL: Duration = Duration::from_millis(1);
 
-/// Whether this node shuts down. Clones share the answer.
+/// A flag that is set when this node shuts down. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Shutdown(Arc<AtomicBool>);
 
 impl Shutdown {
-    /// Makes all further closes say so.
+    /// Makes all further closes carry the shutdown code.
     pub(crate) fn begin(&self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -61,14 +61,15 @@ const STEADY_GAIN: f64 = 1.1;
 const GAIN_STEP: f64 = 0.1;
 const ROUNDS_BETWEEN_DRAINS: u32 = 32;
 
-/// A round may lose this part of the window, and `CHANCE_PACKETS` more, before loss is heavy.
+/// Loss is heavy once a round loses this fraction of the window plus `CHANCE_PACKETS`.
 const RANDOM_LOSS: f64 = 0.05;
 const CHANCE_PACKETS: u64 = 3;
-/// What a loss leaves of the Reno window. Cubic's factor: with a half, Cubic would crowd us out.
+/// The Reno window's decrease factor. It is Cubic's: with one half, Cubic would crowd us out.
 const BETA: f64 = 0.7;
 /// The queueing delay above which the uploads of a node that downloads yield. LEDBAT's target.
 const LONGEST_QUEUE: Duration = Duration::from_millis(100);
-/// A node downloads if it reads more than this part of what a connection sends. Wants are less.
+/// A node counts as downloading if it reads more than a connection's acknowledged bytes divided by
+/// this. Wants alone stay below that.
 const DOWNLOADING: u64 = 4;
 /// A window that never blocks, and for which quinn does not pace.
 const UNLIMITED: u64 = 1 << 32;

@@ -32,7 +32,7 @@ pub(super) type Handshake = BoxFuture<'static, io::Result<(PeerId, Connection)>>
 /// A stream that is being opened or waited for.
 type NextStream = BoxFuture<'static, Result<(SendStream, RecvStream), ConnectionError>>;
 
-/// Completes a handshake, and returns who is at the other end.
+/// Completes a handshake, and returns the remote's peer ID with the connection.
 pub(super) async fn handshake(
     connecting: Connecting,
     inbound: Inbound,
@@ -54,7 +54,7 @@ pub(super) async fn handshake(
     Ok((peer, connection))
 }
 
-/// The identity in the certificate that TLS has verified.
+/// Returns the identity in the certificate that TLS has verified.
 fn peer_id(quic: &quinn::Connection) -> Option<PeerId> {
     let identity = quic.peer_identity()?;
     let certificates = identity.downcast_ref::<Vec<CertificateDer<'static>>>()?;

@@ -91,13 +91,13 @@ impl Listener {
         self.local.ip().is_loopback()
     }
 
-    /// Whether `remote` may be dialled from this socket.
+    /// Returns whether `remote` may be dialled from this socket.
     pub(super) fn suits(&self, remote: IpAddr) -> bool {
         let has_loopback = self.is_loopback() || self.local.ip().is_unspecified();
         self.local.is_ipv6() == remote.is_ipv6() && (has_loopback || !remote.is_loopback())
     }
 
-    /// The next event, or `None` once the socket has failed.
+    /// Polls for the next event. Yields `None` once the socket has failed.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<Event>> {
         if let Poll::Ready(event) = self.poll_addresses(cx) {
             return Poll::Ready(Some(event));

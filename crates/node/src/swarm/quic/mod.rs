@@ -88,7 +88,7 @@ impl Quic {
         })
     }
 
-    /// The socket from which to dial `remote`.
+    /// Returns the endpoint from which to dial `remote`.
     fn endpoint_for(&mut self, remote: SocketAddr, port_use: PortUse) -> io::Result<Endpoint> {
         let any_port = match remote.ip() {
             IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
@@ -247,7 +247,7 @@ fn bind(local: SocketAddr) -> io::Result<UdpSocket> {
     Ok(socket.into())
 }
 
-/// An endpoint on `socket`. It accepts connections if it has a `server` configuration.
+/// Creates an endpoint on `socket`. It accepts connections if it has a `server` configuration.
 fn endpoint_on(socket: UdpSocket, server: Option<ServerConfig>) -> io::Result<Endpoint> {
     // A system that refuses keeps its default, which only costs speed.
     let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER);
@@ -259,7 +259,7 @@ fn endpoint_on(socket: UdpSocket, server: Option<ServerConfig>) -> io::Result<En
     })
 }
 
-/// The socket that `address` names, if it is a direct QUIC address.
+/// Returns the socket address in `address`, if it is a direct QUIC address.
 pub(crate) fn socket_address(address: &Multiaddr) -> Option<SocketAddr> {
     let mut parts = address.iter();
     let ip: IpAddr = match parts.next()? {

@@ -15,7 +15,7 @@ pub(super) const LARGE_WINDOWS: usize = 32;
 /// The bytes that are read from a connection before its window grows.
 const BULK: usize = 1 << 20;
 
-/// What all connections of a transport share about their inbound data.
+/// The inbound state shared by all connections of a transport.
 #[derive(Clone)]
 pub(super) struct Inbound {
     pub(super) large_windows: Arc<Semaphore>,

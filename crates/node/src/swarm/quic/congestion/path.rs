@@ -1,5 +1,5 @@
-//! What acknowledgements tell about a path: its delivery rate, its round-trip time without queues,
-//! and how unevenly acknowledgements arrive. The estimators are BBR's (`draft-ietf-ccwg-bbr`).
+//! Path estimates from acknowledgements: the delivery rate, the round-trip time without queues, and
+//! the burstiness of acknowledgements. The estimators are BBR's (`draft-ietf-ccwg-bbr`).
 //!
 //! Time is counted in rounds. A round ends when a packet sent after its start is acknowledged.
 
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const ROUNDS: usize = 6;
 /// Rounds for which a queue has to last to count as standing. With one, the window oscillates.
 const QUEUE_ROUNDS: usize = 4;
-/// Marks made in a round trip, and kept, at most.
+/// Maximum number of marks made per round trip. `MARKS` is the maximum number kept.
 const MARKS_PER_RTT: u32 = 16;
 const MARKS: usize = 64;
 
@@ -34,7 +34,7 @@ pub(super) struct Path {
     peaks: [Peak; ROUNDS],
 }
 
-/// How much had been delivered at a time.
+/// A snapshot of the delivered byte count.
 #[derive(Clone, Copy)]
 struct Mark {
     at: Instant,
@@ -60,7 +60,7 @@ pub(super) struct Round {
 }
 
 impl Round {
-    /// Whether the round shows how much there was to send, and not how much the path can carry.
+    /// Returns whether the round was limited by the application rather than by the path.
     pub(super) fn is_app_limited(&self) -> bool {
         self.app_limited * 2 > self.acked
     }
