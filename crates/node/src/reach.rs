@@ -156,8 +156,9 @@ impl Evidence {
         self.seen.retain(|peer, _| connected(*peer));
     }
 
-    /// Returns whether outside peers can connect, as far as is known. A single lying peer can at
-    /// most keep the node from serving others.
+    /// Returns whether outside peers can connect, as far as is known. Reports are not verified: a
+    /// lying peer that we dialled can at most keep the node from serving others, but one that
+    /// dialled us can set `passed`.
     pub(crate) fn is_reachable(&self) -> bool {
         let count = |wanted| self.seen.values().filter(|from| **from == wanted).count();
         !self.own.is_empty()
