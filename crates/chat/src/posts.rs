@@ -182,7 +182,8 @@ impl Chat {
         Ok(())
     }
 
-    /// Evicts the longest-absent follower, if `message` adds a new one. Returns whether it did.
+    /// Evicts the longest-absent follower if it has been away for `DEPARTED` and `message` adds a
+    /// new one. Returns whether it did.
     fn make_room_to_follow(
         &mut self,
         sender: &Sender,

@@ -45,7 +45,7 @@ pub struct Config {
     pub games: usize,
     /// The maximum number of concurrent file offers and transfers in each direction.
     pub files: usize,
-    /// The maximum file size, in bytes.
+    /// The maximum size of a file sent in chunks, in bytes. Shares have no limit.
     pub file: usize,
     /// The maximum number of history entries.
     pub history: usize,

@@ -43,7 +43,7 @@ pub struct Message {
     pub frame: Frame,
 }
 
-/// The unit of transmission between two peers.
+/// A frame that one peer sends to another.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Frame {
     /// A presence announcement.

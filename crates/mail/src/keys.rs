@@ -5,7 +5,9 @@
 //! | key | type | lifetime | purpose |
 //! |---|---|---|---|
 //! | identity | Ed25519 | permanent | identifies the peer, signs cards, authenticates parcels |
-//! | sealing | X25519 | a week, plus the longest message lifetime | senders encrypt for it; a leak exposes no older key's traffic |
+//! | sealing | X25519 | a week, plus the longest message lifetime | senders encrypt for it |
+//!
+//! A leaked sealing key does not expose the traffic of older keys.
 //!
 //! A message is encrypted for the newest sealing key that its sender knows. A key is deleted at a
 //! fixed age, whether or not the peer ran in between. After that, recorded traffic cannot be

@@ -673,8 +673,8 @@ impl Mail {
         }
     }
 
-    /// Returns all contacts. One counts as online if it responds, and was heard within three
-    /// `announce` intervals.
+    /// Returns all contacts. One counts as online if it was heard within three `announce`
+    /// intervals, unless it has been found unresponsive or unreachable since.
     #[must_use]
     pub fn contacts(&self, now: Time, announce: Duration) -> Vec<Contact> {
         let contact = |person: &Person| Contact {

@@ -1,5 +1,5 @@
-//! [`Upcalls`]: notifications from delivery to the upper layers. The released [`Event`] cannot
-//! grow.
+//! [`Upcalls`]: notifications from delivery to the upper layers. They are separate from [`Event`]
+//! because that enum is released and cannot gain variants.
 
 use core::mem::take;
 use std::collections::BTreeSet;

@@ -15,7 +15,7 @@ use crate::parcel::Id;
 use crate::paths::{Path, Wish};
 use crate::talk::Timer;
 
-/// The number of timeouts without a response after which a contact counts as silent.
+/// A contact counts as silent after this multiple of its longest path timeout without a response.
 const SILENCE: u32 = 4;
 /// Maximum pause between attempts at a peer that is present but acknowledges nothing.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
