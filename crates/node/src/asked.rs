@@ -24,7 +24,7 @@ const MAX_AGE: u32 = 10;
 pub(crate) enum Fate {
     /// It was requested from this peer: store it.
     Wanted,
-    /// Its want was moved, or lost with a connection: store it unless it is present.
+    /// Its want moved to another peer, or was lost with a connection: store it unless present.
     Late,
     /// It may answer an earlier run under the same identity, whose wants the protocol does not
     /// know: drop it.

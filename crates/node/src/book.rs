@@ -288,8 +288,8 @@ impl Book {
         true
     }
 
-    /// Sets the group of `peer` from the source address of its inbound connection. That is not a
-    /// listen address, so it is not stored.
+    /// Sets the IP prefix group of `peer` from the source address of its inbound connection. That
+    /// is not a listen address, so it is not stored.
     pub fn seen_from(&mut self, peer: Peer, address: &Multiaddr) {
         if let (Some(row), Some(ip)) = (self.rows.get_mut(&peer), ip_of(address)) {
             row.group = group(ip);

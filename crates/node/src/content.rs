@@ -177,8 +177,8 @@ impl Node {
         Ok(Shared { imported, ticket })
     }
 
-    /// Creates parity (erasure-coded data) for the share `root`, from which lost blocks can be
-    /// reconstructed. It is kept and served as long as `root` is shared.
+    /// Creates parity (erasure-coded data) for the share `root`: a little extra data, from which
+    /// lost blocks can be reconstructed. It is kept and served as long as `root` is shared.
     ///
     /// `progress` receives the number of bytes read so far.
     pub async fn protect(

@@ -161,7 +161,8 @@ impl<'a> Fields<'a> {
         Some(found)
     }
 
-    /// Returns whether the legacy (V1) fields, if present, match the signed data.
+    /// Returns whether the legacy (V1) fields, if present, match the signed data. The V2 signature
+    /// does not cover them.
     fn agree_with(&self, said: &Said) -> bool {
         (self.value.is_none() && !self.has_old_signature)
             || (self.value == Some(&said.value[..])

@@ -157,8 +157,8 @@ impl Evidence {
     }
 
     /// Returns whether outside peers can connect, as far as is known. Reports are not verified: a
-    /// lying peer that we dialled can at most keep the node from serving others, but one that
-    /// dialled us can set `passed`.
+    /// lying peer that we dialled has one vote, for or against, and one that dialled us can set
+    /// `passed`, which overrides the vote.
     pub(crate) fn is_reachable(&self) -> bool {
         let count = |wanted| self.seen.values().filter(|from| **from == wanted).count();
         !self.own.is_empty()

@@ -30,7 +30,7 @@ pub const MAX_ADDRESSES: usize = 16;
 const LONGEST: usize = 8192;
 const ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
-/// A content's CID, and a peer that provides it.
+/// The CID of some content, and a peer that provides it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ticket {
     /// The root of the content.

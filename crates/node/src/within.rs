@@ -95,7 +95,7 @@ impl Node {
         Ok(listing)
     }
 
-    /// Returns whether `at` is not a directory, and otherwise its entries.
+    /// Returns `false` and the entries if `at` is a directory, or else `true` and no entries.
     async fn entries(
         &self,
         at: &Inside,

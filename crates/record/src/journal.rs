@@ -110,8 +110,8 @@ impl Words {
         self.capture.wire()
     }
 
-    /// Keeps the buffer of `fields` for reuse. It is not cleared until then, long after it was
-    /// written.
+    /// Keeps the buffer of `fields` for reuse. Clearing it is deferred until that reuse, long after
+    /// it was written.
     #[inline]
     fn keep(&mut self, fields: &mut Fields) {
         if self.spare.len() < SPARE {

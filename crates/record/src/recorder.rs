@@ -101,7 +101,8 @@ impl Capture {
 
 /// A sink that receives records in sequence order.
 pub trait Recorder {
-    /// Returns the capture level. The driver calls it once, when the run starts.
+    /// Returns the capture level. The driver reads it when the run starts, and after that only
+    /// through `Journal::ask_again`.
     fn wants(&self) -> Capture;
 
     /// Handles one record. It is borrowed, because the driver reuses its buffers for the next one.

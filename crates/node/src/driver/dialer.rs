@@ -271,7 +271,7 @@ impl Dialer {
             env.book.learn(peer, &address, Source::Connection);
             env.book.tried(peer, &address, true);
         } else {
-            // The source address is not a listen address, but hints at which ones are the peer's.
+            // The source address is not a listen address, but gives the peer's IP prefix group.
             env.book.seen_from(peer, &address);
         }
         let direction = if endpoint.is_dialer() {

@@ -1,8 +1,12 @@
 //! The driver: one task that owns the peer's [`Stack`] and feeds it inputs, as the simulator does.
 //!
+//! The stack is the sans-I/O state machine of Kademlia and block exchange. It handles one input at
+//! a time and returns *effects*, which the driver carries out: send a message, set a timer (wake),
+//! report an event, or write a trace record (step).
+//!
 //! ```text
 //!    sockets ─▶ Swarm ─▶ stream tasks ─┐
-//!    API ─────────────▶ requests ──────┼─▶ one input at a time ─▶ Stack ─▶ effects, in the order pushed
+//!    API ─────────────▶ requests ──────┼─▶ one input at a time ─▶ Stack ─▶ effects, in order
 //!    clock ───────────▶ timers ────────┘                                     │
 //!        ┌──────────────┬────────────────┬──────────────────────┬────────────┘
 //!        ▼ send         ▼ wake           ▼ event                ▼ step
@@ -13,7 +17,8 @@
 //! message that does not fit into a queue is dropped, as a network would drop it, and recorded with
 //! the reason.
 //!
-//! Besides this file, five implement `Driver`. They route events between the stack and the parts:
+//! The driver's other state is divided into components, called *parts*. Five more modules add
+//! methods to `Driver`, which route events between the stack and the parts:
 //!
 //! | module | routes |
 //! |---|---|
@@ -21,7 +26,7 @@
 //! | `messages` | the `inputs` from stream tasks |
 //! | `api` | the `requests` of the API |
 //! | `effects` | the stack's effects |
-//! | `trimming` | each part's use of connections to DHT servers, so that unused ones close |
+//! | `trimming` | each part's use of connections to DHT servers, to close the unused ones |
 //!
 //! A part keeps its state private and never sees the driver. It borrows what a call needs, and
 //! returns what concerns other parts.
@@ -30,18 +35,18 @@
 //! |---|---|
 //! | `env`, `clock`, `record`, `watchers` | shared context: address book, tasks, time, records |
 //! | `kad`, `sending` | the queues of Kademlia and of block exchange |
-//! | `guests` | hosted protocols that run beside the stack |
+//! | `guests` | other protocols, such as Raft, that an application runs beside the stack |
 //! | `proofs`, `surveys` | which peers may learn the CIDs of a fetch; which blocks peers have |
-//! | `introductions` | the receivers of a share, which learn of each other |
-//! | `concealment` | hides data from the DHT on a node for Internet-wide transfer codes |
-//! | `searches`, `offences` | peers that were lost; peers that misbehave |
+//! | `introductions` | peer exchange among the downloaders of the same content |
+//! | `concealment` | keeps keys derived from content out of the public DHT (see `Parts::anywhere`) |
+//! | `searches`, `offences` | DHT lookups of unreachable peers; counts of protocol violations |
 //! | `reaching`, `gateway` | reachability; port forwarding on the local router |
 //! | `observed` | the external addresses that peers have reported |
-//! | `dialer` | the swarm, and the parts below |
-//! | `connections`, `tries` | the connections and the paths to a peer |
-//! | `relays`, `relay_problems` | reservations; which relays are unavailable or limited |
+//! | `dialer` | owns the libp2p swarm, and the parts in the rows below |
+//! | `connections`, `tries` | connections per peer; dials over direct and relayed paths |
+//! | `relays`, `relay_problems` | relay reservations; which relays are unavailable or limited |
 //! | `traversal` | the type of the NAT; hole punching where DCUtR fails |
-//! | `guard` | access control in a closed group |
+//! | `guard` | access control in a closed (invitation-only) group |
 //! | `attempts`, `joins` | outcomes of dialling the peers that the user specified |
 
 mod api;
@@ -122,7 +127,8 @@ use trimming::Servers;
 const BURST: usize = 64;
 /// Minimum interval between prunings of the state of disconnected peers.
 const PRUNE: Duration = Duration::from_secs(60);
-/// Pause after a sweep that leaves the address book full. Otherwise each input would cause one.
+/// Minimum interval between sweeps (garbage collections) of an address book that stays full.
+/// Without it, every input would trigger a sweep.
 const SWEEP_AGAIN: Duration = Duration::from_secs(1);
 
 /// The inputs for building a driver, besides the [`Options`].
@@ -140,7 +146,8 @@ pub(crate) struct Parts {
     pub(crate) nat: Arc<Nat>,
     /// If set, Kademlia runs in server mode only while the node is reachable.
     pub(crate) adapts: bool,
-    /// Set if the node exists for transfer codes that work across the Internet.
+    /// Set if the node uses the public DHT to let peers meet by a transfer code (a short, spoken
+    /// password) across the Internet.
     pub(crate) anywhere: bool,
     pub(crate) disk: Arc<Disk>,
     pub(crate) seed: u64,
@@ -161,7 +168,7 @@ pub(crate) struct Driver {
     limits: Limits,
     disk: Arc<Disk>,
     lookups: mpsc::Sender<(peerglass_store::Cid, Cause)>,
-    /// The queue for inbound streams of reports, if the application reads them.
+    /// The queue for inbound streams of receivers' progress reports, if the application reads them.
     reports: Option<mpsc::Sender<crate::reports::Incoming>>,
     notices: broadcast::Sender<Notice>,
     env: Env,
@@ -302,12 +309,12 @@ impl Driver {
         }
     }
 
-    /// Passes a local command to the stack, with the network's default privacy.
+    /// Passes a local command to the stack, with the network's default privacy mode.
     fn command(&mut self, command: Command, cause: Cause) {
         self.command_with(command, self.network.privacy(), cause);
     }
 
-    /// Passes a local command to the stack, with the given privacy.
+    /// Passes a local command to the stack, with the given privacy mode.
     fn command_with(&mut self, command: Command, privacy: Privacy, cause: Cause) {
         let cause = self.env.log.command(self.env.log.now(), cause, &command);
         self.feed(cause, |stack, cx| {
@@ -349,8 +356,8 @@ impl Driver {
     /// Runs deferred commands and drops unused state. Called after every turn of the event loop.
     fn tidy(&mut self) {
         self.env.log.tidy();
-        // An unresponsive router takes seconds to time out, and a relayed code needs no forwarded
-        // port.
+        // Callers of `Node::settled` also wait for port forwarding, which takes seconds to time
+        // out. A node for transfer codes skips that wait once it has a relay reservation.
         let is_relayed = self.concealment.is_some() && self.dialer.relays().is_serving();
         if is_relayed || !self.gateway.is_undecided() {
             let router = self.reaching.is_translated();

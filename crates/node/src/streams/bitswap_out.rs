@@ -39,7 +39,8 @@ pub(crate) const QUEUE: usize = 1024;
 const IDLE: Duration = Duration::from_secs(60);
 /// Idle time after which the stream is closed or sent a keep-alive.
 const QUIET: Duration = Duration::from_secs(8);
-/// Maximum number of attempts to write a frame. A timeout counts twice: the peer may only be slow.
+/// Maximum number of attempts to write a frame. A timeout counts as two, so a peer that may only be
+/// slow gets one retry.
 const TRIES: u32 = 3;
 /// Maximum number of retransmissions of the same wants after lost connections.
 const AGAIN: u32 = 3;

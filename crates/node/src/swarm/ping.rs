@@ -51,7 +51,7 @@ const UNANSWERED: u32 = 2;
 const ANSWERING: usize = 8;
 /// The idle timeout of an inbound ping stream.
 const IDLE: Duration = Duration::from_secs(120);
-/// The traffic between two checks that indicates incoming blocks.
+/// The number of bytes read between two checks that indicates incoming blocks.
 const BLOCKS: u64 = 64 << 10;
 const LENGTH: usize = 32;
 

@@ -4,8 +4,8 @@
 //! |---|---|---|
 //! | relay client | accepts and dials connections through relays | always; idle until used |
 //! | DCUtR | upgrades a relayed connection to a direct one | always; idle until used |
-//! | relay | relays connections for other peers | on private networks, while reachable |
-//! | AutoNAT v2 | has peers test our addresses, and tests theirs | on private networks |
+//! | relay | relays connections for other peers | on the `private` network, while reachable |
+//! | AutoNAT v2 | has peers test our addresses, and tests theirs | on the `private` network |
 //!
 //! The driver decides which peers are asked to relay (`driver::relays`).
 
@@ -37,7 +37,7 @@ const CIRCUITS: usize = 64;
 const CIRCUITS_OF_ONE: usize = 8;
 /// Maximum duration of a circuit. Bytes are limited across all circuits, by the [`RelayBudget`].
 const CIRCUIT_LASTS: Duration = Duration::from_secs(24 * 3600);
-/// The per-peer rate limit on new circuits: the burst size, and below it the refill interval.
+/// The burst size of the per-peer rate limit on new circuits. `ONE_MORE` is its refill interval.
 const IN_A_ROW: NonZeroU32 = NonZeroU32::new(60).expect("it is not 0");
 const ONE_MORE: Duration = Duration::from_secs(5);
 
@@ -98,8 +98,8 @@ of_no_interest!(
 );
 
 impl Routers {
-    /// Creates the behaviours of `me`. With `own` (a private network), the relay server and AutoNAT
-    /// are included.
+    /// Creates the behaviours of `me`. If `own` is set, the relay server and AutoNAT are included,
+    /// with which peers on the `private` network help each other.
     pub(super) fn new(
         me: PeerId,
         client: relay::client::Behaviour,
