@@ -1,13 +1,13 @@
-//! [`Study`]: what the lab knows of a protocol when it runs one.
+//! [`Study`]: the interface through which this crate sets up, runs and measures a protocol.
 //!
-//! Two traits stand between a protocol and the lab. [`Subject`](crate::subject::Subject) is the
-//! small one that a protocol's author writes. This is the large one, for protocols with a local
-//! application, a plan and laws of their own: file sharing is one ([`crate::files`]), and every
-//! subject is one by itself.
+//! Two traits adapt a protocol to scenario files. [`Subject`](crate::subject::Subject) is the small
+//! one that a protocol's author implements. `Study` is the full one, for protocols that have their
+//! own local application (*host*), workload planning and invariants (*laws*). File sharing
+//! implements it directly ([`crate::files`]). The wrapper `Plain` implements it for any `Subject`.
 //!
 //! ```text
 //!   Swim: Subject ──▶ Plain<Swim> ─┐
-//!                                  ├─▶ Study ──▶ Run<R, S>, with its types  ──▶ Runner, without them
+//!                                  ├─▶ Study ──▶ Run<R, S> (typed) ──▶ Runner (type-erased)
 //!   Files ─────────────────────────┘
 //! ```
 
@@ -34,16 +34,16 @@ use crate::stepping::InjectError;
 use crate::subject::Feature;
 use crate::summary::Findings;
 
-/// What peers of a study are asked.
+/// The command type of a study's protocol.
 pub(crate) type CommandOf<S> = <<S as Study>::Protocol as Protocol>::Command;
-/// What they say to each other.
+/// The message type of a study's protocol.
 pub(crate) type MessageOf<S> = <<S as Study>::Protocol as Protocol>::Message;
-/// What they share as parameters.
+/// The configuration that all peers of a study share.
 pub(crate) type ConfigOf<S> = <<S as Study>::Protocol as Protocol>::Config;
 
-/// A protocol, its local application, and all that the lab asks about them.
+/// Adapts a protocol and its local application to scenarios.
 pub trait Study: Sized + Send + Sync + 'static {
-    /// What one peer runs.
+    /// The protocol that each peer runs.
     type Protocol: Protocol<
             Config: Send + Sync,
             Message: Send + 'static,
@@ -52,94 +52,96 @@ pub trait Study: Sized + Send + Sync + 'static {
             Event: Send,
         > + Send
         + 'static;
-    /// What runs beside it at each peer.
+    /// The local application at each peer, which receives the protocol's events.
     type Host: Host<Self::Protocol> + Send + 'static;
-    /// What was planned, as far as it has to be remembered.
+    /// The operations that the workloads schedule, such as fetches and lookups. They are kept to
+    /// set up hosts, check invariants and compute metrics.
     type Orders: Send;
 
-    /// What scenarios call it.
+    /// The protocol's name in scenario files.
     const NAME: &'static str;
 
-    /// Whether it is what scenarios are about that name no protocol.
+    /// True for file sharing, the default protocol of a scenario.
     const SHARES_FILES: bool = false;
 
-    /// Whether its workloads are those of file sharing.
+    /// True if the protocol accepts the file-sharing workloads, such as `publish` and `fetch`.
     const HAS_FILE_WORKLOADS: bool = Self::SHARES_FILES;
 
-    /// How every order of events of a few peers is searched, if it can be.
+    /// The protocol's model checker, if it has one.
     const SEARCH: Option<Searcher> = None;
 
-    /// Reads the protocol's own table of a scenario file.
+    /// Checks that the protocol's TOML table in a scenario file, such as `[swim]`, deserializes.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
+    /// Returns the error in the table, with its position.
     fn read(table: Located<'_>) -> Result<(), toml::de::Error>;
 
-    /// Checks what scenarios say of this protocol alone.
+    /// Validates the protocol-specific parts of `scenario`.
     ///
     /// # Errors
-    /// The first mistake.
+    /// Returns the first validation error.
     fn check(scenario: &Scenario) -> Result<(), ScenarioError>;
 
-    /// Returns whether the protocol makes no use of `feature` in `scenario`.
+    /// Returns whether the setting `feature` has no effect on the protocol in `scenario`.
     fn ignores(_scenario: &Scenario, _feature: Feature) -> bool {
         false
     }
 
-    /// Returns whether [`Study::lie`] has `behaviour` in `scenario`.
+    /// Returns whether [`Study::lie`] implements the Byzantine `behaviour` in `scenario`.
     fn defines(_scenario: &Scenario, _behaviour: Behaviour) -> bool {
         Self::SHARES_FILES
     }
 
-    /// Gets ready for runs of `scenario`: reads what it shares.
+    /// Creates the study for runs of `scenario`, and loads any files that its peers share.
     ///
     /// # Errors
-    /// When that cannot be read.
+    /// Fails if those files cannot be read.
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError>;
 
-    /// Whether what was prepared for one scenario will do for another.
+    /// Returns whether a study prepared for one scenario can be reused for the other.
     fn is_prepared_alike(_one: &Scenario, _other: &Scenario) -> bool {
         true
     }
 
-    /// The parameters that all peers share.
+    /// Returns the configuration that all peers share.
     fn config(&self, scenario: &Scenario) -> ConfigOf<Self>;
 
-    /// Returns how runs are copied, if they can be.
+    /// Returns the functions that snapshot a run, or `None` if its state cannot be cloned.
     fn checkpoints() -> Option<Checkpoints<Self::Protocol, Self::Host>> {
         None
     }
 
-    /// Returns whether peers may send bulk data, which needs streams.
+    /// Returns whether peers may send bulk data, for which the network must simulate streams.
     fn sends_bulk(&self) -> bool {
         false
     }
 
-    /// What messages are on the wire.
+    /// Returns the wire format of the messages.
     fn frames(&self) -> Frames<MessageOf<Self>>;
 
-    /// Returns frames that can be decoded without the stream that they came on.
+    /// Returns a wire format whose frames can be decoded without the stream that carried them.
     fn standalone_frames(&self) -> Frames<MessageOf<Self>> {
         self.frames()
     }
 
-    /// The fields that messages have on the wire, by protocol: those of its codec.
+    /// Returns the field layouts of the codec's messages, by protocol name.
     fn formats() -> &'static [(&'static str, &'static Format)] {
         &[]
     }
 
-    /// A run of `scenario` by real peers, if the protocol needs no driver of its own.
+    /// Prepares a run of `scenario` on real peers instead of in the simulator.
     ///
     /// # Errors
-    /// Why it can be run in the simulator only.
+    /// Fails if the scenario can only be simulated, or if the protocol needs its own I/O driver,
+    /// which is the default.
     fn live(self, _scenario: Scenario, _seed: u64) -> Result<Box<dyn Live>, LiveError> {
         Err(LiveError::OwnDriver(Self::NAME))
     }
 
-    /// A run of `scenario` in the order that it says.
+    /// Sets up a run that replays the fixed event order of `scenario` (its `[[order]]`).
     ///
     /// # Errors
-    /// Why it cannot be run.
+    /// Fails if the order cannot be replayed. By default, a protocol supports no replay.
     fn replay(
         self: Arc<Self>,
         _scenario: Scenario,
@@ -151,20 +153,21 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(RunError::Order { number: 1, why })
     }
 
-    /// Plans what peers are asked.
+    /// Schedules the workloads: appends their commands to `commands`, and returns their operations.
     ///
     /// # Errors
-    /// When it is more than fits into memory.
+    /// Fails if the plan is too large to hold in memory.
     fn plan(
         &self,
         planner: &mut Planner<'_>,
         commands: &mut Commands<CommandOf<Self>>,
     ) -> Result<Self::Orders, PlanError>;
 
-    /// Adds the scenario's last workload to `orders`, which hold all the others.
+    /// Schedules the scenario's last workload, which was added during the run. `orders` already
+    /// holds the operations of the others.
     ///
     /// # Errors
-    /// When it is more than fits into memory.
+    /// Fails if the plan is too large to hold in memory.
     fn plan_last_workload(
         &self,
         planner: &mut Planner<'_>,
@@ -172,10 +175,11 @@ pub trait Study: Sized + Send + Sync + 'static {
         orders: &mut Self::Orders,
     ) -> Result<(), PlanError>;
 
-    /// Adds a request to the orders, and prepares its peer's application for it.
+    /// Schedules a file-sharing request that a caller makes during the run, and prepares the peer's
+    /// host for it. Returns the tag that identifies the request in `answer`.
     ///
     /// # Errors
-    /// If peers take no requests, or this one is invalid.
+    /// Fails if the protocol accepts no requests, or this one is invalid.
     fn request(
         &self,
         _requested: Requested,
@@ -187,42 +191,43 @@ pub trait Study: Sized + Send + Sync + 'static {
         Err(InjectError::Invalid(why.to_owned()))
     }
 
-    /// Returns the answer to the command of file sharing with `tag`, once `host` has it.
+    /// Returns the result of the file-sharing command with `tag`, or `None` while it is pending.
     fn answer(_orders: &Self::Orders, _host: &Self::Host, _tag: Tag) -> Option<Answered> {
         None
     }
 
-    /// Where in the key space the thing with this name is found.
+    /// Returns the DHT key of the named `[[content]]`, so that Sybil peers can choose IDs near it.
     fn place(&self, _scenario: &Scenario, _name: &str) -> Option<Key> {
         None
     }
 
-    /// A peer on its first day.
+    /// Creates the initial protocol state of the peer `me`.
     fn peer(&self, config: &ConfigOf<Self>, me: Peer) -> Self::Protocol;
 
-    /// Its local application on that day.
+    /// Creates the initial local application of the peer `me`.
     fn host(&self, orders: &Self::Orders, me: Peer) -> Self::Host;
 
-    /// How a peer that knows these others comes in.
+    /// Returns the command with which a peer joins through `contacts`, or `None` if it needs none.
     fn join(&self, contacts: Vec<Peer>) -> Option<CommandOf<Self>>;
 
-    /// A Byzantine behaviour that needs to know the protocol, if it has this one.
+    /// Creates the adversary for a protocol-specific Byzantine behaviour of the peer `me`. Returns
+    /// `None` if the protocol does not define that behaviour.
     fn lie(&self, _behaviour: Behaviour, _me: Peer) -> Option<Box<dyn Adversary<Self::Protocol>>> {
         None
     }
 
-    /// The names of the protocol's own laws.
+    /// Returns the names of the protocol's own invariants.
     fn law_names() -> &'static [&'static str] {
         &[]
     }
 
-    /// Returns those names, each with what the law states.
+    /// Returns the name and the statement of each of the protocol's own invariants.
     #[doc(hidden)]
     fn law_statements() -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
 
-    /// Those of them that are wanted, for a run of this plan.
+    /// Creates a checker for each of the protocol's own invariants that `wanted` selects.
     fn laws(
         &self,
         _wanted: &Laws,
@@ -232,18 +237,18 @@ pub trait Study: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// A summary of a run of `scenario` that has every number which such runs can have. What they
-    /// are does not matter.
+    /// Returns a placeholder summary with every metric that runs of `scenario` can have. Only the
+    /// names matter, not the values.
     fn to_come(scenario: &Scenario) -> Findings;
 
-    /// What came of a run.
+    /// Computes the metrics of `run`.
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings;
 }
 
-/// A plan, and what its study remembers of it.
+/// The schedule of a run (joins, commands and faults), and the operations of its workloads.
 type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
 
-/// Plans a run of `scenario`, for any driver.
+/// Plans a run of `scenario`, for the simulator or for real peers.
 pub(crate) fn course<S: Study>(
     study: &S,
     scenario: &Scenario,

@@ -24,14 +24,15 @@ use crate::paths::{Path, ROUTE, Wish, is_route};
 
 /// Handles of routes have this bit, and those of addresses never do.
 const VIRTUAL: u32 = 1 << 31;
-/// The maximum number of return routes, which gateways can make up.
+/// The maximum number of return routes, because gateways can fabricate them.
 const MAX_RETURNS: usize = 1_024;
-/// How long an unused return route is kept: as long as a request may wait for its answer.
+/// The lifetime of an unused return route: as long as a request may wait for its answer.
 const RETURN_LIFE: Duration = Duration::from_secs(600);
-/// The number of parcels that are sent once whose marks are kept while their frames wait.
+/// The maximum number of remembered marks, for queued parcels that are never retransmitted.
 const POSTED: usize = 1_024;
 
-/// What gateways are told about a frame: its label, if the route needs one, and its share.
+/// The information that gateways get about a frame: its label, if the route needs one, and its
+/// share.
 type Marks = (Option<Label>, Share);
 
 /// Adds the peer of a path to a record, unless the path is a route and so has none.
@@ -98,7 +99,7 @@ impl Known {
     }
 }
 
-/// What the delivery layer knows about routes.
+/// The delivery layer's table of routes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Routed {
     known: BTreeMap<Peer, Known>,
@@ -116,8 +117,8 @@ impl Routed {
         peer.0 & VIRTUAL != 0
     }
 
-    /// Returns whether a parcel is what the gateways on its path were told: from the peer at the
-    /// start of the route, and within the label of its last frame.
+    /// Returns whether a parcel matches what the gateways were told: it is from the peer at the far
+    /// end of the route, and its items are covered by the label of its last frame.
     pub(super) fn admits(&self, path: Path, from: Public, parcel: &Parcel) -> bool {
         let is_covered = |label: &Label| parcel.items.iter().all(|item| label.covers(item));
         !is_route(path.carrier)
@@ -182,13 +183,12 @@ const fn path(peer: Peer) -> Path {
 }
 
 impl Mail {
-    /// Returns one bit for each path to `who`, in their order, that is set if the path must not
-    /// carry `item`.
+    /// Returns a bitmask of the paths to `who`, in their order, that must not carry `item`.
     pub(super) fn barred(&self, who: Public, item: &Item) -> u64 {
         self.barred_for(who, || Label::of(item))
     }
 
-    /// Returns the same for a parcel in flight.
+    /// Like `barred`, for a parcel in flight.
     pub(super) fn barred_flight(&self, who: Public, id: Id) -> u64 {
         let flight = || self.people.get(who)?.flights.get(&id);
         self.barred_for(who, || self.label_of(id, flight()?))
@@ -205,7 +205,7 @@ impl Mail {
         self.path_to(who, wish, cx)
     }
 
-    /// Draws the consequences for routes from an acknowledgement that came by `path`.
+    /// Updates the state of routes after an acknowledgement on `path`.
     pub(super) fn judge_routes(&mut self, who: Public, flight: &Flight, path: Path, now: Time) {
         // Only the destination can acknowledge, so this proves that the gateway has forwarded.
         if let Some(route) = self.routed.get(path)
@@ -297,7 +297,7 @@ impl Mail {
         if !person.is_silent() && !person.is_near(cx.now(), cx.config().announce) {
             self.upcalls.reachable(who);
         }
-        // The gateway's word replaces the destination's own announcements.
+        // The gateway's advertisement replaces the destination's own announcements.
         person.paths.seen(path, cx.now());
         if !is_path || before.as_ref() != Some(advert) {
             person.paths.answered(path, Some(advert.rtt));

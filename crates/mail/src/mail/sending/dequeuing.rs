@@ -1,4 +1,4 @@
-//! When the next message may leave the outbox.
+//! Admission of messages from the outbox to the congestion window.
 //!
 //! The congestion window of its path decides, in turn with the rounds that wait for that. Each lane
 //! also has a small *reserve* that it may use while the window is full, so that an urgent message
@@ -17,11 +17,11 @@ use crate::paths::Path;
 
 /// The bytes that a lane may always have in flight.
 const RESERVE: usize = 10 << 10;
-/// The window admits no more messages than this, because each input looks at all in flight.
+/// The maximum number of messages that the window admits, because each input scans all flights.
 const MAX_FLIGHTS: usize = 256;
 
 impl Mail {
-    /// Returns the next message of a priority, if it may leave.
+    /// Returns the next message of a priority, if it may be sent.
     pub(in crate::mail) fn next_due(
         &self,
         who: Public,
@@ -33,8 +33,8 @@ impl Mail {
         (lane.0 == priority && self.admits(who, lane, None, cx)).then_some(turn)
     }
 
-    /// Returns the oldest resting flight of the most urgent lane that can go on. One that needs a
-    /// private path waits for that without holding up others.
+    /// Returns the oldest suspended flight of the most urgent lane that can proceed. A flight that
+    /// needs a private path waits for one without blocking others.
     pub(super) fn next_resting(&self, who: Public, cx: &Cx<'_, Self>) -> Option<Id> {
         let person = self.people.get(who).filter(|it| !it.is_silent())?;
         let resting = person.flights.iter().filter(|(_, it)| it.rests());
@@ -51,7 +51,8 @@ impl Mail {
         Some(*id)
     }
 
-    /// Returns whether another message of a lane may take a path. `None`: that of its latest.
+    /// Returns whether another message of a lane may be sent on `path`. `None` stands for the path
+    /// of the lane's latest message.
     pub(super) fn admits(
         &self,
         who: Public,
