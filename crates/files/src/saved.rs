@@ -16,6 +16,7 @@ use crate::error::{Code, Error, While};
 use crate::kept::Record;
 use crate::limits::Ceiling;
 use crate::report::Reporter;
+use crate::requests::path::RawPath;
 use crate::tasks::blocking;
 use crate::text::name;
 
@@ -34,6 +35,8 @@ pub(crate) struct Contents {
     /// The shares that were handed to a daemon, by CID.
     pub(crate) shares: BTreeMap<String, HandedShare>,
     pub(crate) listed: Vec<Offer>,
+    /// The patterns that shared folders exclude, by their resolved paths.
+    pub(crate) excludes: Vec<(RawPath, Vec<String>)>,
     /// The limits for sending and for receiving.
     pub(crate) limits: [Option<ToldLimit>; 2],
     pub(crate) downloads: BTreeMap<u64, Record>,

@@ -1,5 +1,6 @@
 //! Search by name: among followed peers, on the LAN, and optionally among findable shares.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -87,7 +88,16 @@ pub(crate) async fn search(
         let strangers = strangers.filter(|one| !known.contains(&one.peer.as_str()));
         let everybody = followed.iter().map(|(one, _)| one).chain(strangers);
         let found = everybody.flat_map(Match::all_of).chain(around);
-        let found: Vec<Match> = found.filter(|it| is_match(&it.path)).collect();
+        // A share can be both published and listed, with other addresses in each ticket.
+        let mut seen = BTreeSet::new();
+        let is_new = |it: &Match| match it.ticket.parse::<Ticket>() {
+            Ok(Ticket { peer, cid, .. }) => seen.insert((peer, cid, it.path.clone())),
+            Err(_) => true,
+        };
+        let found: Vec<Match> = found
+            .filter(|it| is_match(&it.path))
+            .filter(is_new)
+            .collect();
         if found.is_empty() {
             let people = count(followed.len() as u64, "person");
             let others = match options.everywhere {

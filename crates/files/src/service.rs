@@ -1,6 +1,8 @@
 //! The state of a node that serves a data directory.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use peerglass_node::{Network, Node};
@@ -47,6 +49,8 @@ pub(crate) struct Service {
     pub(crate) saved: Saved,
     pub(crate) downloads: Running,
     pub(crate) feeds: Feeds,
+    /// The files that peers have asked for in vain.
+    pub(crate) unreadable: watch::Sender<BTreeSet<PathBuf>>,
     pub(crate) transfers: watch::Sender<Table>,
     /// Receives the messages that belong to no operation.
     pub(crate) reporter: Reporter,
@@ -80,6 +84,7 @@ impl Service {
             saved: Saved::new(lease.dir.path()),
             downloads: Running::default(),
             feeds: Feeds::default(),
+            unreadable: watch::Sender::default(),
             reporter: options.reporter.messages_only(),
             stop: watch::Sender::new(false),
             runtime: Handle::current(),

@@ -2,12 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Forwarding, Node, Way};
+use peerglass_node::{Forwarding, Node, Notice, Way};
 use peerglass_store::disk::{Root, RootKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::sync::broadcast::error::RecvError;
 
 use crate::data_dir::DataDir;
 use crate::error::{Error, LOOKING, While};
@@ -16,7 +18,7 @@ use crate::limits::rates_as_json;
 use crate::requests::Request;
 use crate::service::Service;
 use crate::tasks::blocking;
-use crate::text::hex;
+use crate::text::{hex, name};
 use crate::transfers::Transfer;
 use crate::verify::LastCheck;
 
@@ -51,6 +53,8 @@ pub struct Status {
     relayed: Value,
     /// The paths that are served; `None` if the index cannot be read.
     pub shares: Option<Vec<String>>,
+    /// Descriptions of the shares that a peer could not get completely, and still cannot.
+    pub share_problems: Vec<String>,
     /// The downloads that were handed over with [`GetOptions::keep`](crate::GetOptions::keep).
     pub kept: Vec<Kept>,
     /// The number of connected peers by connection type: `direct`, `punched` or `relayed`.
@@ -94,6 +98,8 @@ impl Status {
         let serving = service.clone();
         // `stop` begins with this request, and has to work when the index cannot be read.
         let shares = blocking(move || served_paths(&serving)).await.ok();
+        let serving = service.clone();
+        let share_problems = blocking(move || serving.share_problems()).await;
         let downloads = service.saved.load().await.unwrap_or_default().downloads;
         let kept = (downloads.iter()).map(|(id, record)| service.downloads.describe(*id, record));
         let problems = node.relay_problems().borrow().clone();
@@ -120,6 +126,7 @@ impl Status {
             relay_problems: problems.map(ToString::to_string).collect(),
             relayed: json!({ "bytes": budget.used(), "budget": budget.limit() }),
             shares,
+            share_problems: share_problems.unwrap_or_default(),
             kept: kept.collect(),
             ways: count_ways(&status.ways, |_| true),
             accounts: PeerStats::all(&status),
@@ -155,6 +162,49 @@ impl DataDir {
             .map(serde_json::from_value)
             .transpose()
             .while_doing(|| "look at the node".to_owned())
+    }
+}
+
+impl Service {
+    /// Collects the files that cannot be served, until the node stops.
+    pub(crate) async fn note_unreadable(&self) {
+        let mut notices = self.node.notices();
+        loop {
+            match notices.recv().await {
+                Ok(Notice::Unreadable { file, .. }) => {
+                    self.unreadable.send_modify(|all| all.extend(file));
+                }
+                Ok(_) | Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return,
+            }
+        }
+    }
+
+    /// Checks only the shares with an unreadable file, because a check visits every block. It
+    /// blocks.
+    fn share_problems(&self) -> Result<Vec<String>, Error> {
+        let (store, files) = (self.node.store(), self.unreadable.borrow().clone());
+        if files.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut roots = store.roots().while_doing(|| LOOKING.to_owned())?;
+        roots.retain(|root| root.kind == RootKind::Shared && self.serves(&root.cid));
+        let (mut problems, mut settled) = (Vec::new(), files.clone());
+        for root in roots {
+            let is_inside = |file: &PathBuf| file.starts_with(&root.path);
+            if files.iter().any(is_inside)
+                && let Some(why) = store.problem_for_others(&root.cid)
+            {
+                problems.push(format!(
+                    "receivers cannot get all of {}: {why}",
+                    name(&root.path)
+                ));
+                settled.retain(|file| !is_inside(file));
+            }
+        }
+        self.unreadable
+            .send_modify(|all| all.retain(|file| !settled.contains(file)));
+        Ok(problems)
     }
 }
 

@@ -438,6 +438,8 @@ class Status:
     relay_problems: tuple[str, ...]
     shares: tuple[str, ...] | None = None
     """The paths that it serves; `None` if the index cannot be read."""
+    share_problems: tuple[str, ...] = ()
+    """Descriptions of the shares that a peer could not get completely, and still cannot."""
     kept: tuple[Kept, ...] = ()
     """The downloads that were handed over with `keep`."""
     ways: Mapping[str, int]

@@ -113,6 +113,7 @@ fn share_lines(status: &Value) -> String {
         let more = lines.split_off(NAMED).len();
         lines.push(format!("and {more} more: `peerglass list` shows all"));
     }
+    lines.extend(texts(&status["share_problems"]));
     lines.iter().map(|line| format!("\n  {line}")).collect()
 }
 

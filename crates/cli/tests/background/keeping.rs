@@ -5,23 +5,23 @@ use serde_json::Value;
 use super::node;
 use crate::support::{ALONE, Ended, Home, field, until};
 
-fn keep(home: &Home, arguments: &[&str]) -> Ended {
+pub(super) fn keep(home: &Home, arguments: &[&str]) -> Ended {
     home.run(&[&["get", "--keep", "--json"], arguments, &ALONE].concat())
 }
 
-fn kept(home: &Home) -> Vec<Value> {
+pub(super) fn kept(home: &Home) -> Vec<Value> {
     let status = home.json(&["status", "--json"]);
     status["kept"].as_array().unwrap().clone()
 }
 
-fn wait_until_complete(home: &Home) {
+pub(super) fn wait_until_complete(home: &Home) {
     until("all is complete", || {
         kept(home).iter().all(|it| it["state"] == "complete")
     });
 }
 
 /// Returns the flag with which a peer joins through the node of `home`.
-fn joining(home: &Home) -> String {
+pub(super) fn joining(home: &Home) -> String {
     let status = home.json(&["status", "--json"]);
     let address = status["addresses"][0].as_str().unwrap();
     format!("--bootstrap={address}/p2p/{}", field(&status, "peer"))

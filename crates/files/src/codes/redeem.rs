@@ -11,12 +11,16 @@ use peerglass_node::{CodeError, Codes};
 
 use super::note::{Known, Note, id};
 use super::query::{Query, within};
-use super::targets::{is_earlier_download, named, targets, unclaimed, warn_of_renaming};
+use super::targets::{
+    copy_around, is_earlier_download, named, targets, unclaimed, warn_of_outer_copy,
+    warn_of_renaming,
+};
 use super::visit::Visit;
 use super::{Offer, from_parcel};
 use crate::diagnosis::unreachable_entry_points;
 use crate::error::{Code, Error, Lines, While};
 use crate::get::{Delivery, Fetcher, Job, is_folder};
+use crate::patterns::has_wildcard;
 use crate::report::{Emit, Reporter, Stage};
 use crate::tasks::Pending;
 use crate::text::count;
@@ -259,12 +263,25 @@ impl Redeemed {
         path: &str,
         out: Option<&Path>,
     ) -> Result<(Vec<Option<PathBuf>>, bool), Error> {
+        let (dir, reporter) = (fetcher.dir.path(), &fetcher.dir.reporter);
+        let updates_one = fetcher.update && self.offers().len() == 1;
+        // One path is saved under its own name, which is its place in the copy.
+        let needs_copy = updates_one && out.is_none() && (path.is_empty() || has_wildcard(path));
+        let around = needs_copy
+            .then(|| copy_around(dir, &self.offers()[0]))
+            .flatten();
+        let out = out.or(around.as_deref());
         let is_own_target =
             self.check_choice(fetcher, path)? || self.is_own_target(fetcher, out)?;
         let targets = match is_own_target {
             true => vec![out.map(Path::to_owned)],
             false => targets(out, self.offers())?.into_iter().map(Some).collect(),
         };
+        if updates_one && !is_own_target {
+            for place in targets.iter().flatten() {
+                warn_of_outer_copy(dir, place, reporter);
+            }
+        }
         Ok((targets, is_own_target))
     }
 

@@ -72,6 +72,28 @@ pub(super) fn is_earlier_download(dir: &Path, out: &Path, offer: &Offer) -> bool
     }
 }
 
+/// Returns the working directory if that is the copy of `offer` which an update without a target
+/// means.
+pub(super) fn copy_around(dir: &Path, offer: &Offer) -> Option<PathBuf> {
+    let here = std::env::current_dir().ok()?;
+    let is_copy = here.ends_with(named(offer)) && Records::new(dir).has(&here);
+    (is_copy && is_earlier_download(dir, &here, offer)).then_some(here)
+}
+
+/// Warns if an update goes to `place` although the folder around it is a download too. That may be
+/// of another share, whose files an update would remove, so only the user can choose it.
+pub(super) fn warn_of_outer_copy(dir: &Path, place: &Path, reporter: &Reporter) {
+    let place = std::path::absolute(place).unwrap_or_default();
+    let Some(outer) = place.parent().filter(|it| Records::new(dir).has(it)) else {
+        return;
+    };
+    let (inner, outer) = (name(&place), name(outer));
+    reporter.warn(format_args!(
+        "the update goes to {inner}, but {outer} is an earlier download too: to update that one, \
+         move the inner one away and name the outer one with -o"
+    ));
+}
+
 /// Returns `place`, or a numbered name beside it if an earlier offer occupies it. Only the disk can
 /// tell: it may ignore case. `earlier` has their places, and whether each arrived whole.
 pub(super) fn unclaimed(

@@ -23,6 +23,7 @@ use peerglass_node::{GetError, Network, PeerInfo, Ticket, comparable};
 use peerglass_store::disk::FINDABLE;
 use peerglass_store::export::Found;
 use peerglass_store::unixfs::Entry;
+use peerglass_store::update::Records;
 use peerglass_store::{Cid, parse_cid};
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
@@ -34,6 +35,7 @@ use crate::kept::feed::{Feed, arrival, keep_dialling};
 use crate::kept::running::Activity;
 use crate::kept::{Arrived, Record, Subscription};
 use crate::node::Launcher;
+use crate::patterns::has_wildcard;
 use crate::report::{Meter, Progress, Stage};
 use crate::requests::RawPath;
 use crate::service::Service;
@@ -349,6 +351,9 @@ impl Keeper {
         let target = record.target();
         let place = target.clone();
         let is_vacant = blocking(move || Ok(is_vacant(&place))).await?;
+        if !is_vacant {
+            self.check_occupied(what).await?;
+        }
         // A new copy would fill the disk below a mount point, and its record would make the files
         // of the real copy pass for the user's own.
         if is_vacant && record.arrived.is_some_and(|it| it.bytes > 0) {
@@ -368,6 +373,35 @@ impl Keeper {
             service.downloads.end(id).await;
         }
         Ok(())
+    }
+
+    /// Fails if a followed folder would be mixed into a folder that is no download. A fetch
+    /// completes any folder that has only names of the content, but later versions would go on to
+    /// change it.
+    async fn check_occupied(&self, what: &Source) -> Result<(), Error> {
+        let (record, records) = (self.record(), Records::new(self.service.node.store().dir()));
+        let (request, target) = (&record.request, record.target());
+        let is_selection = !request.only.is_empty() || has_wildcard(&what.path);
+        let is_followed = record
+            .publisher
+            .as_ref()
+            .is_some_and(|it| it.path.is_some());
+        if !is_followed || is_selection || request.may_replace() {
+            return Ok(());
+        }
+        blocking(move || {
+            if !target.is_dir() || records.has(&target) {
+                return Ok(());
+            }
+            let why = "it exists already and is no earlier download: give another path with -o, \
+                       or add --update, which keeps your files beside the new ones";
+            Err(Error::new(
+                Code::Usage,
+                format!("keep it in {}", name(&target)),
+                why,
+            ))
+        })
+        .await
     }
 
     /// Fails if another kept download has the target.
@@ -456,8 +490,7 @@ impl Keeper {
 
     /// Shows `problem` in the status, and logs it unless it is the last one again.
     fn report(&self, field: fn(&mut Activity) -> &mut Option<String>, problem: Option<&Error>) {
-        let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
-        let (new, mut old) = (problem.map(|it| first_line(&it.to_string())), None);
+        let (new, mut old) = (problem.map(summary), None);
         self.activity
             .send_modify(|it| old = std::mem::replace(field(it), new.clone()));
         if let Some(problem) = problem.filter(|_| new != old) {
@@ -478,6 +511,17 @@ impl Keeper {
             () = arrival(&self.service.node, |peer| any_will_do || Some(peer) == sender) => {}
         }
     }
+}
+
+/// Returns `problem` as one line. The advice for a missing source is left out, because the daemon
+/// waits for one.
+fn summary(problem: &Error) -> String {
+    let text = problem.to_string();
+    let lines = match problem.code() {
+        Code::NotFound => 1,
+        _ => usize::MAX,
+    };
+    Vec::from_iter(text.lines().take(lines).map(str::trim)).join("; ")
 }
 
 /// Returns whether `target` is missing or an empty directory.

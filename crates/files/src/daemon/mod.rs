@@ -37,6 +37,7 @@ pub(crate) async fn start(
         tokio::join!(
             notices,
             entry,
+            sender.note_unreadable(),
             sender.read_reports(),
             sender.end_shares_when_due()
         );

@@ -9,6 +9,7 @@ use crate::codes::visit::Visit;
 use crate::codes::{Offer, parse_code};
 use crate::contents::{SharedFile, contents};
 use crate::error::{Error, While};
+use crate::follow::followed::refuse_published_name;
 use crate::get::{Delivery, Fetched, Fetcher};
 use crate::options::GetOptions;
 use crate::piped::read_text;
@@ -77,6 +78,13 @@ impl Files {
         Query::of(source)
     }
 
+    fn check_query(&self, query: &Query) -> Result<(), Error> {
+        match query {
+            Query::Other(text) => refuse_published_name(&self.dir, text),
+            Query::Code(..) => Ok(()),
+        }
+    }
+
     /// As [`Files::get_with`]. `out` defaults to the content's name, and `-` is standard output.
     #[doc(hidden)]
     pub fn get_each<'a>(
@@ -91,6 +99,7 @@ impl Files {
         Box::pin(async move {
             let (files, _guard) = self.operation()?;
             options.check()?;
+            files.check_query(&query)?;
             let fetcher = Fetcher {
                 update: options.update,
                 only: &options.only,
@@ -122,6 +131,7 @@ impl Files {
     ) -> Pending<'_, Result<Vec<SharedFile>, Error>> {
         Box::pin(async move {
             let (files, _guard) = self.operation()?;
+            files.check_query(&query)?;
             let fetcher = Fetcher {
                 only: &only,
                 ..files.fetcher(false)

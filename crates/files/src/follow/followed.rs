@@ -202,6 +202,24 @@ pub(crate) fn published_name<'a>(
     ))
 }
 
+/// Fails if `text` is `PEER/NAME` for a followed peer, because only a kept download looks that up.
+pub(crate) fn refuse_published_name(dir: &DataDir, text: &str) -> Result<(), Error> {
+    if Source::parse(text).is_ok() {
+        return Ok(());
+    }
+    // The caller reports any other text as an invalid source.
+    let followed = load_followed(dir).unwrap_or_default();
+    let Ok(Some((Followed { name, .. }, _))) = published_name(&followed, text) else {
+        return Ok(());
+    };
+    let why = format!(
+        "what {name} publishes is fetched and updated by name only with `get --keep`; \
+         `peerglass search WORD` shows its files and their tickets"
+    );
+    let doing = format!("get {}", one_line(abbreviate(text)));
+    Err(Error::new(Code::Usage, doing, why))
+}
+
 /// Returns whether a followed peer can be called so.
 fn is_name(called: &str) -> bool {
     let is_letter = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');

@@ -1,5 +1,6 @@
 //! Sharing: the steps that a node performs. [`plan`] puts them in order.
 
+mod excludes;
 mod others;
 pub(crate) mod outcome;
 pub(crate) mod plan;
@@ -11,6 +12,7 @@ use peerglass_store::import::measure_except;
 use peerglass_store::{Cid, HashKind, ImportOptions, parse_cid, unixfs};
 
 use crate::codes::Offer;
+use crate::data_dir::DataDir;
 use crate::error::{Error, While};
 use crate::options::{Hash, Options, ShareOptions};
 use crate::patterns::{check_excludes, excluder};
@@ -24,19 +26,24 @@ use crate::tasks::blocking;
 
 impl ShareRequest {
     /// Measures `path`, so that a mistyped one is reported before anything is served.
-    fn new(path: &Path, options: &ShareOptions, node: &Options) -> Result<Self, Error> {
+    fn new(
+        dir: &DataDir,
+        path: &Path,
+        options: &ShareOptions,
+        node: &Options,
+    ) -> Result<Self, Error> {
         let request = Self {
             path: RawPath::here(path),
             hash: options.hash,
             hidden: options.hidden,
-            exclude: options.exclude.clone(),
+            exclude: excludes::choose(dir, path, &options.exclude)?,
             permissions: options.permissions,
             times: options.times,
             bytes: 0,
             once: None,
             swarm: node.swarm,
         };
-        let (import, excludes) = (request.import_options(node.network), &options.exclude);
+        let (import, excludes) = (request.import_options(node.network), &request.exclude);
         let bytes = measure_except(path, &import, &excluder(path, excludes)?);
         let bytes = bytes.blaming_input(sharing)?;
         check_excludes(path, excludes)?;
@@ -97,7 +104,11 @@ impl Service {
         // The tickets of a throwaway peer id end with its node.
         let lasts = self.is_daemon && !self.node.is_anywhere();
         let (scope, swarm, is_once) = (self.scope(), request.swarm, request.once.is_some());
+        let (path, patterns) = (request.path.path(), request.exclude.clone());
         self.remember(move |saved| {
+            if !is_once {
+                excludes::record(saved, &path, patterns);
+            }
             saved.listed.retain(|offer| !offer.is(&root));
             let root = root.to_string();
             match (is_once, lasts) {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use peerglass_node::Shared;
 use peerglass_store::disk::RootKind;
-use peerglass_store::{DiskStore, StorageError, Why};
+use peerglass_store::{DiskStore, StorageError, Why, export};
 use serde::{Deserialize, Serialize};
 
 use crate::codes::Offer;
@@ -50,6 +50,9 @@ pub struct Share {
     /// The parity that the share already had, as in `32+4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_parity: Option<String>,
+    /// Whether other content is published under its name. It is cleared before users see it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) differs_from_published: bool,
 }
 
 /// The widest scope from which one of a ticket's addresses is reachable.
@@ -119,6 +122,12 @@ impl Share {
             let manifest = store.manifest_of(&root.cid)?;
             kept_parity = manifest.map(|(_, manifest)| manifest.code.to_string());
         }
+        // Republishing reports a directory that cannot be read.
+        let published = store.published().ok().flatten();
+        let published = published.and_then(|it| export::list(store, &it.folder).ok());
+        let name = name_of(path);
+        let differs_from_published = (published.iter().flatten())
+            .any(|it| it.name == name.as_bytes() && it.cid != imported.root);
         let left_out = imported.left_out.iter().map(|left| LeftOut {
             path: left.path.display().to_string(),
             why: left.why.to_string(),
@@ -144,6 +153,7 @@ impl Share {
             earlier: earlier.iter().map(|root| root.cid.to_string()).collect(),
             damaged,
             kept_parity,
+            differs_from_published,
         })
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use peerglass_core::plain::one_line;
 use peerglass_node::{Node, Ticket};
 use peerglass_store::unixfs::safe_name;
 
@@ -78,7 +79,10 @@ impl Plan {
         }
         let mut requests = Vec::new();
         for path in paths {
-            requests.push((path.to_path_buf(), ShareRequest::new(path, &options, node)?));
+            requests.push((
+                path.to_path_buf(),
+                ShareRequest::new(dir, path, &options, node)?,
+            ));
         }
         warn_of_damage(dir, paths)?;
         reconcile(dir, paths, node.group()?.as_deref(), options.listed);
@@ -167,6 +171,7 @@ impl Plan {
             };
             let mut share: Share = serde_json::from_value(share).while_doing(super::sharing)?;
             (share.code, share.link) = (code.clone(), link.clone());
+            self.warn_if_unpublished(&mut share, &dir.reporter);
             on_step(Step::Shared(&share))?;
             shares.push(share);
         }
@@ -228,6 +233,7 @@ impl Plan {
                     import_share(service, path, request, reporter, on_read).await?;
                 (share.path, share.code) = (name.display().to_string(), Some(code.to_string()));
                 share.link.clone_from(&link);
+                self.warn_if_unpublished(&mut share, reporter);
                 on_step(Step::Shared(&share))?;
                 all.push((share, ticket));
             }
@@ -274,6 +280,16 @@ impl Plan {
     /// Returns whether the shares are to be published.
     pub fn publishes(&self) -> bool {
         self.options.publish || self.options.findable
+    }
+
+    fn warn_if_unpublished(&self, share: &mut Share, reporter: &Reporter) {
+        if std::mem::take(&mut share.differs_from_published) && !self.publishes() {
+            reporter.warn(format_args!(
+                "your followers stay on the published version of {}: add --publish to give them \
+                 this one",
+                one_line(&share.path)
+            ));
+        }
     }
 
     fn offer(&self, share: &Share) -> Offer {

@@ -16,7 +16,7 @@ use crate::report::Emit;
 use crate::requests::{RawPath, Request};
 use crate::saved::{Contents, Saved};
 use crate::stores::entry::{Entry, EntryKind};
-use crate::stores::{Store, Stores, locate, only_one};
+use crate::stores::{Store, Stores, locate, only_one, resolved};
 use crate::text::name;
 
 /// How long a cancelled download may take to release its target.
@@ -208,7 +208,13 @@ pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<V
         let kept = Some(record.describe());
         gone.push(Entry { kept, ..entry });
     }
-    match Collection::Shares.remove(Some(store), what) {
+    let removed = Collection::Shares.remove(Some(store), what);
+    if let Ok(roots) = store.roots() {
+        let is_shared = |folder: PathBuf| roots.iter().any(|it| resolved(&it.path) == folder);
+        // Patterns that stay can only exclude more.
+        let _ = saved.edit_blocking(|it| it.excludes.retain(|(at, _)| is_shared(at.path())));
+    }
+    match removed {
         Err(why) if why.code() == Code::NotFound && !gone.is_empty() => Ok(gone),
         others => Ok([gone, others?].concat()),
     }

@@ -1,0 +1,125 @@
+//! Mistakes of a teacher who publishes a folder again and again, and of those who fetch it.
+
+use serde_json::{Value, json};
+
+use super::keeping::{joining, keep, kept, wait_until_complete};
+use super::{node, share};
+use crate::support::{ALONE, Ended, Home, Running, field, tree, until};
+
+fn run(home: &Home, arguments: &[&str]) -> Ended {
+    home.run(&[arguments, &ALONE].concat())
+}
+
+/// Returns the daemon of a teacher who publishes and lists `course`, and that share.
+fn publish_to(teacher: &Home, pupil: &Home) -> (Running, Value) {
+    teacher.write("course/sheet", "week 1");
+    teacher.write("course/slides", "slides");
+    let daemon = node(teacher, &[]);
+    let shared = share(teacher, &["--publish", "--listed", "course"])
+        .fine()
+        .json();
+    run(pupil, &["follow", field(&shared, "ticket"), "teacher"]).fine();
+    (daemon, shared)
+}
+
+#[test]
+fn patterns_last_until_they_are_dropped_or_the_folder_is_unshared() {
+    let teacher = Home::new();
+    teacher.write("course/sheet", "1");
+    teacher.write("course/solutions/sheet", "22");
+    let check = |arguments: &[&str], bytes: u64, words: &str| {
+        let shared = share(&teacher, arguments).fine();
+        assert_eq!(shared.json()["bytes"], bytes, "{shared:#?}");
+        assert!(shared.err.contains(words), "{shared:#?}");
+    };
+    let excluding = ["course", "--exclude", "/solutions/"];
+    let daemon = node(&teacher, &[]);
+    check(&excluding, 1, "");
+    daemon.kill();
+    let _daemon = node(&teacher, &[]);
+    check(&["./course/", "--publish"], 1, "without /solutions/");
+    check(&["course"], 1, "--exclude '!*'");
+    check(&["course", "--exclude", "!*"], 3, "replace /solutions/");
+    check(&["course"], 3, "");
+    check(&excluding, 1, "");
+    teacher.run(&["unshare", "course"]).fine();
+    check(&["course"], 3, "");
+}
+
+#[test]
+fn the_publisher_learns_of_an_edited_file_and_of_an_unpublished_version() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    let warns = |arguments: &[&str]| {
+        let shared = share(&teacher, arguments).fine();
+        assert!(!shared.out.contains("published"), "{shared:#?}");
+        shared.err.contains("add --publish")
+    };
+    assert!(!warns(&["course"]));
+    teacher.write("course/sheet", "the second week");
+    let _fetching = pupil.start(&[&["get", field(&shared, "ticket")][..], &ALONE].concat());
+    until("the status names the file", || {
+        teacher.out(&["status"]).contains("sheet has changed")
+    });
+    assert!(warns(&["course"]) && warns(&["course"]));
+    assert!(!warns(&["course", "--publish"]));
+    assert_eq!(
+        teacher.json(&["status", "--json"])["share_problems"],
+        json!([])
+    );
+}
+
+#[test]
+fn a_published_name_is_found_once_needs_keep_and_leaves_an_occupied_folder_alone() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let _daemon = publish_to(&teacher, &pupil);
+    let search = ["search", "--json", "--seconds", "2", &joining(&teacher)];
+    let found = run(&pupil, &[&search[..], &["course"]].concat()).fine();
+    // The listed folder, and its two published files.
+    assert_eq!(found.out.lines().count(), 3, "{found:#?}");
+    let found = run(&pupil, &[&search[..], &["sheet"]].concat()).fine();
+    assert_eq!(found.out.lines().count(), 1, "{found:#?}");
+    for flag in ["--yes", "--list", "--update"] {
+        run(&pupil, &["get", flag, "teacher/course"]).fails(2, &["get --keep"]);
+    }
+    run(&pupil, &["get", "stranger/course"]).fails(2, &["not a CID"]);
+
+    let _keeper = node(&pupil, &[]);
+    pupil.write("mine/sheet", "mine");
+    keep(&pupil, &["teacher/course", "-o", "mine"]).fine();
+    until("it names the remedy", || {
+        kept(&pupil)[0]["problem"].to_string().contains("--update")
+    });
+    assert_eq!(
+        tree(&pupil.path("mine")),
+        [("sheet".into(), b"mine".to_vec())]
+    );
+    keep(&pupil, &["teacher/course", "-o", "mine", "--update"]).fine();
+    wait_until_complete(&pupil);
+    assert_eq!(pupil.text("mine/sheet (your version)"), "mine");
+}
+
+#[test]
+fn an_update_takes_the_copy_that_it_runs_in_and_names_a_copy_around_its_target() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.fetch(&shared, "outer");
+    teacher.write("course/sheet", "the second week");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let get = ["get", "--yes", field(&shared, "code"), &joining(&teacher)];
+    let line = [&get[..], &ALONE].concat().join(" ");
+    pupil
+        .shell(&format!("cd course; peerglass {line} --update"))
+        .end()
+        .fine();
+    assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+
+    let into_outer = |flags: &[&str]| run(&pupil, &[&get[..], &["-o", "outer"], flags].concat());
+    into_outer(&[]).fine();
+    let said = into_outer(&["--update"]).fine().err;
+    assert!(said.contains("outer is an earlier download too"), "{said}");
+    std::fs::remove_dir_all(pupil.path("outer/course")).unwrap();
+    into_outer(&["--update"]).fine();
+    assert!(tree(&pupil.path("outer")) == tree(&teacher.path("course")));
+}

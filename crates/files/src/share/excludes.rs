@@ -1,0 +1,60 @@
+//! The patterns of a shared folder, which last until it is unshared. Without that, one command
+//! that lacks them would disclose what they have kept private.
+
+use std::path::Path;
+
+use peerglass_core::plain::one_line;
+
+use crate::data_dir::DataDir;
+use crate::error::Error;
+use crate::requests::RawPath;
+use crate::saved::{Contents, Saved};
+use crate::stores::resolved;
+use crate::text::name;
+
+/// Returns the patterns with which to share `path`: those `given`, or else the saved ones. It
+/// blocks.
+pub(super) fn choose(dir: &DataDir, path: &Path, given: &[String]) -> Result<Vec<String>, Error> {
+    if !path.is_dir() || !dir.path().is_dir() {
+        return Ok(given.to_vec());
+    }
+    let place = RawPath::of(&resolved(path));
+    let mut saved = match Saved::new(dir.path()).read() {
+        // The file may have patterns for it.
+        Err(why) if given.is_empty() => return Err(why),
+        saved => saved.unwrap_or_default().excludes.into_iter(),
+    };
+    let Some((_, mut earlier)) = saved.find(|(folder, _)| *folder == place) else {
+        return Ok(given.to_vec());
+    };
+    if given.is_empty() {
+        dir.reporter.warn(format_args!(
+            "{} is shared without {}, as before: --exclude '!*' shares all of it",
+            name(path),
+            one_line(earlier.join(", "))
+        ));
+        return Ok(earlier);
+    }
+    earlier.retain(|pattern| !is_exception(pattern) && !given.contains(pattern));
+    if !earlier.is_empty() {
+        dir.reporter.warn(format_args!(
+            "the new patterns of {} replace {}",
+            name(path),
+            one_line(earlier.join(", "))
+        ));
+    }
+    Ok(given.to_vec())
+}
+
+/// Records that `path` is now shared with `patterns`. It blocks.
+pub(super) fn record(saved: &mut Contents, path: &Path, patterns: Vec<String>) {
+    let place = RawPath::of(&resolved(path));
+    saved.excludes.retain(|(folder, _)| *folder != place);
+    if !patterns.iter().all(|pattern| is_exception(pattern)) {
+        saved.excludes.push((place, patterns));
+    }
+}
+
+fn is_exception(pattern: &str) -> bool {
+    pattern.starts_with('!')
+}
