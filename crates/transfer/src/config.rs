@@ -4,9 +4,8 @@
 //! A *want* is a Bitswap request: a want-block asks for a block, and a want-have asks whether the
 //! peer has it. A source's *window* limits its outstanding want-blocks.
 //!
-//! The defaults follow the Go implementation (boxo) where other peers would notice a difference
-//! (Bitswap reference, section 2). They differ elsewhere: in the window, and in timeouts that
-//! account for the bytes in flight.
+//! The defaults follow the Go implementation (boxo) where other peers would notice a difference.
+//! They differ elsewhere: in the window, and in timeouts that account for the bytes in flight.
 
 use core::time::Duration;
 

@@ -3,7 +3,7 @@
 //! ```toml
 //! [[group]]
 //! name = "servers"
-//! range = "0..100"            # or peers = [3, 5], fraction = 0.2, count = 20; the last two are chosen by the dice
+//! range = "0..100"    # or peers = [3, 5]; or fraction = 0.2 or count = 20, drawn at random
 //! ```
 //!
 //! A key that selects peers (`who`, `from`, `to`, `sides`, …) accepts a group name, an inline table

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The slowest supported link, in bytes per second (Bitswap reference, section 2).
+/// The slowest supported link, in bytes per second.
 const SLOWEST: u64 = 12_500;
 /// The most that a transport buffers for one stream.
 const BUFFERED: u64 = 16 << 20;
