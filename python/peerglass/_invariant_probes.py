@@ -38,6 +38,10 @@ _PLAIN_METACLASSES = (type, ABCMeta)
 Contents = list[Any]
 
 
+class Findings(set[Any]):
+    """What invariants note about their violations. Those of a search's last run outlast it."""
+
+
 class Place(NamedTuple):
     """A variable or a container, whose contents can be read and put back."""
 
@@ -45,6 +49,7 @@ class Place(NamedTuple):
     """Its owner's `id` and its name. The functions keep the owner alive."""
     read: Callable[[], Contents]
     write: Callable[[Contents], object]
+    has_findings: bool = False
 
 
 class _Change(NamedTuple):
@@ -133,6 +138,10 @@ class Variables:
     def restore(self) -> None:
         """Gives them the values of the snapshot."""
         _write(self._snapshot)
+
+    def end_search(self) -> None:
+        """Restores them, except for their `Findings`."""
+        _write(it for it in self._snapshot if not it[0].has_findings)
 
     def excuse(self, world: World) -> bool:
         """Returns whether `world`, which has passed, would fail with their initial values."""
@@ -302,7 +311,7 @@ def _contents(value: Any) -> Place | None:
             lambda old: refill(dict(pairs(old))),
         )
     if isinstance(value, list | deque | set):
-        return place(lambda: [*value], refill)
+        return place(lambda: [*value], refill, isinstance(value, Findings))
     if isinstance(value, bytearray):
         return place(lambda: [bytes(value)], lambda old: value.__setitem__(slice(None), old[0]))
     numpy = sys.modules.get("numpy")

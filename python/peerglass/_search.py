@@ -295,7 +295,7 @@ def _of_class(scenario: Scenario, request: Request, protocol: Setup) -> dict[str
             request = replace(request, reset=reset, _start=monotonic(), _told=0)
     finally:
         for memory in memories:
-            memory.restore()
+            memory.end_search()
 
 
 def _accuses(

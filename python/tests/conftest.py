@@ -15,6 +15,9 @@ from peerglass.assignment import layout
 from player_page import Page
 from prerequisites import require
 from programs import COVERAGE
+from sizes import LONG
+
+collect_ignore = [] if LONG else ["test_papers.py"]
 
 # A shell starts background jobs with SIGINT ignored. Python then raises no KeyboardInterrupt, and
 # neither do its child processes, so the tests of Ctrl-C would wait for ever.

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from sizes import LONG
 
 PAPERS = Path(__file__).parents[2] / "notebooks/papers"
 SEEDS = range(101, 121)
@@ -21,7 +20,6 @@ T_99 = {10: 3.250, 20: 2.861}
 """Student's t for a two-sided 99 % interval, by the number of values."""
 
 pytestmark = [pytest.mark.untraced, pytest.mark.timeout(1800)]
-__test__ = LONG
 
 
 @functools.cache

@@ -7,12 +7,13 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import ParamSpec, TypeVar
 
+from peerglass._invariant_probes import Findings
 from peerglass._native import PeerglassError
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-caps: set[float] = set()
+caps: set[float] = Findings()
 """The caps of the violations in this process. The engine passes on only a law's message."""
 
 
