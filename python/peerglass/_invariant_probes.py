@@ -103,7 +103,7 @@ def resetting(invariants: Iterable[Any]) -> Iterator[Callable[[], None]]:
         yield reset
     finally:
         for variables in watched:
-            variables.restore()
+            variables.end_search()
         _SIMULATED.clear()
         _SIMULATED.extend(simulated)
 

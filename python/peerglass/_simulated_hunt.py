@@ -31,10 +31,6 @@ _UNDECIDED_PART = 10
 """It is a gap if `at_rest` has no verdict in one of this many runs, as in the other hunt."""
 
 _SAMPLED = "a violation of a Python invariant lasts until the next of its 21 evaluations"
-_LASTING_CRASH = (
-    '. A crash of the hunt may not end: pass model={"permanent_crashes": True} if the invariants '
-    "allow for that, or leave `crash` out of `kinds`"
-)
 
 
 def hunt(scenario: Scenario, request: Request) -> dict[str, Any]:
@@ -56,7 +52,7 @@ def hunt(scenario: Scenario, request: Request) -> dict[str, Any]:
     if scenario._laws and not scenario._keys.get("every_event"):
         answer["assumed"] = f"{_native.assumptions(request)}; {_SAMPLED}"
     if found is None:
-        return answer | {"gaps": runs.gaps(request)}
+        return answer | {"gaps": runs.gaps()}
     lines = [f"     seed     {found.seed}", *fault_lines(found.faults)]
     if not isinstance(found.error, LawBroken):
         error = _raised.after(found.error, lines)
@@ -131,12 +127,11 @@ class _Runs:
                     return self._shrink(failure)
         return None
 
-    def gaps(self, request: Request) -> list[str]:
+    def gaps(self) -> list[str]:
         if _UNDECIDED_PART * (count := self.undecided.total()) < self.count:
             return []
         ((why, _),) = self.undecided.most_common(1)
-        remedy = _LASTING_CRASH * ("crash" in request.kinds and not request.permanent_crashes)
-        return [f"in {count} of {self.count} runs, the `at_rest` invariants {why}{remedy}"]
+        return [f"in {count} of {self.count} runs, the `at_rest` invariants {why}"]
 
     def _shrink(self, failure: _Failure) -> _Failure:
         """Removes faults until the failure needs each."""
@@ -144,7 +139,8 @@ class _Runs:
             fewer = self._run(failure.seed, failure.faults[:index] + failure.faults[index + 1 :])
             if fewer and type(fewer.error) is type(failure.error):
                 return self._shrink(fewer)
-        return failure
+        # The failing run comes last, so that its `Findings` stay.
+        return self._run(failure.seed, failure.faults) or failure
 
     def _run(self, seed: int, faults: list[Table]) -> _Failure | None:
         self._reset()

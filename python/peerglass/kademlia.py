@@ -163,12 +163,12 @@ class Kademlia(Protocol):
             case ("join", bootstrap):
                 self.bootstrap = bootstrap
                 self.look_up("join", self.key, None, cx)
-            case ("lookup" | "get" as job, int(key)):
+            case ("lookup" | "get" as job, key) if hasattr(key, "__index__"):
                 self.look_up(job, key, cx.ask, cx, self.values.get(key))
             case ("put", _, (_, Sized() as value)) if len(value) > LARGEST_VALUE:
                 remedy = f"put at most {LARGEST_VALUE}, or share it as a file"
                 cx.done(cx.ask, f"the value has {len(value)} bytes: {remedy}")
-            case ("put", int(key), (version, value)):
+            case ("put", key, (version, value)) if hasattr(key, "__index__"):
                 self.values[key] = version, value
                 self.look_up("put", key, cx.ask, cx, (version, value))
             case ("lookup" | "get" | "put", *_):

@@ -11,6 +11,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass import _search_command
+from peerglass.assignment import _safety, safety
 from test_discovery import BASE, Flooding
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning", "ignore:.*incomplete")
@@ -116,6 +117,14 @@ def test_a_brief_violation_is_found_or_the_report_says_that_it_samples() -> None
     assert lab.hunt(runs=1).broken
     for sampled in lab.but(every_event=False), LABS["raft"].but(invariants=[lambda world: True]):
         assert "21 evaluations" in str(sampled.hunt(runs=1))
+
+
+def test_a_violation_of_safety_keeps_its_cap() -> None:
+    lab = LABS["Kademlia"].but(invariants=[safety(0.3)(stays_up())])
+    _safety.caps.clear()
+    assert not lab.hunt(runs=2, kinds=["lost"]) and not _safety.caps
+    assert lab.hunt(runs=50, kinds=["lost", "crash"]).broken and _safety.caps == {0.3}
+    _safety.caps.clear()
 
 
 FRAGILE = """

@@ -162,14 +162,14 @@ def test_a_message_storm_never_passes_for_a_fix(tick: int, copies: int) -> None:
 class Rally(pg.Protocol):
     """Pays after an exchange of `length` messages."""
 
-    length, paid = 0, 0
+    length, paid, kind = 0, 0, "ball"
 
     def on_command(self, command: None, cx: pg.Context) -> None:
         cx.send(1, ("pay", 0))
 
     def on_message(self, sender: pg.Peer, message: tuple[str, int], cx: pg.Context) -> None:
         if message[1] < self.length:
-            cx.send(sender, ("ball", message[1] + 1))
+            cx.send(sender, (self.kind, message[1] + 1))
         else:
             self.paid += 1
 
@@ -200,6 +200,11 @@ def test_a_new_exchange_before_a_bug_never_passes_for_a_fix(length: int) -> None
     found = rally(0, most=1).hunt(runs=100, kinds=["copied"])
     again = rally(length, most=1).recheck(found)
     assert found.broken and (again.broken if length < 1000 else again)
+
+
+def test_a_longer_exchange_of_the_old_messages_does_not_pass_for_a_fix() -> None:
+    found = rally(0, most=1).hunt(runs=100, kinds=["copied"])
+    assert rally(0, most=1).but(parameters={"length": 20, "kind": "pay"}).recheck(found).broken
 
 
 def test_shrinking_a_long_run_keeps_to_its_budget() -> None:

@@ -453,8 +453,8 @@ impl ShareOptions {
     }
 
     /// Adds a pattern of entries to leave out, as a line of `.gitignore` in the shared directory:
-    /// `*.tmp`, `/solutions/`, or `!keep.tmp` for an exception. Without any, a directory that is
-    /// shared already keeps its patterns; `!*` drops them.
+    /// `*.tmp`, `/solutions/`, or `!keep.tmp` for an exception. A directory that is shared
+    /// already also keeps its earlier patterns; `!*` drops them.
     #[must_use]
     pub fn exclude(mut self, pattern: impl Into<String>) -> Self {
         self.exclude.push(pattern.into());

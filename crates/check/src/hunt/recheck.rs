@@ -192,6 +192,7 @@ impl<'r> Fit<'r> {
         mut rng: Option<&mut Rng>,
     ) -> Result<(), Stop<S::Error>> {
         let (recorded, mut skipped) = (self.recorded, Vec::new());
+        let is_exact = rng.is_none();
         let redrawing = rng.as_mut().map_or(0.0, |rng| rng.unit());
         let adapt = &mut |runner: &mut Runner<'_, '_, S>, index: usize, cue: &mut Cue| {
             if let Some(rng) = &mut rng
@@ -206,6 +207,12 @@ impl<'r> Fit<'r> {
         self.deliver_new(runner)?;
         self.has_choice |= runner.run.has_choice;
         self.skipped = skipped;
+        // The bug may now lie behind further messages of the recorded kinds. With at-rest
+        // invariants, `finish` delivers them.
+        if is_exact && runner.at_rest.is_none() {
+            let delivered = runner.deliver_all(&mut Rng::new(0));
+            delivered.map(drop).or_else(Stop::unless_cut)?;
+        }
         runner.finish()
     }
 

@@ -39,7 +39,8 @@ fn patterns_last_until_they_are_dropped_or_the_folder_is_unshared() {
     let _daemon = node(&teacher, &[]);
     check(&["./course/", "--publish"], 1, "without /solutions/");
     check(&["course"], 1, "--exclude '!*'");
-    check(&["course", "--exclude", "!*"], 3, "replace /solutions/");
+    check(&["course", "--exclude", "*.bak"], 1, "without /solutions/");
+    check(&["course", "--exclude", "!*"], 3, "");
     check(&["course"], 3, "");
     check(&excluding, 1, "");
     teacher.run(&["unshare", "course"]).fine();

@@ -12,8 +12,10 @@ use crate::saved::{Contents, Saved};
 use crate::stores::resolved;
 use crate::text::name;
 
-/// Returns the patterns with which to share `path`: those `given`, or else the saved ones. It
-/// blocks.
+/// The pattern that drops the saved ones.
+const ALL: &str = "!*";
+
+/// Returns the patterns with which to share `path`: the saved ones, then those `given`. It blocks.
 pub(super) fn choose(dir: &DataDir, path: &Path, given: &[String]) -> Result<Vec<String>, Error> {
     if !path.is_dir() || !dir.path().is_dir() {
         return Ok(given.to_vec());
@@ -27,23 +29,17 @@ pub(super) fn choose(dir: &DataDir, path: &Path, given: &[String]) -> Result<Vec
     let Some((_, mut earlier)) = saved.find(|(folder, _)| *folder == place) else {
         return Ok(given.to_vec());
     };
-    if given.is_empty() {
-        dir.reporter.warn(format_args!(
-            "{} is shared without {}, as before: --exclude '!*' shares all of it",
-            name(path),
-            one_line(earlier.join(", "))
-        ));
-        return Ok(earlier);
+    earlier.retain(|pattern| !given.contains(pattern));
+    if given.iter().any(|pattern| pattern == ALL) || earlier.iter().all(|it| is_exception(it)) {
+        return Ok(given.to_vec());
     }
-    earlier.retain(|pattern| !is_exception(pattern) && !given.contains(pattern));
-    if !earlier.is_empty() {
-        dir.reporter.warn(format_args!(
-            "the new patterns of {} replace {}",
-            name(path),
-            one_line(earlier.join(", "))
-        ));
-    }
-    Ok(given.to_vec())
+    dir.reporter.warn(format_args!(
+        "{} is shared without {}, as before: --exclude '{ALL}' shares all of it",
+        name(path),
+        one_line(earlier.join(", "))
+    ));
+    earlier.extend_from_slice(given);
+    Ok(earlier)
 }
 
 /// Records that `path` is now shared with `patterns`. It blocks.

@@ -44,6 +44,7 @@ mod whole;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -112,7 +113,7 @@ pub struct Scope {
     /// The entries to write. Default: all.
     pub only: Option<Arc<Selection>>,
     /// Verified blocks that need not be fetched.
-    pub spare: Option<Arc<dyn BlockSource>>,
+    pub spare: Option<Arc<dyn BlockSource + RefUnwindSafe>>,
     /// Whether a directory at the output may get more entries, whatever it holds.
     pub may_add: bool,
     /// Whether overwriting applies only to the `.part` of another download.
