@@ -102,7 +102,7 @@ class Files:
             hash: The hash function; by default BLAKE3, or SHA2-256 on the network `ipfs`.
             hidden: Whether to include hidden files.
             exclude: Patterns of entries to leave out, as lines of `.gitignore`: `"*.tmp"`.
-                Without any, a folder that is shared already keeps its patterns; `"!*"` drops them.
+                A folder that is shared already keeps its earlier patterns too; `"!*"` drops them.
             permissions: Whether to record file permissions.
             times: Whether to record modification times.
             progress: Called with the bytes read so far.
