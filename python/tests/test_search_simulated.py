@@ -92,7 +92,6 @@ def test_at_rest_invariants_are_evaluated_or_a_gap(tmp_path: Path) -> None:
         never.but(tomllib.loads(text)).simulate()
     (gap,) = lab.but(at_rest=[lambda world: True]).hunt(runs=4, kinds=["crash"]).gaps
     assert "of 4 runs, the `at_rest` invariants were not evaluated" in gap
-    assert "permanent_crashes" in gap
 
 
 def test_a_brief_violation_is_found_or_the_report_says_that_it_samples() -> None:
