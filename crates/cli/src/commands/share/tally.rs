@@ -14,7 +14,7 @@ const GROUPS: [&str; 6] = [
     "fetching",
 ];
 
-/// Counts the receivers of a code for so many `people`. Returns `None` while there is only one.
+/// Counts the receivers, of which at least `people` are expected. Returns `None` for only one.
 pub(super) fn tally(transfers: &[Transfer], people: u32) -> Option<String> {
     let mut receivers = BTreeMap::new();
     for transfer in transfers {
