@@ -13,7 +13,7 @@ use peerglass_core::{Name, Peer, Save, Saved, Time};
 use crate::history::{Change, Delivery, Entry, History, What};
 use crate::interface::{Config, Contact, Event};
 use crate::keys::Public;
-use crate::people::{Details, People, Who, row_of};
+use crate::people::{Details, People, Who, storage_key};
 use crate::roster::MAX_NAME_LEN;
 use crate::user::flaw_of_name;
 
@@ -88,7 +88,7 @@ impl Account {
             return;
         };
         if let Some(evicted) = evicted {
-            self.save(row_of(&evicted), None);
+            self.save(storage_key(&evicted), None);
         }
         let Some(person) = self.people.get_mut(&who) else {
             return;
@@ -180,7 +180,7 @@ impl Account {
         if let Some(person) = self.people.get_mut(who) {
             person.is_persistent = true;
             let value = person.save(who);
-            self.save(row_of(who), Some(value));
+            self.save(storage_key(who), Some(value));
         }
     }
 

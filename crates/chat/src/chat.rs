@@ -144,7 +144,7 @@ impl Protocol for Chat {
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         let verification = verify(&message);
-        if verification == Verification::By(self.roster.secret().public()) {
+        if verification == Verification::SignedBy(self.roster.secret().public()) {
             // A sender receives its own broadcasts.
             return;
         }
@@ -175,7 +175,7 @@ impl Protocol for Chat {
             Command::Follow { whom, follows } => self.follow(&whom, follows, cx),
             Command::Like { which, likes } => self.like(&which, likes, cx),
             Command::Invite { group, names } => self.invite(&group, &names, cx),
-            Command::Expel { group, name } => self.expel(&group, name.as_deref(), cx),
+            Command::Expel { group, name } => self.remove_member(&group, name.as_deref(), cx),
             Command::Group { group, text } => self.send_group_message(&group, &text, cx),
             Command::Groups => cx.emit(Event::Groups(self.list_groups())),
             Command::Play { with, at } => self.play(&with, at, cx),

@@ -122,18 +122,18 @@ impl Games {
                 self.end(&oldest, cx);
             }
         }
-        cx.save((ROW, row_of(with)), game.save(with));
+        cx.save((ROW, storage_key(with)), game.save(with));
         self.0.insert(with.clone(), game);
     }
 
     fn end(&mut self, with: &Who, cx: &mut Cx<'_, Chat>) {
         self.0.remove(with);
-        cx.unsave((ROW, row_of(with)));
+        cx.unsave((ROW, storage_key(with)));
     }
 }
 
 /// Returns the storage key of the game against `with`.
-fn row_of(with: &Who) -> u64 {
+fn storage_key(with: &Who) -> u64 {
     Key::of(with.to_string().as_bytes()).high()
 }
 
@@ -297,7 +297,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let theirs = message.get("SYMBOL").and_then(Mark::parse);
-        let theirs = theirs.ok_or("it says neither X nor O")?;
+        let theirs = theirs.ok_or("its SYMBOL is neither X nor O")?;
         let running = self.games.open(&sender.who);
         if running.is_some_and(|game| game.board.last().is_some()) {
             return Err("there is a game with them already");
@@ -325,7 +325,7 @@ impl Chat {
         let game = self.games.0.get(&sender.who).filter(|game| game.id == id);
         let mut game = game.cloned().ok_or("it is about no game that goes on")?;
         let at = message.get("POSITION").and_then(|at| at.parse().ok());
-        let at: u8 = at.ok_or("it says no place")?;
+        let at: u8 = at.ok_or("it has no valid POSITION")?;
         let mark = message.get("SYMBOL").and_then(Mark::parse);
         if mark.is_some_and(|mark| mark == game.mine) {
             return Err("it is a move for this peer");

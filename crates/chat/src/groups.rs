@@ -98,7 +98,7 @@ impl Chat {
     }
 
     /// Removes a member from a group, or leaves the group if `name` is `None`.
-    pub(crate) fn expel(&mut self, id: &str, name: Option<&str>, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn remove_member(&mut self, id: &str, name: Option<&str>, cx: &mut Cx<'_, Self>) {
         let Some(mut group) = self.roster.groups().get(id).cloned() else {
             return Self::refuse(format!("you are in no group {id}"), cx);
         };
@@ -340,7 +340,10 @@ impl Chat {
         if !group.has(&sender.who) {
             return Err("it is from somebody who is not in the group");
         }
-        let text = message.get("CONTENT").ok_or("it says nothing")?.to_owned();
+        let text = message
+            .get("CONTENT")
+            .ok_or("it has no CONTENT")?
+            .to_owned();
         if self.inbox.is_new(sender, message, cx) {
             self.add_entry_from(sender, message, What::Group, text, cx);
         }

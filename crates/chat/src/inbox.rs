@@ -50,13 +50,13 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let signer = match verification {
-            Verification::Wrong => return Err("its signature is wrong"),
-            Verification::By(key) => Some(Who::Key(key)),
-            Verification::None => None,
+            Verification::Invalid => return Err("its signature is wrong"),
+            Verification::SignedBy(key) => Some(Who::Key(key)),
+            Verification::Unsigned => None,
         };
         let mut relay = None;
         if let (Some(to), Some(signer)) = (message.get(RELAY_TO), &signer) {
-            let to = Who::Key(Public::parse(to).ok_or("its receiver is no key")?);
+            let to = Who::Key(Public::parse(to).ok_or("its RELAY_TO is not a valid key")?);
             if to != self.roster.me() {
                 return self.roster.forward((signer, from), &to, message, cx);
             }
@@ -67,7 +67,7 @@ impl Chat {
             .get("ENC")
             .map(|_| self.roster.secret().unwrap(message, verification));
         let opened = opened.transpose()?;
-        (opened.iter()).for_each(|it| self.roster.reveal("decrypt", it, cx));
+        (opened.iter()).for_each(|it| self.roster.trace_plaintext("decrypt", it, cx));
         let message = opened.as_ref().unwrap_or(message);
         if message.kind == Kind::Ack {
             return self.on_ack(from, signer, message, cx);
@@ -77,7 +77,7 @@ impl Chat {
         let user = user
             .or(token.map(|token| token.user))
             .ok_or("it names no sender")?;
-        let (_, host) = split(user).ok_or("its sender is no user id")?;
+        let (_, host) = split(user).ok_or("its sender is not a valid user id")?;
         let is_address = host.parse::<IpAddr>().is_ok();
         if is_address && relay.is_none() && !cx.config().hosts.is_at(from, host) {
             return Err("its sender is on another machine");
@@ -216,7 +216,7 @@ impl Chat {
         {
             return Err("its token was taken back");
         }
-        let token = Token::parse(token).ok_or("its token is none")?;
+        let token = Token::parse(token).ok_or("its token is malformed")?;
         let clock_offset = person.map_or(0, |person| person.clock_offset);
         let now = cx.now().as_secs().saturating_add_signed(clock_offset);
         if token.user != sender.user {

@@ -100,11 +100,11 @@ impl fmt::Display for Public {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verification {
     /// The message is unsigned, so its sender is unauthenticated.
-    None,
+    Unsigned,
     /// The message has a valid signature by this key.
-    By(Public),
+    SignedBy(Public),
     /// The signature is invalid: the message was modified, or not signed by the stated key.
-    Wrong,
+    Invalid,
 }
 
 /// This peer's secret key.
@@ -160,8 +160,8 @@ impl Secret {
         wrapped: &Message,
         proof: Verification,
     ) -> Result<Message, &'static str> {
-        let (Some(SEALED), Verification::By(from)) = (wrapped.get("ENC"), proof) else {
-            return Err("it is sealed in a way that is not known");
+        let (Some(SEALED), Verification::SignedBy(from)) = (wrapped.get("ENC"), proof) else {
+            return Err("it is unsigned, or its encryption scheme is unknown");
         };
         let text = self.open(wrapped.get("DATA").unwrap_or_default(), &from.to_string());
         let text = text.ok_or("it is sealed for another key")?;
@@ -227,7 +227,7 @@ fn signed(message: &Message) -> Vec<u8> {
 /// Verifies the signature of an incoming message.
 pub(crate) fn verify(message: &Message) -> Verification {
     let Some(signature) = message.get("SIG") else {
-        return Verification::None;
+        return Verification::Unsigned;
     };
     let signer = || {
         let public = Public::parse(message.get("PUBKEY")?)?;
@@ -237,7 +237,7 @@ pub(crate) fn verify(message: &Message) -> Verification {
         key.verify_strict(&signed(message), &signature).ok()?;
         Some(public)
     };
-    signer().map_or(Verification::Wrong, Verification::By)
+    signer().map_or(Verification::Invalid, Verification::SignedBy)
 }
 
 #[cfg(test)]
@@ -263,13 +263,13 @@ mod tests {
         secret(1).sign(&mut message);
         message.style = Style::Tight;
         let (read, _) = Message::parse(&message.encode()).unwrap();
-        assert_eq!(verify(&read), Verification::By(secret(1).public()));
+        assert_eq!(verify(&read), Verification::SignedBy(secret(1).public()));
         for key in ["TYPE", "CONTENT", "PUBKEY", "SIG"] {
             let mut changed = read.clone();
             changed.lines.set(key, "x");
-            assert_eq!(verify(&changed), Verification::Wrong, "{key}");
+            assert_eq!(verify(&changed), Verification::Invalid, "{key}");
         }
-        assert_eq!(verify(&read.with("MORE", "x")), Verification::Wrong);
+        assert_eq!(verify(&read.with("MORE", "x")), Verification::Invalid);
     }
 
     #[test]
@@ -287,16 +287,19 @@ mod tests {
         let (alice, bob) = (secret(1), secret(2));
         let wrapped = alice.wrap(&Message::new(Kind::Dm).with("CONTENT", "hi"), bob.public());
         let opened = bob
-            .unwrap(&wrapped, Verification::By(alice.public()))
+            .unwrap(&wrapped, Verification::SignedBy(alice.public()))
             .unwrap();
         assert_eq!(opened.get("CONTENT"), Some("hi"));
-        for proof in [Verification::By(secret(3).public()), Verification::None] {
+        for proof in [
+            Verification::SignedBy(secret(3).public()),
+            Verification::Unsigned,
+        ] {
             assert!(bob.unwrap(&wrapped, proof).is_err());
         }
     }
 
     #[test]
-    fn keys_that_give_the_secret_away_are_refused() {
+    fn low_order_keys_are_rejected() {
         // The point of order 2, and one that is not on the curve.
         let mut low = [0; 32];
         low[0] = 0xec;

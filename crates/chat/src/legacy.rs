@@ -67,8 +67,8 @@ impl Roster {
         let present = self.people().iter().filter_map(|(_, person)| {
             let address = person.address?;
             let hosts = &cx.config().hosts;
-            let place = format!("{}:{}", hosts.host(address), hosts.port(address));
-            Some((quoted(&person.user), quoted(&place)))
+            let endpoint = format!("{}:{}", hosts.host(address), hosts.port(address));
+            Some((quoted(&person.user), quoted(&endpoint)))
         });
         let present: Vec<(String, String)> = present.take(MAX_LISTED).collect();
         let names: Vec<&str> = present.iter().map(|(name, _)| name.as_str()).collect();
@@ -100,7 +100,7 @@ impl Chat {
             return Ok(());
         }
         let port = message.get("PORT").map(str::parse::<u16>);
-        let port = port.transpose().map_err(|_| "its port is none")?;
+        let port = port.transpose().map_err(|_| "its port is invalid")?;
         let port = port.filter(|port| *port != 0).ok_or("it names no port")?;
         let address = cx.config().hosts.with_port(sender.from, port);
         let address = address.unwrap_or(sender.from);

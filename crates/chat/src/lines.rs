@@ -65,7 +65,7 @@ impl Flaw {
     #[must_use]
     pub const fn why(self) -> &'static str {
         match self {
-            Flaw::Short => "too short to say anything",
+            Flaw::Short => "shorter than 4 bytes",
             Flaw::NoText => "not UTF-8",
             Flaw::TooLong => "more or longer lines than allowed",
             Flaw::NoType => "no TYPE line",

@@ -46,7 +46,7 @@ pub(crate) struct Outbox {
     /// Pending messages, by history entry number.
     pending: BTreeMap<u64, Outgoing>,
     /// The message in flight to each recipient.
-    flights: BTreeMap<Who, Flight>,
+    in_flight: BTreeMap<Who, InFlight>,
     /// Messages that were sent once and may yet be acknowledged, by attempt id. They do not block
     /// later messages to the same recipient.
     awaited: BTreeMap<u64, Awaited>,
@@ -77,7 +77,7 @@ struct Outgoing {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Flight {
+struct InFlight {
     /// The message's history entry number.
     outgoing: u64,
     /// The number of transmissions so far.
@@ -124,7 +124,7 @@ impl Outbox {
 
     /// Readdresses the pending messages for `old` to `new`. Returns their entry numbers.
     pub(crate) fn readdress(&mut self, old: &Who, new: &Who, cx: &mut Cx<'_, Chat>) -> Vec<u64> {
-        self.flights.remove(old);
+        self.in_flight.remove(old);
         let mut moved = Vec::new();
         for (number, outgoing) in &mut self.pending {
             if outgoing.open.remove(old) {
@@ -309,21 +309,21 @@ impl Chat {
 impl Chat {
     /// Sends the next pending message to `who`, unless one is already in flight.
     pub(crate) fn send_next(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        let flight = self.outbox.flights.get(who);
+        let flight = self.outbox.in_flight.get(who);
         let is_stalled = flight.is_some_and(|flight| flight.tries > cx.config().tries);
         if is_stalled || !self.takes_datagrams(who) {
             self.mail_pending(who, cx);
         }
-        while !self.outbox.flights.contains_key(who) && self.takes_datagrams(who) {
+        while !self.outbox.in_flight.contains_key(who) && self.takes_datagrams(who) {
             let Some(outgoing) = self.outbox.next(who) else {
                 return;
             };
-            let flight = Flight {
+            let flight = InFlight {
                 outgoing,
                 tries: 0,
                 attempt: 0,
             };
-            self.outbox.flights.insert(who.clone(), flight);
+            self.outbox.in_flight.insert(who.clone(), flight);
             self.attempt(who, cx);
         }
     }
@@ -331,15 +331,15 @@ impl Chat {
     /// Returns whether a sent message may be acknowledged soon.
     #[must_use]
     pub fn is_busy(&self, config: &Config) -> bool {
-        let mut flights = self.outbox.flights.values();
+        let mut in_flight = self.outbox.in_flight.values();
         self.mail_outbox.is_busy()
             || !self.outbox.awaited.is_empty()
-            || flights.any(|flight| flight.tries <= config.tries)
+            || in_flight.any(|flight| flight.tries <= config.tries)
     }
 
     /// Restarts delivery to a peer that has just appeared, without waiting for the backoff.
     pub(crate) fn resume(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        self.outbox.flights.remove(who);
+        self.outbox.in_flight.remove(who);
         self.send_next(who, cx);
     }
 
@@ -351,12 +351,12 @@ impl Chat {
     /// Transmits or retransmits the message in flight to `who`.
     fn attempt(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         let attempt = self.outbox.next_attempt();
-        let Some(flight) = self.outbox.flights.get_mut(who) else {
+        let Some(flight) = self.outbox.in_flight.get_mut(who) else {
             return;
         };
         flight.attempt = attempt;
         flight.tries = flight.tries.saturating_add(1);
-        let Flight {
+        let InFlight {
             outgoing: number,
             tries,
             attempt,
@@ -364,12 +364,12 @@ impl Chat {
         let (Some(person), Some(outgoing)) =
             (self.roster.person(who), self.outbox.pending.get(&number))
         else {
-            self.outbox.flights.remove(who);
+            self.outbox.in_flight.remove(who);
             return;
         };
         let kind = outgoing.draft.kind;
         let Some(source) = person.address else {
-            self.outbox.flights.remove(who);
+            self.outbox.in_flight.remove(who);
             return;
         };
         let acknowledges = Acknowledges::of(who, person, kind);
@@ -387,7 +387,7 @@ impl Chat {
                 }
             }
             Acknowledges::Unknown => {
-                self.settle(number, who, Delivery::Sent, cx);
+                self.finish_delivery(number, who, Delivery::Sent, cx);
                 let outgoing = number;
                 let who = who.clone();
                 self.outbox.awaited.insert(
@@ -400,7 +400,7 @@ impl Chat {
                 );
                 cx.wake_in(cx.config().retry, Timer::Late { attempt });
             }
-            Acknowledges::Never => self.settle(number, who, Delivery::Unconfirmed, cx),
+            Acknowledges::Never => self.finish_delivery(number, who, Delivery::Unconfirmed, cx),
         }
     }
 
@@ -444,14 +444,14 @@ impl Chat {
         if let Some((outgoing, who)) = self.mail_outbox.time_out(attempt) {
             return self.mark(outgoing, &who, Delivery::Waiting, cx);
         }
-        let mut flights = self.outbox.flights.iter();
-        let late = flights.find(|(_, flight)| flight.attempt == attempt);
+        let mut in_flight = self.outbox.in_flight.iter();
+        let late = in_flight.find(|(_, flight)| flight.attempt == attempt);
         let Some((who, flight)) = late.map(|(who, flight)| (who.clone(), *flight)) else {
             return;
         };
         if flight.tries >= cx.config().tries {
             if !who.is_ours() {
-                self.settle(flight.outgoing, &who, Delivery::Failed, cx);
+                self.finish_delivery(flight.outgoing, &who, Delivery::Failed, cx);
                 return self.send_next(&who, cx);
             }
             self.mark(flight.outgoing, &who, Delivery::Waiting, cx);
@@ -459,7 +459,7 @@ impl Chat {
         if self.takes_datagrams(&who) {
             self.attempt(&who, cx);
         } else {
-            self.outbox.flights.remove(&who);
+            self.outbox.in_flight.remove(&who);
             self.mark(flight.outgoing, &who, Delivery::Waiting, cx);
         }
         if who.is_ours() {
@@ -518,7 +518,7 @@ impl Chat {
         {
             person.acknowledged.push(first.kind);
         }
-        self.settle(number, &who, delivery, cx);
+        self.finish_delivery(number, &who, delivery, cx);
         self.send_next(&who, cx);
         Ok(())
     }
@@ -526,7 +526,7 @@ impl Chat {
     /// Treats a reply from `who` as an acknowledgement of the message in flight, if that message
     /// has the type `kind`.
     pub(crate) fn ack_implicitly(&mut self, who: &Who, kind: Kind, cx: &mut Cx<'_, Self>) {
-        let flight = self.outbox.flights.get(who).map(|flight| flight.outgoing);
+        let flight = self.outbox.in_flight.get(who).map(|flight| flight.outgoing);
         let outgoing = flight.and_then(|number| Some((number, self.outbox.pending.get(&number)?)));
         if let Some((number, outgoing)) = outgoing
             && outgoing.draft.kind == kind
@@ -538,7 +538,7 @@ impl Chat {
     /// Marks a message as received because a peer that does not sign has reacted to it.
     pub(crate) fn confirm(&mut self, number: u64, who: &Who, cx: &mut Cx<'_, Self>) {
         if !who.is_ours() {
-            self.settle(number, who, Delivery::Received, cx);
+            self.finish_delivery(number, who, Delivery::Received, cx);
             self.send_next(who, cx);
         }
     }
@@ -546,7 +546,7 @@ impl Chat {
     /// Fails every message that waits for `who`.
     pub(crate) fn fail_pending_for(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         while let Some(number) = self.outbox.next(who) {
-            self.settle(number, who, Delivery::Failed, cx);
+            self.finish_delivery(number, who, Delivery::Failed, cx);
         }
     }
 
@@ -586,7 +586,7 @@ impl Chat {
             .filter(|outgoing| outgoing.until <= cx.now())
             .map(|outgoing| outgoing.open.clone());
         for who in open.into_iter().flatten() {
-            self.settle(number, &who, Delivery::Failed, cx);
+            self.finish_delivery(number, &who, Delivery::Failed, cx);
             self.send_next(&who, cx);
         }
         self.outbox.timers = self.outbox.timers.saturating_sub(1);
@@ -613,7 +613,13 @@ impl Chat {
     }
 
     /// Records the outcome of a message for one recipient, and stops sending it to that recipient.
-    fn settle(&mut self, number: u64, who: &Who, delivery: Delivery, cx: &mut Cx<'_, Self>) {
+    fn finish_delivery(
+        &mut self,
+        number: u64,
+        who: &Who,
+        delivery: Delivery,
+        cx: &mut Cx<'_, Self>,
+    ) {
         self.mark(number, who, delivery, cx);
         if delivery == Delivery::Failed {
             self.end_share(number, Progress::failed("the offer was not delivered"), cx);
@@ -621,9 +627,9 @@ impl Chat {
         self.mail_outbox.cancel(number, who);
         let awaited = &mut self.outbox.awaited;
         awaited.retain(|_, one| one.outgoing != number || one.who != *who);
-        let flight = self.outbox.flights.get(who);
+        let flight = self.outbox.in_flight.get(who);
         if flight.is_some_and(|flight| flight.outgoing == number) {
-            self.outbox.flights.remove(who);
+            self.outbox.in_flight.remove(who);
         }
         let Some(outgoing) = self.outbox.pending.get_mut(&number) else {
             return;

@@ -116,7 +116,7 @@ pub(crate) struct Person {
     /// `true` if the peer uses the older dialect, which has no acknowledgements.
     pub(crate) is_legacy: bool,
     /// `true` if the peer has stated that it listens on its source port.
-    pub(crate) names_its_port: bool,
+    pub(crate) listens_on_source_port: bool,
     /// The message types that the peer has acknowledged since it became present.
     pub(crate) acknowledged: Vec<Kind>,
     /// The id of the peer's first announcement in the older dialect.
@@ -218,7 +218,7 @@ impl LookupError {
 }
 
 /// Returns the name under which a person is saved.
-pub(crate) fn row_of(who: &Who) -> (&'static str, u64) {
+pub(crate) fn storage_key(who: &Who) -> (&'static str, u64) {
     ("person", Key::of(who.to_string().as_bytes()).high())
 }
 
@@ -333,11 +333,11 @@ impl People {
             };
         };
         let short = person.short();
-        let namesakes = self
+        let same_name_peers = self
             .all
             .iter()
             .filter(|(other, person)| *other != who && person.short().eq_ignore_ascii_case(short));
-        let is_unambiguous = !namesakes
+        let is_unambiguous = !same_name_peers
             .clone()
             .any(|(_, other)| other.has_precedence() || !person.has_precedence());
         match who {
@@ -347,7 +347,7 @@ impl People {
                 let digits = key.short();
                 let collides =
                     |other: &Who| matches!(other, Who::Key(other) if other.short() == digits);
-                if namesakes.map(|(other, _)| other).any(collides) {
+                if same_name_peers.map(|(other, _)| other).any(collides) {
                     format!("{short}#{}", key.fingerprint())
                 } else {
                     format!("{short}#{digits}")

@@ -119,7 +119,7 @@ impl Chat {
             self.decline(sender, message, cx);
             return Err("it is from somebody who is not followed");
         }
-        let text = message.get("CONTENT").ok_or("it says nothing")?;
+        let text = message.get("CONTENT").ok_or("it has no CONTENT")?;
         if self.inbox.is_new(sender, message, cx) {
             self.add_entry_from(sender, message, What::Post, text.to_owned(), cx);
         }

@@ -122,7 +122,7 @@ impl Chat {
         if !is_presence || split(message.get("USER_ID")?)?.1 != host {
             return None;
         }
-        let Verification::By(key) = verify(message) else {
+        let Verification::SignedBy(key) = verify(message) else {
             return None;
         };
         let who = Who::Key(key);

@@ -151,7 +151,12 @@ impl Roster {
     }
 
     /// Records the plaintext of an encrypted message in the trace, if that is enabled.
-    pub(crate) fn reveal(&self, step: &'static str, message: &Message, cx: &mut Cx<'_, Chat>) {
+    pub(crate) fn trace_plaintext(
+        &self,
+        step: &'static str,
+        message: &Message,
+        cx: &mut Cx<'_, Chat>,
+    ) {
         if self.reveals_plaintext {
             let protocol = "lsnp";
             let number = 0;
@@ -171,7 +176,7 @@ impl Roster {
                     sealed.lines.set(RELAY_TO, key);
                 }
                 self.send(at, sealed, cx);
-                self.reveal("encrypt", &message, cx);
+                self.trace_plaintext("encrypt", &message, cx);
             }
             Who::User(_) => self.send(at, message, cx),
         }

@@ -24,7 +24,7 @@ impl Chat {
         let Some(new) = self.roster.resolve_receiver(name, cx) else {
             return;
         };
-        let old = match &self.roster.namesakes(&new)[..] {
+        let old = match &self.roster.same_name_peers(&new)[..] {
             [old] => old.clone(),
             [] => return Self::refuse(format!("you know {name} by no other key"), cx),
             _ => {

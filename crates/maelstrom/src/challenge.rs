@@ -34,7 +34,7 @@ pub struct Challenge(usize);
 
 /// A run's measurements of the quantities that challenges limit.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Measures {
+pub(crate) struct Measurements {
     pub(crate) messages_per_operation: f64,
     /// The median and the maximum stable latency, in milliseconds: the time from when a broadcast
     /// value is first known to the last read that lacks it.
@@ -104,7 +104,7 @@ impl Challenge {
     }
 
     /// Judges the thresholds, which apply to a network without faults.
-    pub(crate) fn judge(self, test: &Test, measures: Measures) -> Judgement {
+    pub(crate) fn judge(self, test: &Test, measures: Measurements) -> Judgement {
         let mut judgement = Judgement::default();
         let has_faults = !test.nemesis.is_empty() || test.loss > 0.0 || test.duplication > 0.0;
         let Some((max_messages, max_latencies)) = self.thresholds().filter(|_| !has_faults) else {
@@ -163,7 +163,7 @@ mod tests {
 
     fn verdict(name: &str, messages: f64, latencies: [u64; 2], is_late: bool) -> Verdict {
         let challenge: Challenge = name.parse().unwrap();
-        let measures = Measures {
+        let measures = Measurements {
             messages_per_operation: messages,
             latencies: Some(latencies),
             is_late,

@@ -24,13 +24,13 @@ pub(crate) enum Address {
 
 /// The names of all addresses.
 #[derive(Debug)]
-pub(crate) struct Names<'a> {
+pub(crate) struct AddressTable<'a> {
     nodes: &'a [String],
     servers: HashMap<&'a str, Address>,
     clients: usize,
 }
 
-impl<'a> Names<'a> {
+impl<'a> AddressTable<'a> {
     pub(crate) fn new(nodes: &'a [String]) -> Self {
         let services = Service::ALL.map(|service| (service.name(), Address::Service(service)));
         let numbered = nodes.iter().enumerate();
@@ -105,7 +105,7 @@ impl<'a> Line<'a> {
         }
         let is_known = |key: &str| matches!(key, "src" | "dest" | "body" | "id" | "now");
         if let Some((key, _)) = line.0.iter().find(|(key, _)| !is_known(key)) {
-            let key = clipped(key, 40);
+            let key = truncated(key, 40);
             return Err(format!("has the unknown field `{key}`: put it into `body`"));
         }
         let name = |key| {
@@ -196,12 +196,12 @@ pub fn reencode(line: &[u8]) -> Option<String> {
         return None;
     };
     let id = Object::of(body).integer("msg_id").unwrap_or_default();
-    (Names::is_valid_node(&src) && Names::is_valid_node(&dest))
+    (AddressTable::is_valid_node(&src) && AddressTable::is_valid_node(&dest))
         .then(|| encode(None, id.unsigned_abs(), &src, &dest, body))
 }
 
 /// Returns at most `max` bytes of `text`, with an ellipsis if there is more.
-pub(crate) fn clipped(text: &str, max: usize) -> Cow<'_, str> {
+pub(crate) fn truncated(text: &str, max: usize) -> Cow<'_, str> {
     if text.len() <= max {
         return text.into();
     }

@@ -9,7 +9,7 @@ use peerglass_core::Time;
 use peerglass_core::plain::one_line;
 
 use crate::Error;
-use crate::message::clipped;
+use crate::message::truncated;
 use crate::process::Process;
 use crate::store::CappedFile;
 
@@ -21,7 +21,7 @@ const TAIL: usize = 4096;
 const TAIL_LINES: usize = 20;
 
 /// The maximum length of a line that a failure shows, in bytes.
-const SHOWN: usize = 400;
+const MAX_SHOWN_LEN: usize = 400;
 
 /// The size of a pipe's buffer.
 pub(crate) const CHUNK: usize = 1 << 16;
@@ -157,7 +157,7 @@ impl Node {
     }
 
     /// Makes `line` the one that a failure shows.
-    pub(crate) fn remember(&mut self, line: &[u8]) {
+    pub(crate) fn set_last_line(&mut self, line: &[u8]) {
         // Lines end with CRLF on Windows.
         let line = line
             .strip_suffix(b"\r")
@@ -165,7 +165,7 @@ impl Node {
             .unwrap_or(line);
         let last = self.last_line.get_or_insert_default();
         last.clear();
-        last.extend(&line[..line.len().min(SHOWN + 1)]);
+        last.extend(&line[..line.len().min(MAX_SHOWN_LEN + 1)]);
     }
 
     /// Returns the output after the last line that was handled.
@@ -240,23 +240,23 @@ impl Node {
             Some(status) => format!("exited ({status})"),
             None => "closed its standard output".to_owned(),
         };
-        self.blame(format!("{how} before the end of the test"))
+        self.misbehaviour(format!("{how} before the end of the test"))
     }
 
     /// Describes a problem that is not about one line. An unfinished line may explain it.
-    pub(crate) fn blame(&mut self, mut problem: String) -> Misbehaviour {
+    pub(crate) fn misbehaviour(&mut self, mut problem: String) -> Misbehaviour {
         let rest = self.unhandled();
         if !rest.is_empty() && !rest.contains(&b'\n') {
-            self.last_line = Some(rest[..rest.len().min(SHOWN + 1)].to_vec());
+            self.last_line = Some(rest[..rest.len().min(MAX_SHOWN_LEN + 1)].to_vec());
             problem.push_str("; its last line has no line break");
         }
-        self.blame_line(problem)
+        self.line_misbehaviour(problem)
     }
 
     /// Describes a problem with the last line that was handled.
-    pub(crate) fn blame_line(&mut self, problem: String) -> Misbehaviour {
+    pub(crate) fn line_misbehaviour(&mut self, problem: String) -> Misbehaviour {
         self.drain_log();
-        let shown = |line: &str| clipped(line, SHOWN).replace('\t', "    ");
+        let shown = |line: &str| truncated(line, MAX_SHOWN_LEN).replace('\t', "    ");
         let log = String::from_utf8_lossy(self.tail.make_contiguous());
         let skipped = log.lines().count().saturating_sub(TAIL_LINES);
         let line = self.last_line.as_deref().map(String::from_utf8_lossy);

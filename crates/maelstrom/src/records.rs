@@ -15,9 +15,9 @@ use peerglass_core::{Fields, Peer, Time};
 use peerglass_record::{Capture, Described, DropCause, Ranges, Record, Recorder, RunHeader, What};
 use peerglass_trace::replay::{Builder, LAW_BROKEN, Selection};
 
-use crate::message::{Address, Object, clipped};
+use crate::message::{Address, Object, truncated};
 use crate::services::Service;
-use crate::workloads::{Operation, Outcome, shown};
+use crate::workloads::{Operation, Outcome, preview};
 use crate::{Error, Test};
 
 /// Records need `&'static str` names, so those from nodes are leaked, within these limits.
@@ -29,7 +29,7 @@ const MAX_NAME: usize = 64;
 const MAX_VALUE: usize = 1024;
 
 /// The number of records that the message diagram shows.
-const DRAWN: u64 = 600;
+const DIAGRAM_RECORDS: u64 = 600;
 
 /// The sequence number of a record. Without a store, all are 0.
 pub(crate) type Seq = u64;
@@ -96,7 +96,7 @@ impl Records {
             what,
         };
         recording.record(&record);
-        if self.next < DRAWN {
+        if self.next < DIAGRAM_RECORDS {
             self.first.push(record);
         }
         self.next += 1;
@@ -165,7 +165,7 @@ impl Records {
             .with("job", operation.f)
             .with("peer", self.nodes[node])
             .with("process", operation.process)
-            .with("value", shown(&operation.value));
+            .with("value", preview(&operation.value));
         self.step(time, cause, operation, step);
     }
 
@@ -177,7 +177,7 @@ impl Records {
         outcome: &Outcome,
     ) {
         let step = match outcome {
-            Outcome::Ok(value) => Step::new("done").with("value", shown(value)),
+            Outcome::Ok(value) => Step::new("done").with("value", preview(value)),
             Outcome::Fail(problem) => Step::new("failed").with("why", problem.to_string()),
             Outcome::Info(problem) => {
                 Step::new("failed").with("why", format!("{problem}; it may still take effect"))
@@ -283,6 +283,6 @@ fn add_field(fields: &mut Fields, name: &'static str, json: &str) {
         fields.add(name, flag);
     } else {
         let text = json.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-        fields.add(name, &*clipped(text.unwrap_or(json), MAX_VALUE));
+        fields.add(name, &*truncated(text.unwrap_or(json), MAX_VALUE));
     }
 }

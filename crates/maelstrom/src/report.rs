@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use peerglass_core::plain::one_line;
 use serde_json::Value;
 
-use crate::message::clipped;
+use crate::message::truncated;
 use crate::node::Misbehaviour;
 use crate::{Challenge, edn};
 
@@ -98,7 +98,7 @@ impl Judgement {
     }
 
     /// Combines the verdict of further rules with Maelstrom's, without repeating its reasons.
-    pub(crate) fn on_top_of(mut self, maelstrom: &Self) -> Self {
+    pub(crate) fn combined_with(mut self, maelstrom: &Self) -> Self {
         self.verdict = self.verdict.max(maelstrom.verdict);
         self
     }
@@ -106,7 +106,7 @@ impl Judgement {
     fn note(&mut self, verdict: Verdict, problem: &str) {
         self.verdict = self.verdict.max(verdict);
         if self.problems.len() < MAX_PROBLEMS {
-            self.problems.push(clipped(problem, MAX_PROBLEM).into());
+            self.problems.push(truncated(problem, MAX_PROBLEM).into());
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::challenge::Measures;
+use crate::challenge::Measurements;
 use crate::engine::Lateness;
 use crate::network::Counts;
 use crate::node::Misbehaviour;
@@ -92,10 +92,10 @@ impl Observations {
         }
         self.add_timing(test, &mut results);
         self.warnings.extend(mistyped_flag(test));
-        let strict = findings.strict.on_top_of(&maelstrom);
+        let strict = findings.strict.combined_with(&maelstrom);
         let challenge = test.challenge.map(|challenge| {
             let thresholds = challenge.judge(test, self.measures(&results));
-            (challenge, thresholds.on_top_of(&maelstrom))
+            (challenge, thresholds.combined_with(&maelstrom))
         });
         let mut outcome = if test.strict { &strict } else { &maelstrom }.verdict;
         // Scripts search results.edn for `:valid?`, so the further verdicts have another key.
@@ -224,9 +224,9 @@ impl Observations {
         }
     }
 
-    fn measures(&self, results: &Value) -> Measures {
+    fn measures(&self, results: &Value) -> Measurements {
         let latency = |quantile: &str| results["workload"]["stable_latencies"][quantile].as_u64();
-        Measures {
+        Measurements {
             messages_per_operation: self.per_operation(self.messages[1].sent),
             latencies: latency("0.5").zip(latency("1")).map(Into::into),
             is_late: self.lateness.is_high(),
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_machine_excuses_only_what_more_time_could_have_changed() {
+    fn a_slow_machine_downgrades_only_time_dependent_violations() {
         let verdict = |depend_on_time, lateness| {
             let mut observations = observations(0, 0);
             observations.lateness.add(Duration::from_millis(lateness));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use peerglass_history::Datatype;
 
-use crate::message::Names;
+use crate::message::AddressTable;
 use crate::{
     Challenge, Concurrency, Consistency, LatencyDistribution, Nemesis, Topology, Workload,
 };
@@ -182,7 +182,7 @@ impl Test {
         require(is_few, "--node-count", &format!("1 to {MAX_NODES}"))?;
         let mut seen = BTreeSet::new();
         let mut names = self.nodes.iter();
-        match names.find(|name| !Names::is_valid_node(name) || !seen.insert(*name)) {
+        match names.find(|name| !AddressTable::is_valid_node(name) || !seen.insert(*name)) {
             Some(name) => Err(format!(
                 "invalid node name `{name}`: use letters, digits, `-` and `_`, each name once, \
                  and not the name of a client or service"

@@ -18,6 +18,7 @@
 //! `Signal::Places`, and those for this peer's card as `Signal::Hints`.
 
 mod anywhere;
+mod backpressure;
 pub(crate) mod ble;
 mod lan;
 pub(crate) mod libp2p;
@@ -25,7 +26,6 @@ mod memory;
 pub(crate) mod mix;
 pub(crate) mod overflows;
 mod queue;
-mod room;
 mod tcp;
 pub(crate) mod tor;
 pub(crate) mod websocket;

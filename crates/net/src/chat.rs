@@ -30,7 +30,6 @@
 //! [`MeshChat`] has the same commands and events, and talks to BitChat users instead.
 
 mod addresses;
-mod courier;
 #[doc(hidden)]
 pub mod envelope;
 mod invitation;
@@ -39,6 +38,7 @@ mod legacy;
 mod mesh;
 mod received;
 mod remote;
+mod send_queue;
 mod transfers;
 
 pub use invitation::{Invitation, InvitationError};

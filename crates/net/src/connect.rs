@@ -150,7 +150,7 @@ impl Net {
                     hints: hints.clone(),
                     timeout,
                 };
-                match self.ask_dialling(request).await? {
+                match self.request_dialling(request).await? {
                     Reply::Dialled(Err(Failure::NoCarrier)) if self.is_private_only().await? => {
                         let why = format!(
                             "cannot connect to {}: this peer has only private transports, and none \
@@ -191,7 +191,7 @@ impl Net {
             let unsaved = |why| ConnectError::new(ErrorKind::NoTransport, why);
             covert.leave(&hint.address).map_err(unsaved)?;
         }
-        let reply = self.ask_dialling(Request::Forget(pin)).await?;
+        let reply = self.request_dialling(Request::Forget(pin)).await?;
         Ok(matches!(reply, Reply::Forgotten(true)))
     }
 
@@ -204,7 +204,7 @@ impl Net {
         let Reply::Carriers {
             started,
             unavailable,
-        } = self.ask_dialling(Request::Carriers).await?
+        } = self.request_dialling(Request::Carriers).await?
         else {
             return Err(self.stopped());
         };
@@ -237,7 +237,7 @@ impl Net {
     }
 
     pub(crate) async fn card_of_kind(&self, is_private: bool) -> Result<Option<Card>, Stopped> {
-        match self.ask_dialling(Request::Card { is_private }).await? {
+        match self.request_dialling(Request::Card { is_private }).await? {
             Reply::Card(card) => Ok(card),
             _ => Err(self.stopped()),
         }
@@ -281,7 +281,7 @@ impl Net {
         self.notify(endpoint::Request::Dialling(request));
     }
 
-    async fn ask_dialling(&self, request: Request) -> Result<Reply, Stopped> {
+    async fn request_dialling(&self, request: Request) -> Result<Reply, Stopped> {
         let mut replies = self.submit(endpoint::Request::Dialling(request));
         match replies.next().await? {
             endpoint::Reply::Dialling(reply) => Ok(reply),

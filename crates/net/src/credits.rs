@@ -211,7 +211,7 @@ impl Net {
     ///
     /// Fails if another peer has issued it, or it is expired or used.
     pub async fn check_ticket(&self, ticket: &AccessTicket) -> Result<(), TicketError> {
-        self.verdict(Request::Check(ticket.clone())).await
+        self.ticket_request(Request::Check(ticket.clone())).await
     }
 
     /// Spends a ticket that this peer has issued, and credits its amount to `holder`. Without a
@@ -225,7 +225,8 @@ impl Net {
         ticket: &AccessTicket,
         holder: Option<Public>,
     ) -> Result<(), TicketError> {
-        self.verdict(Request::Accept(ticket.clone(), holder)).await
+        self.ticket_request(Request::Accept(ticket.clone(), holder))
+            .await
     }
 
     /// Sends a ticket to its issuer, who credits its amount to this peer.
@@ -239,10 +240,11 @@ impl Net {
         ticket: &AccessTicket,
         timeout: Duration,
     ) -> Result<(), TicketError> {
-        self.verdict(Request::Redeem(ticket.clone(), timeout)).await
+        self.ticket_request(Request::Redeem(ticket.clone(), timeout))
+            .await
     }
 
-    async fn verdict(&self, request: Request) -> Result<(), TicketError> {
+    async fn ticket_request(&self, request: Request) -> Result<(), TicketError> {
         match self.credits(request).await? {
             Reply::Verdict(verdict) => Ok(verdict?),
             Reply::NoContact => Err(TicketError::NoContact),

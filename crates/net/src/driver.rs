@@ -12,7 +12,7 @@
 //! [`deferral`] selects the *saves* (changes to the stored state) that can wait.
 
 pub(crate) mod deferral;
-mod gauge;
+mod link_monitor;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::future::poll_fn;
@@ -33,8 +33,10 @@ use peerglass_wired::Timers;
 use peerglass_wired::runtime::Output;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use self::gauge::Gauge;
+use self::link_monitor::LinkMonitor;
+use crate::address_table::{ME, Table};
 use crate::carrier::{Address, Carrier, Signal};
+use crate::clock_steps::StepDetector;
 use crate::connect::Problems;
 use crate::dispatcher::{Action, Call, Dispatcher};
 use crate::failure::Failures;
@@ -42,8 +44,6 @@ use crate::handles::held_by;
 use crate::host::Host;
 use crate::log::{TARGET, is_recorded_command, is_recorded_event};
 use crate::metrics::Metrics;
-use crate::places::{ME, Table};
-use crate::steps::StepDetector;
 
 /// Maximum number of inputs from each source that are handled before one disk write.
 const MAX_BATCH: usize = 64;
@@ -101,7 +101,7 @@ pub(crate) struct Driver {
     metrics: Metrics,
     failures: Failures,
     /// The last reported rate and back-pressure of each transport.
-    gauges: Vec<Gauge>,
+    monitors: Vec<LinkMonitor>,
     /// The transports that have reported that they are unavailable.
     down: BTreeSet<u8>,
     /// Inputs that arose while effects were carried out.
@@ -123,7 +123,7 @@ impl Driver {
         let metrics = Metrics::new(names);
         let recorder = std::mem::replace(&mut parts.recorder, Box::new(peerglass_record::Off));
         Self {
-            gauges: vec![Gauge::default(); parts.carriers.len()],
+            monitors: vec![LinkMonitor::default(); parts.carriers.len()],
             parts,
             steps: StepDetector::new(host.now()),
             host,
@@ -253,14 +253,14 @@ impl Driver {
     }
 
     fn awaits_room(&self) -> bool {
-        self.gauges.iter().any(Gauge::awaits_room)
+        self.monitors.iter().any(LinkMonitor::awaits_room)
     }
 
     /// Waits until a gauge has added a report to `waiting`.
     async fn next_report(&mut self) {
         poll_fn(|cx| {
             let report = |report| self.waiting.push_back(Input::Link(report));
-            gauge::poll_all(&mut self.gauges, &mut self.parts.carriers, cx, report);
+            link_monitor::poll_all(&mut self.monitors, &mut self.parts.carriers, cx, report);
             self.waiting
                 .front()
                 .map_or(Poll::Pending, |_| Poll::Ready(()))
@@ -290,11 +290,11 @@ impl Driver {
             carriers,
             ..
         } = &mut self.parts;
-        let gauges = &mut self.gauges;
+        let monitors = &mut self.monitors;
         let early = &mut self.early;
         poll_fn(|cx| {
             let mut inputs = Vec::new();
-            gauge::poll_all(gauges, carriers, cx, |it| inputs.push(Input::Link(it)));
+            link_monitor::poll_all(monitors, carriers, cx, |it| inputs.push(Input::Link(it)));
             for _ in 0..MAX_BATCH {
                 match call_receiver.poll_recv(cx) {
                     Poll::Ready(Some(Call::Stop)) | Poll::Ready(None) => {
@@ -583,18 +583,25 @@ impl Driver {
             return false;
         }
         let at = usize::from(carrier);
-        let both = self.gauges.get_mut(at).zip(self.parts.carriers.get_mut(at));
-        both.is_none_or(|(gauge, link)| gauge.admits(link.as_mut()))
+        let both = self
+            .monitors
+            .get_mut(at)
+            .zip(self.parts.carriers.get_mut(at));
+        both.is_none_or(|(monitor, link)| monitor.admits(link.as_mut()))
     }
 
     /// Reports at once if a transport has room, so that its next frame is sent before any new input
     /// is handled. Otherwise each frame would wait for a disk write of those inputs' saves.
     fn report_room(&mut self, carrier: u8) {
         let at = usize::from(carrier);
-        if let Some((gauge, link)) = self.gauges.get_mut(at).zip(self.parts.carriers.get_mut(at)) {
+        if let Some((monitor, link)) = self
+            .monitors
+            .get_mut(at)
+            .zip(self.parts.carriers.get_mut(at))
+        {
             let cx = &mut Context::from_waker(Waker::noop());
             let report = |report| self.waiting.push_back(Input::Link(report));
-            gauge.poll((carrier, link.as_mut()), cx, report);
+            monitor.poll((carrier, link.as_mut()), cx, report);
         }
     }
 

@@ -136,7 +136,11 @@ impl Keys {
         if forwards {
             requests.push(layer::Request::Start(policy.map(Box::new)));
         } else if policy.is_some() {
-            return Err(wrong("forward", "false", "`true` if there are allow lists"));
+            return Err(invalid_value(
+                "forward",
+                "false",
+                "`true` if there are allow lists",
+            ));
         }
         Ok(requests.into_iter().map(Request::Gateways).collect())
     }
@@ -174,25 +178,27 @@ impl AllowKeys {
 fn keys(name: &str, texts: &[String]) -> Result<Vec<Public>, SettingsError> {
     let key = |text: &String| {
         Public::parse(&peerglass_core::pasted::trim(text))
-            .ok_or_else(|| wrong(name, text, "a peer's key, as `key` shows it"))
+            .ok_or_else(|| invalid_value(name, text, "a peer's key, as `key` shows it"))
     };
     texts.iter().map(key).collect()
 }
 
 fn invalid(error: FederationError) -> SettingsError {
     match error {
-        FederationError::NoInside => wrong("inside_carriers", "", "set, unless `inside_peers` is"),
+        FederationError::NoInside => {
+            invalid_value("inside_carriers", "", "set, unless `inside_peers` is")
+        }
         FederationError::Carrier(name) => {
-            wrong("inside_carriers", &name, "one of this peer's carriers")
+            invalid_value("inside_carriers", &name, "one of this peer's carriers")
         }
         FederationError::Pattern(pattern) => {
             let expected = "a name, or a prefix followed by `*`, of at most 255 bytes";
-            wrong("*.topics", &pattern, expected)
+            invalid_value("*.topics", &pattern, expected)
         }
-        other => wrong("*.topics", &other.to_string(), "a shorter list"),
+        other => invalid_value("*.topics", &other.to_string(), "a shorter list"),
     }
 }
 
-fn wrong(name: &str, value: &str, expected: &'static str) -> SettingsError {
+fn invalid_value(name: &str, value: &str, expected: &'static str) -> SettingsError {
     SettingsError::value(&format!("gateway.{name}"), value, expected)
 }

@@ -71,17 +71,19 @@
 //! | [`mesh`], [`mix`] | the drivers of the Bluetooth mesh and of a mix node |
 //! | `driver`, `dispatcher`, `replies` | the event loop; matching of replies to callers |
 //! | `host`, `clock`, `udp` | the timers, storage, clock and UDP sockets that the drivers share |
-//! | `handles`, `places` | the generic address table; that of the messaging driver |
-//! | `failure`, `steps` | dial failures; corrections of the system clock |
+//! | `handles`, `address_table` | the generic address table; that of the messaging driver |
+//! | `failure`, `clock_steps` | dial failures; corrections of the system clock |
 //! | `world`, [`testing`] | [`World`]: applications in the simulator; mocks and the conformance suite |
 //! | `metrics`, `log` | Prometheus metrics; the log file and `tracing` events |
 //! | [`chat`] | the driver of `peerglass chat` |
 
+mod address_table;
 pub mod bundles;
 pub mod carrier;
 pub mod carriers;
 pub mod chat;
 mod clock;
+mod clock_steps;
 pub mod connect;
 pub mod credits;
 pub mod detached;
@@ -101,11 +103,9 @@ pub mod mix;
 mod mode;
 mod net;
 pub mod payload;
-mod places;
 mod replies;
 pub mod services;
 mod settings;
-mod steps;
 pub mod subscriptions;
 pub mod testing;
 pub mod topics;

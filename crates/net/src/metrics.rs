@@ -241,7 +241,7 @@ peerglass_net_routes 0.5
     }
 
     #[test]
-    fn counts_stand_with_their_carriers() {
+    fn counters_are_labelled_by_transport() {
         let metrics = Metrics::new(["lan".to_owned()].into_iter());
         metrics.sent(0, 300);
         metrics.sent(9, 300);

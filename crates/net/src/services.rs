@@ -227,7 +227,7 @@ impl Server {
             let Ok(reply) = reply else {
                 return false;
             };
-            self.note(reply);
+            self.on_reply(reply);
         }
     }
 
@@ -259,7 +259,7 @@ impl Server {
         }
     }
 
-    fn note(&mut self, reply: endpoint::Reply) {
+    fn on_reply(&mut self, reply: endpoint::Reply) {
         match reply {
             endpoint::Reply::Services(Reply::Expired(expired)) => {
                 self.waiting.retain(

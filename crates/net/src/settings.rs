@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, watch};
 
 use self::keys::Tables;
 use self::transports::{Started, Transports};
+use crate::address_table::{ME, Table};
 use crate::carrier::Carrier;
 use crate::carriers::covert::Covert;
 use crate::carriers::{Anywhere, TorOptions};
@@ -34,7 +35,6 @@ use crate::host::Host;
 use crate::log::Log;
 use crate::mode::Mode;
 use crate::net::{Net, Stopped};
-use crate::places::{ME, Table};
 
 /// The timeout for a listener to learn its addresses. libp2p waits up to ten seconds for a relay.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(15);

@@ -43,7 +43,7 @@ pub struct Subscription<T> {
     net: Net,
     route: Route,
     /// Extracts the subscribed kind of item.
-    narrow: fn(Incoming) -> Option<T>,
+    extract: fn(Incoming) -> Option<T>,
 }
 
 impl Net {
@@ -78,12 +78,16 @@ impl Net {
         &self,
         kind: Kind,
         topic: String,
-        narrow: fn(Incoming) -> Option<T>,
+        extract: fn(Incoming) -> Option<T>,
     ) -> Subscription<T> {
         let net = self.clone();
         let route = Route { kind, topic };
         net.queues.subscribe(&route);
-        Subscription { net, route, narrow }
+        Subscription {
+            net,
+            route,
+            extract,
+        }
     }
 }
 
@@ -91,7 +95,7 @@ impl<T> Subscription<T> {
     /// Waits for the next item. `None`: the peer has stopped. Cancelling the call loses no item.
     pub async fn next(&self) -> Option<T> {
         let item = self.net.queues.next(Some(&self.route)).await;
-        item.and_then(self.narrow)
+        item.and_then(self.extract)
     }
 
     /// Waits until there is an item, without taking it. False: the peer has stopped.

@@ -62,7 +62,7 @@ enum Stage {
 
 impl Receiving {
     /// Returns the other peer, the file name and the size in bytes, for `emit_file`.
-    fn about(&self) -> (&Who, &str, u64) {
+    fn summary(&self) -> (&Who, &str, u64) {
         (&self.from, &self.name, self.length)
     }
 
@@ -83,18 +83,23 @@ impl Receiving {
 
     /// Adds the chunk in `message`, and returns its index.
     fn add(&mut self, message: &Message) -> Result<u64, &'static str> {
-        let number = |key| message.lines.number(key).ok_or("it has no place");
+        let number = |key| {
+            message
+                .lines
+                .number(key)
+                .ok_or("its chunk index or count is missing")
+        };
         let chunk = number("CHUNK_INDEX")?;
         let total = number("TOTAL_CHUNKS")?;
         if chunk >= total || total > self.length.max(1) {
-            return Err("there are no such pieces");
+            return Err("its chunk index or count is out of range");
         }
         let data = STANDARD.decode(message.get("DATA").unwrap_or_default());
         let data = data.map_err(|_| "its data is not Base64")?;
         // A chunk arrives again if its acknowledgement was lost.
         if let Entry::Vacant(place) = self.chunks.entry(chunk) {
             if self.bytes + data.len() as u64 > self.length || data.is_empty() && self.length > 0 {
-                return Err("its file would be longer than was said");
+                return Err("its data does not fit the offered size");
             }
             self.bytes += data.len() as u64;
             place.insert(data);
@@ -122,7 +127,7 @@ impl Chat {
         let length = message.lines.number("FILESIZE");
         let (Some(id), Some(name), Some(length)) = (id, name, length) else {
             self.decline(sender, message, cx);
-            return Err("it offers no file that could be kept");
+            return Err("its file id, name or size is invalid");
         };
         if length > cx.config().file as u64 || !self.has_room_for_file(cx) {
             self.decline(sender, message, cx);
@@ -149,7 +154,7 @@ impl Chat {
             // Some programs give up within seconds unless the file's id is acknowledged.
             self.notify_sender(&file, Message::ack(id, "RECEIVED"), cx);
         }
-        self.emit_file(number, file.about(), false, Progress::Offered, cx);
+        self.emit_file(number, file.summary(), false, Progress::Offered, cx);
         self.files.receiving.insert(number, file);
         cx.wake_in(OFFER_LIFETIME, Timer::File { entry: number });
         self.acknowledge(sender, message, cx);
@@ -203,7 +208,7 @@ impl Chat {
             file.stage = Stage::Accepted;
             file.last_seen = cx.now();
             let file = file.clone();
-            self.emit_file(number, file.about(), false, Progress::Moving, cx);
+            self.emit_file(number, file.summary(), false, Progress::Moving, cx);
             if file.is_complete() {
                 self.reassemble(number, cx);
             } else {
@@ -245,7 +250,7 @@ impl Chat {
                 "FILE_REJECT"
             };
             self.send_file_status(&file, kind, REFUSED, cx);
-            self.emit_file(number, file.about(), false, Progress::failed(why), cx);
+            self.emit_file(number, file.summary(), false, Progress::failed(why), cx);
         }
     }
 
@@ -291,7 +296,7 @@ impl Chat {
         message: &Message,
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
-        let id = message.get("FILEID").ok_or("it is of no file")?;
+        let id = message.get("FILEID").ok_or("it has no FILEID")?;
         let is_match = |file: &Receiving| file.id == id && file.from == sender.who;
         let mut receiving = self.files.receiving.iter_mut();
         let found = receiving.find(|(_, file)| is_match(file));
@@ -360,7 +365,7 @@ impl Chat {
                     file.stage = Stage::Stored;
                     let file = file.clone();
                     self.send_file_status(&file, Kind::FileReceived.word(), "COMPLETE", cx);
-                    self.emit_file(number, file.about(), false, Progress::Stored(place), cx);
+                    self.emit_file(number, file.summary(), false, Progress::Stored(place), cx);
                 }
             }
             Err(why) => self.fail_receiving(number, &why, cx),

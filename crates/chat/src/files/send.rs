@@ -47,7 +47,7 @@ pub(super) struct Sending {
     /// The index of the next chunk to enter the window.
     next: usize,
     /// The unacknowledged chunks, with their transmission times.
-    in_flight: BTreeMap<usize, Flight>,
+    in_flight: BTreeMap<usize, InFlight>,
     /// The smoothed RTT.
     smoothed_rtt: Option<Duration>,
     /// The time when the last chunk was resent to elicit the final confirmation.
@@ -55,7 +55,7 @@ pub(super) struct Sending {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Flight {
+struct InFlight {
     /// The time of the chunk's last transmission.
     at: Time,
     /// The number of retransmissions.
@@ -75,7 +75,7 @@ impl Sending {
     }
 
     /// Returns the other peer, the file name and the size in bytes, for `emit_file`.
-    fn about(&self) -> (&Who, &str, u64) {
+    fn summary(&self) -> (&Who, &str, u64) {
         (&self.to, &self.name, self.bytes.len() as u64)
     }
 }
@@ -139,7 +139,7 @@ impl Chat {
             smoothed_rtt: None,
             last_probe: now,
         };
-        self.emit_file(number, sending.about(), true, Progress::Offered, cx);
+        self.emit_file(number, sending.summary(), true, Progress::Offered, cx);
         self.files.sending.insert(number, sending);
         cx.wake_in(OFFER_LIFETIME, Timer::File { entry: number });
     }
@@ -160,7 +160,7 @@ impl Chat {
             "FILE_RECEIVED" => Self::on_receipt,
             _ => return Err("its type is not known"),
         };
-        let id = message.get("FILEID").ok_or("it is about no file")?;
+        let id = message.get("FILEID").ok_or("it has no FILEID")?;
         let mut sending = self.files.sending.iter();
         let found = sending.find(|(_, file)| file.id == id && file.to == *who);
         let number = *found.ok_or("it is about no file that was offered")?.0;
@@ -204,7 +204,7 @@ impl Chat {
         if file.accepted.is_none() {
             file.accepted = Some(cx.now());
             if let Some(file) = self.files.sending.get(&number) {
-                self.emit_file(number, file.about(), true, Progress::Moving, cx);
+                self.emit_file(number, file.summary(), true, Progress::Moving, cx);
             }
             self.tick_sending(number, cx);
         }
@@ -254,7 +254,7 @@ impl Chat {
             }
         }
         while file.in_flight.len() < WINDOW && file.next < file.chunks() {
-            let flight = Flight { at: now, tries: 0 };
+            let flight = InFlight { at: now, tries: 0 };
             file.in_flight.insert(file.next, flight);
             due.push(file.next);
             file.next += 1;
@@ -339,13 +339,13 @@ impl Chat {
     fn on_receipt(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.sending.remove(&number) {
             let receiver = self.roster.label(&file.to);
-            self.emit_file(number, file.about(), true, Progress::Stored(receiver), cx);
+            self.emit_file(number, file.summary(), true, Progress::Stored(receiver), cx);
         }
     }
 
     pub(super) fn fail_sending(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.sending.remove(&number) {
-            self.emit_file(number, file.about(), true, Progress::failed(why), cx);
+            self.emit_file(number, file.summary(), true, Progress::failed(why), cx);
         }
     }
 

@@ -356,8 +356,8 @@ impl Chat {
 
     fn emit_share(&self, number: u64, progress: Progress, cx: &mut Cx<'_, Self>) {
         if let Some(share) = self.files.shared.get(&number) {
-            let about = (&share.with, share.name.as_str(), share.bytes);
-            self.emit_file(number, about, share.stage == Stage::Serving, progress, cx);
+            let summary = (&share.with, share.name.as_str(), share.bytes);
+            self.emit_file(number, summary, share.stage == Stage::Serving, progress, cx);
         }
     }
 }

@@ -51,7 +51,7 @@ pub(crate) fn endpoints(who: &Who, person: &Person, source: Peer, cx: &Cx<'_, Ch
     let hosts = &cx.config().hosts;
     let listens_at_source = who.is_ours()
         || person.is_legacy
-        || person.names_its_port
+        || person.listens_on_source_port
         || hosts.is_at(source, &hosts.mine(cx.me(), source));
     let standard = (!listens_at_source).then(|| hosts.with_port(source, PORT));
     let standard = standard.flatten().filter(|standard| *standard != source);

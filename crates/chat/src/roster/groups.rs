@@ -25,7 +25,7 @@ pub(crate) type Groups = BTreeMap<String, Group>;
 const ROW: &str = "group";
 
 /// Returns the storage key of a group.
-fn row_of(id: &str) -> u64 {
+fn storage_key(id: &str) -> u64 {
     Key::of(id.as_bytes()).high()
 }
 
@@ -75,12 +75,12 @@ impl Roster {
         for member in &group.members {
             self.save_person(member, true, cx);
         }
-        cx.save((ROW, row_of(id)), group.save(id));
+        cx.save((ROW, storage_key(id)), group.save(id));
         self.groups.insert(id.to_owned(), group);
     }
 
     pub(crate) fn remove_group(&mut self, id: &str, cx: &mut Cx<'_, Chat>) {
-        cx.unsave((ROW, row_of(id)));
+        cx.unsave((ROW, storage_key(id)));
         self.groups.remove(id);
     }
 }

@@ -22,7 +22,7 @@ use crate::Chat;
 use crate::interface::{Contact, Event, Timer};
 use crate::lines::Style;
 use crate::message::{Kind, Message};
-use crate::people::{Person, Sender, Who, row_of};
+use crate::people::{Person, Sender, Who, storage_key};
 
 /// The short intervals between the first announcements, which may be lost.
 const STARTUP_INTERVALS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
@@ -181,7 +181,7 @@ impl Roster {
     ) -> Result<(), &'static str> {
         let evicted = self.people.admit(who, user, cx.config().people);
         if let Some(evicted) = evicted.ok_or("more people are here than can be known")? {
-            cx.unsave(row_of(&evicted));
+            cx.unsave(storage_key(&evicted));
         }
         Ok(())
     }
@@ -222,7 +222,7 @@ impl Roster {
             person.last_seen = now;
         }
         if let Some(port) = message.lines.number("PORT") {
-            person.names_its_port = port == u64::from(cx.config().hosts.port(from));
+            person.listens_on_source_port = port == u64::from(cx.config().hosts.port(from));
         }
         person.style = message.style;
         self.arm_idle_timer(cx);
@@ -294,7 +294,7 @@ impl Roster {
     pub(crate) fn warn_of_new_key(&self, who: &Who, cx: &mut Cx<'_, Chat>) {
         let unknown = self.people.get(who).filter(|person| !person.is_persistent);
         if let (Some(person), Who::Key(key)) = (unknown, who)
-            && let Some(old) = self.namesakes(who).first()
+            && let Some(old) = self.same_name_peers(who).first()
         {
             let (new, old) = (self.people.label(who), self.people.label(old));
             let name = person.short();
@@ -308,7 +308,7 @@ impl Roster {
     }
 
     /// Returns the saved contacts with the same name as `who` and a different key.
-    pub(crate) fn namesakes(&self, who: &Who) -> Vec<Who> {
+    pub(crate) fn same_name_peers(&self, who: &Who) -> Vec<Who> {
         let Some(person) = self.people.get(who).filter(|_| who.is_ours()) else {
             return Vec::new();
         };
@@ -385,7 +385,7 @@ impl Roster {
     pub(crate) fn forget_person(&mut self, who: &Who, cx: &mut Cx<'_, Chat>) {
         self.mark_absent(who, cx);
         self.people.remove(who);
-        cx.unsave(row_of(who));
+        cx.unsave(storage_key(who));
     }
 
     /// Saves a peer if `must_persist` is set or the peer was saved before.
@@ -394,7 +394,7 @@ impl Roster {
             && (must_persist || person.is_persistent)
         {
             person.is_persistent = true;
-            cx.save(row_of(who), person.save(who));
+            cx.save(storage_key(who), person.save(who));
         }
     }
 }

@@ -191,7 +191,7 @@ fn a_token_needs_the_right_user_scope_and_expiry() {
             "bob@10.0.0.5|9728942100|chat",
             "its token holds for too long",
         ),
-        ("bob@10.0.0.5|soon|chat", "its token is none"),
+        ("bob@10.0.0.5|soon|chat", "its token is malformed"),
     ] {
         let effects = harness.receive(5, &text(token));
         assert_eq!(effects.shown(), []);

@@ -89,7 +89,10 @@ fn illegal_moves_change_nothing() {
             "it is a move for this peer",
         ),
         ("POSITION: 9\nSYMBOL: X\nTURN: 3", "places are 0 to 8"),
-        ("POSITION: x\nSYMBOL: X\nTURN: 3", "it says no place"),
+        (
+            "POSITION: x\nSYMBOL: X\nTURN: 3",
+            "it has no valid POSITION",
+        ),
     ] {
         assert_eq!(alice.receive(12, &sample("MOVE", fields)).dropped, [why]);
     }

@@ -137,7 +137,7 @@ impl Engine<'_> {
     }
 
     /// Gives a line to a node. In virtual time, waits for the end of its turn.
-    pub(super) fn feed(&mut self, node: usize, line: String) -> Result<(), Stop> {
+    pub(super) fn write_line(&mut self, node: usize, line: String) -> Result<(), Stop> {
         self.nodes[node].send(line);
         if !self.test.virtual_time {
             return Ok(());
@@ -161,7 +161,7 @@ impl Engine<'_> {
                      slow machine, raise --node-timeout",
                     self.test.node_timeout
                 );
-                return Err(self.nodes[node].blame(problem).into());
+                return Err(self.nodes[node].misbehaviour(problem).into());
             }
         }
     }
@@ -180,7 +180,7 @@ impl Engine<'_> {
         let timer = What::Timer(named("wake"));
         state.cause = Some(self.records.add(self.now, at, cause, timer));
         let now = self.stamp().unwrap_or_default();
-        self.feed(node, format!(r#"{{"now":{now},"wake":1}}"#))
+        self.write_line(node, format!(r#"{{"now":{now},"wake":1}}"#))
     }
 
     /// Queues a `Wake` for the node's deadline, unless an earlier one is queued.
@@ -213,7 +213,7 @@ impl Engine<'_> {
                     "stopped reading its standard input and replying for {timeout:?}; if it is \
                      only busy with a backlog, lower --rate or raise --node-timeout"
                 );
-                return Err(node.blame(problem).into());
+                return Err(node.misbehaviour(problem).into());
             }
         }
         Ok(longest)
@@ -284,16 +284,16 @@ impl Engine<'_> {
                 Err(problem) => Err(problem),
             };
             if !is_idle || handled.is_err() {
-                self.nodes[node].remember(&line);
+                self.nodes[node].set_last_line(&line);
             }
             if let Err(problem) = handled {
                 let problem = format!("wrote a line that {problem}");
-                return Err(self.nodes[node].blame_line(problem).into());
+                return Err(self.nodes[node].line_misbehaviour(problem).into());
             }
         }
         if self.nodes[node].unhandled().len() > MAX_LINE {
             let problem = format!("floods its output with over {} MiB", MAX_LINE >> 20);
-            return Err(self.nodes[node].blame(problem).into());
+            return Err(self.nodes[node].misbehaviour(problem).into());
         }
         self.check_flood(node)?;
         Ok(is_idle)

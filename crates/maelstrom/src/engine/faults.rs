@@ -141,7 +141,7 @@ impl Engine<'_> {
             [[few, rest], _] => format!("{} | {}", names(few), names(rest)),
             _ => "each node hears a different majority".to_owned(),
         };
-        self.announce(&format!("{f}: {description}"));
+        self.log_progress(&format!("{f}: {description}"));
         let at = self.clients.next_entry(self.now);
         if let Some(store) = &mut self.store {
             store.nemesis(at, f, &description);

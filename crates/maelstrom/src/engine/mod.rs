@@ -31,7 +31,7 @@ use self::clients::Clients;
 pub(crate) use self::clock::Lateness;
 use self::queue::{Event, Queue};
 use self::routing::Envelope;
-use crate::message::{Address, Names};
+use crate::message::{Address, AddressTable};
 use crate::nemesis::Schedule;
 use crate::network::Network;
 use crate::node::{CHUNK, Misbehaviour, Node};
@@ -126,7 +126,7 @@ struct Engine<'a> {
     start: Time,
     phase: Phase,
     queue: Queue,
-    names: Names<'a>,
+    addresses: AddressTable<'a>,
     // The nodes are dropped before their program's directory.
     nodes: Vec<Node>,
     program: Program,
@@ -191,7 +191,7 @@ impl<'a> Engine<'a> {
             start: Time::ZERO,
             phase: Phase::Setup,
             queue: Queue::default(),
-            names: Names::new(&test.nodes),
+            addresses: AddressTable::new(&test.nodes),
             states: nodes.iter().map(|_| NodeState::default()).collect(),
             setups_need_peers: false,
             nodes,
@@ -258,14 +258,14 @@ impl<'a> Engine<'a> {
                 let workload = test.workload;
                 let limit = test.time_limit;
                 let seed = test.seed;
-                self.announce(&format!("running {workload} for {limit:?}, seed {seed}"));
+                self.log_progress(&format!("running {workload} for {limit:?}, seed {seed}"));
                 self.after(limit, Event::TimeLimit);
                 self.begin_faults();
                 self.plan_request(self.now);
             }
             Phase::Draining if test.workload.has_final_reads() => {
                 self.phase = Phase::Recovery;
-                self.announce(&format!("waiting {:?} for recovery", test.recovery_time));
+                self.log_progress(&format!("waiting {:?} for recovery", test.recovery_time));
                 self.after(test.recovery_time, Event::Recovered);
             }
             _ => self.phase = Phase::Closing,
@@ -287,7 +287,7 @@ impl<'a> Engine<'a> {
         self.queue.push(self.now + delay, event);
     }
 
-    fn announce(&mut self, text: &str) {
+    fn log_progress(&mut self, text: &str) {
         (self.log)(&format!("{:8.3} s  {text}", self.now.as_secs_f64()));
     }
 
@@ -303,7 +303,7 @@ impl<'a> Engine<'a> {
             }
         }
         let observations = Observations {
-            findings: misbehaviour.is_none().then(|| self.clients.rules.check()),
+            findings: misbehaviour.is_none().then(|| self.clients.spec.check()),
             misbehaviour,
             counts: self.clients.counts,
             timeouts: self.clients.timeouts,

@@ -16,7 +16,7 @@ use peerglass_record::{DropCause, What};
 
 use super::clock::STEP;
 use super::{Engine, Event, Stop};
-use crate::message::{Address, Object, clipped, encode};
+use crate::message::{Address, Object, encode, truncated};
 use crate::node::Node;
 use crate::records::{Sent, Seq, named};
 use crate::services::Service;
@@ -31,7 +31,7 @@ const OVERHEAD: usize = 256;
 const MAX_UNSOLICITED: u64 = 10_000;
 
 /// The number of recent requests that are kept per node, to find a reply's cause in real time.
-const REMEMBERED: usize = 256;
+const MAX_RECENT_REQUESTS: usize = 256;
 
 /// A message in flight.
 #[derive(Clone, Debug)]
@@ -62,8 +62,8 @@ impl Engine<'_> {
         body: &str,
     ) -> Result<(), String> {
         let find = |field, name| {
-            self.names.find(name).ok_or_else(|| {
-                let name = clipped(name, 40);
+            self.addresses.find(name).ok_or_else(|| {
+                let name = truncated(name, 40);
                 format!("has the unknown {field} `{name}`: use the names from `init`")
             })
         };
@@ -88,16 +88,16 @@ impl Engine<'_> {
             state.awaited.push(to);
             self.queue.push(self.now, Event::Release(node));
         }
-        self.post([Address::Node(node), to], src, body, &members, cause);
+        self.transmit([Address::Node(node), to], src, body, &members, cause);
         Ok(())
     }
 
     /// Sends a message of a client or a service.
     pub(super) fn send(&mut self, route: [Address; 2], body: &str, cause: Seq) {
-        self.post(route, route[0], body, &Object::of(body), Some(cause));
+        self.transmit(route, route[0], body, &Object::of(body), Some(cause));
     }
 
-    fn post(
+    fn transmit(
         &mut self,
         route: [Address; 2],
         src: Address,
@@ -191,11 +191,11 @@ impl Engine<'_> {
             state.cause = Some(received);
             if let Some(id) = envelope.msg_id.filter(|_| !self.test.virtual_time) {
                 state.requests.push_back((envelope.src, id, received));
-                if state.requests.len() > REMEMBERED {
+                if state.requests.len() > MAX_RECENT_REQUESTS {
                     state.requests.pop_front();
                 }
             }
-            return self.feed(node, self.line(&envelope));
+            return self.write_line(node, self.line(&envelope));
         } else if self.in_flight < MAX_WAITING / 2 || matches!(from, Address::Client(_)) {
             self.in_flight += envelope.size();
             state.held.push_back(envelope);
@@ -211,7 +211,7 @@ impl Engine<'_> {
     fn deliver_to_service(&mut self, service: Service, envelope: &Envelope) {
         let received = self.receive(envelope);
         let at = Address::Service(service);
-        let caller = self.names.of(envelope.src);
+        let caller = self.addresses.of(envelope.src);
         let Some(answer) = self.services.handle(service, &caller, &envelope.body) else {
             return;
         };
@@ -240,12 +240,12 @@ impl Engine<'_> {
     }
 
     fn line(&self, envelope: &Envelope) -> String {
-        let [src, dest] = [envelope.src, envelope.route[1]].map(|it| self.names.of(it));
+        let [src, dest] = [envelope.src, envelope.route[1]].map(|it| self.addresses.of(it));
         encode(self.stamp(), envelope.id, &src, &dest, &envelope.body)
     }
 
     fn log_message(&mut self, verb: &str, envelope: &Envelope) {
-        self.announce(&format!("{verb} {}", one_line(self.line(envelope))));
+        self.log_progress(&format!("{verb} {}", one_line(self.line(envelope))));
     }
 
     /// Fails if a node sends more than can be delivered. Called after output from `node`.
@@ -254,7 +254,7 @@ impl Engine<'_> {
         let asked = self.clients.requests;
         if sent > MAX_UNSOLICITED + 10 * asked {
             let problem = format!("floods its output: {sent} replies to {asked} requests");
-            return Err(self.nodes[node].blame_line(problem).into());
+            return Err(self.nodes[node].line_misbehaviour(problem).into());
         }
         self.check_waiting()
     }
@@ -268,6 +268,8 @@ impl Engine<'_> {
             "floods its output: {} MiB of messages wait for delivery, and it has sent the most",
             MAX_WAITING >> 20
         );
-        Err(self.nodes[busiest.unwrap_or(0)].blame_line(problem).into())
+        Err(self.nodes[busiest.unwrap_or(0)]
+            .line_misbehaviour(problem)
+            .into())
     }
 }

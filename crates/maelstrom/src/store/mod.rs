@@ -17,7 +17,7 @@ use time::{Duration, OffsetDateTime};
 use self::plots::Plots;
 use self::timeline::Timeline;
 use crate::edn::{self, Data};
-use crate::workloads::{Moment, Operation, Outcome};
+use crate::workloads::{HistoryPoint, Operation, Outcome};
 use crate::{Error, Report, Test};
 
 /// The maximum size of a node's log, and of the copy of its input, in bytes.
@@ -72,14 +72,14 @@ impl Store {
         self.operation(operation, operation.invoked, None);
     }
 
-    pub(crate) fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: Moment) {
+    pub(crate) fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: HistoryPoint) {
         self.operation(operation, at, Some(outcome));
         self.plots.add(operation, outcome, at.time);
         self.timeline.add(operation, outcome, at);
     }
 
     /// Adds an action of the nemesis to the history.
-    pub(crate) fn nemesis(&mut self, at: Moment, f: &str, description: &str) {
+    pub(crate) fn nemesis(&mut self, at: HistoryPoint, f: &str, description: &str) {
         let value = serde_json::Value::from(description).to_string();
         self.entry(at, [":nemesis", "info", f, &value], "");
     }
@@ -107,7 +107,7 @@ impl Store {
         Ok(())
     }
 
-    fn operation(&mut self, operation: &Operation, at: Moment, outcome: Option<&Outcome>) {
+    fn operation(&mut self, operation: &Operation, at: HistoryPoint, outcome: Option<&Outcome>) {
         let mut more = String::new();
         if operation.is_final {
             more += ", :final? true";
@@ -126,7 +126,7 @@ impl Store {
         self.entry(at, [&process, kind, operation.f, &value], &more);
     }
 
-    fn entry(&mut self, at: Moment, [process, kind, f, value]: [&str; 4], more: &str) {
+    fn entry(&mut self, at: HistoryPoint, [process, kind, f, value]: [&str; 4], more: &str) {
         let index = at.index;
         let time = at.time.as_nanos();
         let edn = format!(

@@ -3,7 +3,7 @@
 use peerglass_core::Time;
 use peerglass_core::escape;
 
-use crate::workloads::{Moment, Operation, Outcome, shown};
+use crate::workloads::{HistoryPoint, Operation, Outcome, preview};
 
 /// The maximum number of operations on the page.
 const MAX_OPERATIONS: usize = 10_000;
@@ -27,15 +27,15 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    pub(super) fn add(&mut self, operation: &Operation, outcome: &Outcome, at: Moment) {
+    pub(super) fn add(&mut self, operation: &Operation, outcome: &Outcome, at: HistoryPoint) {
         self.count += 1;
         if self.count > MAX_OPERATIONS {
             return;
         }
         let result = match outcome {
-            Outcome::Ok(value) => shown(value),
+            Outcome::Ok(value) => preview(value),
             Outcome::Fail(problem) | Outcome::Info(problem) => {
-                format!("{}: {problem}", shown(&operation.value))
+                format!("{}: {problem}", preview(&operation.value))
             }
         };
         let text = escape::attribute(&format!("{} {} {result}", operation.process, operation.f));

@@ -5,7 +5,8 @@ use peerglass_core::{Rng, Time};
 use serde_json::{Value, json};
 
 use super::{
-    Body, EXAMPLES, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, take,
+    Body, EXAMPLES, Findings, HistoryPoint, Operation, Outcome, Reply, Request, Rpc, WorkloadSpec,
+    take,
 };
 use crate::report::Judgement;
 use crate::{Test, Workload};
@@ -58,7 +59,7 @@ fn add(delta: i64) -> Request {
     Request::new(delta.into(), Rpc::new("add", json!({"delta": delta}), &[]))
 }
 
-impl Rules for Counter {
+impl WorkloadSpec for Counter {
     fn request(&mut self, _: usize, _: Time, rng: &mut Rng) -> Request {
         loop {
             if rng.chance(0.5) {
@@ -87,7 +88,7 @@ impl Rules for Counter {
         }
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: HistoryPoint) {
         let node = operation.worker % self.nodes.len();
         match (operation.value.as_i64(), outcome) {
             (Some(delta), Outcome::Ok(_)) => self.add(delta, true),

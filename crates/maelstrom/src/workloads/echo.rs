@@ -4,7 +4,8 @@ use peerglass_core::{Rng, Time};
 use serde_json::{Value, json};
 
 use super::{
-    Body, Findings, Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules, shown, take,
+    Body, Findings, HistoryPoint, Operation, Outcome, Problem, Reply, Request, Rpc, WorkloadSpec,
+    preview, take,
 };
 use crate::report::Judgement;
 
@@ -14,7 +15,7 @@ pub(super) struct Echo {
     has_wrong_reply: bool,
 }
 
-impl Rules for Echo {
+impl WorkloadSpec for Echo {
     fn request(&mut self, _: usize, _: Time, rng: &mut Rng) -> Request {
         let value = Value::from(format!("Please echo {}", rng.below(128)));
         let rpc = Rpc::new("echo", json!({"echo": value}), &["echo"]);
@@ -25,10 +26,10 @@ impl Rules for Echo {
         Ok(Reply::Done(take(body, "echo")))
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: HistoryPoint) {
         let got = match outcome {
             Outcome::Ok(value) if *value == operation.value => return,
-            Outcome::Ok(value) => shown(value),
+            Outcome::Ok(value) => preview(value),
             Outcome::Fail(problem) | Outcome::Info(problem) => problem.to_string(),
         };
         self.has_wrong_reply |= !matches!(outcome, Outcome::Info(Problem::Timeout));

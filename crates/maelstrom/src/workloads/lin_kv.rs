@@ -11,8 +11,8 @@ use peerglass_history::{Checker, Datatype, History};
 use serde_json::{Value, json};
 
 use super::{
-    Body, Findings, Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules, anomalies,
-    invoke, judge, take,
+    Body, Findings, HistoryPoint, Operation, Outcome, Problem, Reply, Request, Rpc, WorkloadSpec,
+    anomalies, invoke, judge, take,
 };
 use crate::report::Judgement;
 use crate::{Test, Verdict};
@@ -45,7 +45,7 @@ impl LinKv {
     }
 }
 
-impl Rules for LinKv {
+impl WorkloadSpec for LinKv {
     fn request(&mut self, worker: usize, _: Time, rng: &mut Rng) -> Request {
         let (key, processes) = &mut self.groups[worker / (2 * self.nodes)];
         if processes.len() >= MAX_PROCESSES {
@@ -86,7 +86,7 @@ impl Rules for LinKv {
         }))
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: HistoryPoint) {
         let nothing = Outcome::Ok(Value::Null);
         let strict = match outcome {
             Outcome::Fail(Problem::Error { code, .. })

@@ -24,7 +24,7 @@ use peerglass_core::{Rng, Time};
 use peerglass_history::{Anomaly, Checker, History};
 use serde_json::{Map, Value, json};
 
-use crate::message::clipped;
+use crate::message::truncated;
 use crate::report::Judgement;
 use crate::{Test, Workload};
 
@@ -32,7 +32,7 @@ use crate::{Test, Workload};
 const EXAMPLES: usize = 32;
 
 /// The generator, client and checker of one workload.
-pub(crate) trait Rules {
+pub(crate) trait WorkloadSpec {
     /// Returns the next request of `worker`.
     fn request(&mut self, worker: usize, now: Time, rng: &mut Rng) -> Request;
 
@@ -52,13 +52,13 @@ pub(crate) trait Rules {
     /// Interprets a reply that has the expected type and fields. An error says what is wrong.
     fn reply(&mut self, operation: &Operation, body: Body) -> Result<Reply, String>;
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: Moment);
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: HistoryPoint);
 
     fn check(&self) -> Findings;
 }
 
 impl Workload {
-    pub(crate) fn rules(self, test: &Test) -> Box<dyn Rules> {
+    pub(crate) fn spec(self, test: &Test) -> Box<dyn WorkloadSpec> {
         match self {
             Self::Echo => Box::<echo::Echo>::default(),
             Self::UniqueIds => Box::<unique_ids::UniqueIds>::default(),
@@ -148,7 +148,7 @@ pub(crate) enum Reply {
 
 /// The position and time of an entry in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment {
+pub(crate) struct HistoryPoint {
     pub(crate) index: u64,
     pub(crate) time: Time,
 }
@@ -161,7 +161,7 @@ pub(crate) struct Operation {
     pub(crate) worker: usize,
     /// The worker's identity in the history, which changes after every `info`.
     pub(crate) process: u64,
-    pub(crate) invoked: Moment,
+    pub(crate) invoked: HistoryPoint,
     /// Whether it was invoked in the phase of final reads.
     pub(crate) is_final: bool,
 }
@@ -247,8 +247,8 @@ fn take(mut body: Body, field: &str) -> Value {
 }
 
 /// Returns a value from a node as short text, for the results.
-pub(crate) fn shown(value: &Value) -> String {
-    clipped(&value.to_string(), 200).into_owned()
+pub(crate) fn preview(value: &Value) -> String {
+    truncated(&value.to_string(), 200).into_owned()
 }
 
 /// Records an invocation for the checkers of `peerglass_history`, and returns its index there.
@@ -276,7 +276,7 @@ fn anomalies(checker: &Checker, history: &History, judgement: &mut Judgement) ->
 fn judge(anomalies: &[Anomaly], judgement: &mut Judgement) -> Vec<Value> {
     let anomalies = anomalies.iter().take(EXAMPLES).map(|anomaly| {
         judgement.reject(anomaly.explanation.clone());
-        json!({"type": anomaly.name, "explanation": clipped(&anomaly.explanation, 4000)})
+        json!({"type": anomaly.name, "explanation": truncated(&anomaly.explanation, 4000)})
     });
     anomalies.collect()
 }

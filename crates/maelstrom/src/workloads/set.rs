@@ -15,7 +15,8 @@ use peerglass_core::{Rng, Time};
 use serde_json::{Value, json};
 
 use super::{
-    Body, EXAMPLES, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, shown, take,
+    Body, EXAMPLES, Findings, HistoryPoint, Operation, Outcome, Reply, Request, Rpc, WorkloadSpec,
+    preview, take,
 };
 use crate::report::Judgement;
 use crate::{Test, Workload};
@@ -40,10 +41,10 @@ struct Element {
     /// Whether the value's add ended in `fail`, so that no read may contain it.
     is_refused: bool,
     /// The first completion of the value's add or of a read that contains it.
-    known: Option<Moment>,
+    known: Option<HistoryPoint>,
     /// The latest invocations of a read with it, and of one without it.
-    present: Option<Moment>,
-    absent: Option<Moment>,
+    present: Option<HistoryPoint>,
+    absent: Option<HistoryPoint>,
 }
 
 impl Element {
@@ -101,7 +102,7 @@ impl Set {
         index.filter(|index| *index < self.elements.len())
     }
 
-    fn observe(&mut self, read: &Operation, values: &[Value], at: Moment) {
+    fn observe(&mut self, read: &Operation, values: &[Value], at: HistoryPoint) {
         let node = &self.nodes[read.worker % self.nodes.len()];
         let mut has = vec![false; self.elements.len()];
         let mut unexpected = None;
@@ -112,7 +113,7 @@ impl Set {
             }
             index.into_iter().for_each(|index| has[index] = true);
         }
-        if let Some(value) = unexpected.map(shown) {
+        if let Some(value) = unexpected.map(preview) {
             let problem = format!("{node} returned {value}, which was never added");
             self.has_unexpected = true;
             self.strict.reject(problem);
@@ -141,7 +142,7 @@ impl Set {
     }
 }
 
-impl Rules for Set {
+impl WorkloadSpec for Set {
     fn request(&mut self, _: usize, _: Time, rng: &mut Rng) -> Request {
         if rng.chance(0.5) {
             self.add()
@@ -169,7 +170,7 @@ impl Rules for Set {
         }
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: HistoryPoint) {
         match (self.index(&operation.value), outcome) {
             (Some(added), Outcome::Ok(_)) => {
                 self.elements[added].is_acknowledged = true;

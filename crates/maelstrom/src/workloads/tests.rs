@@ -5,19 +5,19 @@ use crate::Verdict;
 
 /// Feeds operations to a workload, one entry of the history every 10 ms.
 struct Script {
-    rules: Box<dyn Rules>,
+    spec: Box<dyn WorkloadSpec>,
     index: u64,
 }
 
 impl Script {
     fn new(workload: Workload) -> Self {
-        let rules = workload.rules(&Test::new(workload, ""));
-        Self { rules, index: 0 }
+        let spec = workload.spec(&Test::new(workload, ""));
+        Self { spec, index: 0 }
     }
 
-    fn moment(&mut self) -> Moment {
+    fn moment(&mut self) -> HistoryPoint {
         self.index += 1;
-        Moment {
+        HistoryPoint {
             index: self.index,
             time: Time::from_millis(10 * self.index),
         }
@@ -32,13 +32,13 @@ impl Script {
             invoked: self.moment(),
             is_final,
         };
-        self.rules.invoked(&operation);
+        self.spec.invoked(&operation);
         let at = self.moment();
-        self.rules.completed(&operation, &outcome, at);
+        self.spec.completed(&operation, &outcome, at);
     }
 
     fn add(&mut self, outcome: Outcome) {
-        let request = self.rules.update().unwrap();
+        let request = self.spec.update().unwrap();
         self.run(request.f, request.value, false, outcome);
     }
 
@@ -47,7 +47,7 @@ impl Script {
     }
 
     fn verdicts(&self) -> [Verdict; 2] {
-        let findings = self.rules.check();
+        let findings = self.spec.check();
         [findings.maelstrom.verdict, findings.strict.verdict]
     }
 }
@@ -63,7 +63,7 @@ fn stable_latency_ends_with_the_last_read_that_lacks_the_value() {
         script.read(false, values);
     }
     // Acknowledged at 20 ms; the third read began at 70 ms.
-    let details = script.rules.check().details;
+    let details = script.spec.check().details;
     assert_eq!(details["stable_latencies"]["0.5"], 50);
     assert_eq!(details["stale_count"], 1);
 }
@@ -94,7 +94,7 @@ fn an_invented_value_fails_the_strict_rule() {
     let mut script = Script::new(Workload::GSet);
     script.add(OK);
     script.read(true, json!([0, 1]));
-    assert_eq!(script.rules.check().depend_on_time, [true, false]);
+    assert_eq!(script.spec.check().depend_on_time, [true, false]);
     assert_eq!(script.verdicts(), [Verdict::Valid, Verdict::Invalid]);
 }
 
@@ -129,7 +129,7 @@ fn a_slow_machine_cannot_explain_a_sum_above_all_adds() {
         let mut script = Script::new(Workload::GCounter);
         script.run("add", json!(3), false, OK);
         script.read(true, json!(value));
-        assert_eq!(script.rules.check().depend_on_time[0], depends_on_time);
+        assert_eq!(script.spec.check().depend_on_time[0], depends_on_time);
     }
 }
 

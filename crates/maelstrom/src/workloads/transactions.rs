@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 
 use super::keys::Keys;
 use super::{
-    Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, anomalies, invoke,
-    judge, shown, take,
+    Body, Findings, HistoryPoint, Operation, Outcome, Reply, Request, Rpc, WorkloadSpec, anomalies,
+    invoke, judge, preview, take,
 };
 use crate::{Test, Workload};
 
-const REGISTERS: &str = "registers hide the order of writes, so G0 and many cycles go undetected; \
+const CAVEAT: &str = "registers hide the order of writes, so G0 and many cycles go undetected; \
                          txn-list-append finds them";
 
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Transactions {
     }
 }
 
-impl Rules for Transactions {
+impl WorkloadSpec for Transactions {
     fn request(&mut self, _: usize, _: Time, rng: &mut Rng) -> Request {
         let write = if self.has_lists { "append" } else { "w" };
         let steps = (0..=rng.index(self.max_length)).map(|_| {
@@ -86,11 +86,11 @@ impl Rules for Transactions {
         if lists.is_some_and(is_answer) {
             return Ok(Reply::Done(steps));
         }
-        let asked = shown(&operation.value);
+        let asked = preview(&operation.value);
         Err(format!("`txn` must be {asked} with its reads filled in"))
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: HistoryPoint) {
         let outcome = outcome.for_checker(Value::clone);
         self.history.complete(self.open[operation.worker], outcome);
     }
@@ -126,7 +126,7 @@ impl Rules for Transactions {
         types.sort_unstable();
         types.dedup();
         findings.details = json!({"anomaly_types": types, "anomalies": anomalies, "not": violated});
-        findings.note = (!self.has_lists).then_some(REGISTERS);
+        findings.note = (!self.has_lists).then_some(CAVEAT);
         findings
     }
 }

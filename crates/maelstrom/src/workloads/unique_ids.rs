@@ -6,9 +6,10 @@ use peerglass_core::{Rng, Time};
 use serde_json::{Value, json};
 
 use super::{
-    Body, EXAMPLES, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, take,
+    Body, EXAMPLES, Findings, HistoryPoint, Operation, Outcome, Reply, Request, Rpc, WorkloadSpec,
+    take,
 };
-use crate::message::clipped;
+use crate::message::truncated;
 
 #[derive(Debug, Default)]
 pub(super) struct UniqueIds {
@@ -17,7 +18,7 @@ pub(super) struct UniqueIds {
     counts: BTreeMap<String, u64>,
 }
 
-impl Rules for UniqueIds {
+impl WorkloadSpec for UniqueIds {
     fn request(&mut self, _: usize, _: Time, _: &mut Rng) -> Request {
         self.attempts += 1;
         Request::new(Value::Null, Rpc::new("generate", json!({}), &["id"]))
@@ -27,7 +28,7 @@ impl Rules for UniqueIds {
         Ok(Reply::Done(take(body, "id")))
     }
 
-    fn completed(&mut self, _: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, _: &Operation, outcome: &Outcome, _: HistoryPoint) {
         if let Outcome::Ok(id) = outcome {
             *self.counts.entry(id.to_string()).or_default() += 1;
         }
@@ -37,7 +38,7 @@ impl Rules for UniqueIds {
         let mut findings = Findings::default();
         let duplicated = self.counts.iter().filter(|(_, count)| **count > 1);
         let examples = duplicated.clone().take(EXAMPLES).map(|(id, count)| {
-            let id = clipped(id, 200);
+            let id = truncated(id, 200);
             let problem = format!("the id {id} was generated {count} times");
             findings.maelstrom.reject(problem);
             json!({"id": id, "count": count})

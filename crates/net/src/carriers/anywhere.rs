@@ -141,7 +141,7 @@ impl Anywhere {
             self.searches.get_mut(&secret)?.is_running = false;
             return Some(Signal::Lost(secret));
         };
-        let proof = self.gate.call(id_address(&provider), secret);
+        let proof = self.gate.request(id_address(&provider), secret);
         // The next lookup repeats a proof that is lost.
         let _ = self.link.send(&address_list(&provider).into(), proof);
         None
@@ -154,8 +154,8 @@ impl Anywhere {
                 match self.gate.check(&from, &frame) {
                     Verdict::Drop => return None,
                     Verdict::Pass => return Some(Signal::Frame { from, frame }),
-                    Verdict::Called(answer) => self.link.send(&from, answer).ok()?,
-                    Verdict::Answered(secret) => {
+                    Verdict::Request(answer) => self.link.send(&from, answer).ok()?,
+                    Verdict::Response(secret) => {
                         self.searches.entry(secret).and_modify(|it| it.tries = 0);
                     }
                 }

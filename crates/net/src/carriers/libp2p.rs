@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use self::adapter::Adapter;
 pub(crate) use self::adapter::{address_list, id_address, is_address};
 use self::passthrough::{Frames, Passthrough};
-use super::room::{Backpressure, is_short};
+use super::backpressure::{Backpressure, has_capacity};
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 
@@ -53,7 +53,7 @@ pub struct Libp2p {
     id: String,
     frames: mpsc::Sender<(Address, Vec<u8>)>,
     /// Wakes the driver when `frames` has room again.
-    room: Backpressure,
+    backpressure: Backpressure,
     signals: mpsc::Receiver<Signal>,
 }
 
@@ -101,12 +101,12 @@ impl Libp2p {
         let (signal_sender, signals) = mpsc::channel(QUEUE);
         let id = node.id().to_string();
         let adapter = Adapter::new(node, running, signal_sender, folder);
-        let room = Backpressure::new();
-        tokio::spawn(adapter.run(out, room.clone()));
+        let backpressure = Backpressure::new();
+        tokio::spawn(adapter.run(out, backpressure.clone()));
         Ok(Self {
             id,
             frames,
-            room,
+            backpressure,
             signals,
         })
     }
@@ -142,7 +142,8 @@ impl Carrier for Libp2p {
     }
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.room.poll([&self.frames].into_iter(), is_short, cx)
+        self.backpressure
+            .poll([&self.frames].into_iter(), has_capacity, cx)
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

@@ -141,7 +141,7 @@ impl Carrier for Plug {
                 .get(to)
                 .ok_or_else(|| format!("no peer at {to}"))?;
             if !hub.is_cut && plug.try_send(Signal::Frame { from, frame }).is_err() {
-                self.overflows.note();
+                self.overflows.increment();
             }
             Ok(())
         })

@@ -16,7 +16,7 @@ pub(crate) const FRAME: &str = "transport_frame";
 pub(crate) struct Overflows(Arc<AtomicU64>);
 
 impl Overflows {
-    pub(crate) fn note(&self) {
+    pub(crate) fn increment(&self) {
         self.0.fetch_add(1, Relaxed);
     }
 

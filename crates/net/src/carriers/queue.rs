@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
-use super::room::{self, Backpressure};
+use super::backpressure::{self, Backpressure};
 
 /// The target queueing delay.
 const DELAY: Duration = Duration::from_millis(125);
@@ -24,7 +24,7 @@ const MAX_BYTES: usize = 64 << 20;
 pub(super) fn channel(
     capacity: usize,
     min_bytes: usize,
-    room: &Backpressure,
+    backpressure: &Backpressure,
 ) -> (Sender, Receiver) {
     let (sender, receiver) = mpsc::channel(capacity);
     let backlog = Arc::new(Mutex::new(Backlog::new(min_bytes, Instant::now())));
@@ -35,7 +35,7 @@ pub(super) fn channel(
     let receiver = Receiver {
         frames: receiver,
         backlog,
-        room: room.clone(),
+        backpressure: backpressure.clone(),
     };
     (sender, receiver)
 }
@@ -52,7 +52,7 @@ impl Sender {
         let now = Instant::now();
         self.frames.is_closed()
             || backlog.is_stalled(now)
-            || room::is_short(&self.frames) && backlog.has_room(now)
+            || backpressure::has_capacity(&self.frames) && backlog.has_room(now)
     }
 
     /// Returns the number of bytes that the link takes in [`DELAY`].
@@ -80,7 +80,7 @@ pub(super) struct Receiver {
     frames: mpsc::Receiver<Vec<u8>>,
     backlog: Arc<Mutex<Backlog>>,
     /// The driver's waker.
-    room: Backpressure,
+    backpressure: Backpressure,
 }
 
 impl Receiver {
@@ -106,7 +106,7 @@ impl Receiver {
 
     fn count(&self, frame: &[u8]) {
         lock(&self.backlog).take(frame.len(), Instant::now());
-        self.room.wake();
+        self.backpressure.wake();
     }
 }
 

@@ -44,9 +44,9 @@ use self::control::{Service, Status};
 use self::link::{Event, LinkTask, MAX_FRAME, Queue};
 pub use self::options::TorOptions;
 use self::socket::Socket;
+use super::backpressure::Backpressure;
 use super::overflows::{self, Overflows};
 use super::queue;
-use super::room::Backpressure;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 
@@ -120,7 +120,7 @@ pub struct Tor {
     reports: mpsc::Receiver<Report>,
     report: mpsc::Sender<Report>,
     /// Wakes the driver when a full queue has room again.
-    room: Backpressure,
+    backpressure: Backpressure,
     /// The listener and the control connection, which end with the transport.
     _tasks: JoinSet<()>,
 }
@@ -190,7 +190,7 @@ impl Tor {
             failures: BTreeMap::new(),
             reports,
             report,
-            room: Backpressure::new(),
+            backpressure: Backpressure::new(),
             _tasks: tasks,
         };
         tor.set_status(status);
@@ -260,7 +260,7 @@ impl Tor {
         if self.links.len() < self.max_links {
             return true;
         }
-        self.overflows.note();
+        self.overflows.increment();
         let inbound = self.links.iter().filter(|(address, _)| !is_onion(address));
         if let Some((address, _)) = inbound.min_by_key(|(_, link)| link.last_active) {
             self.close(Arc::clone(address));
@@ -273,7 +273,7 @@ impl Tor {
         F: Future<Output = ()> + Send + 'static,
     {
         self.clock += 1;
-        let (frames, queue) = queue::channel(QUEUE, MAX_FRAME, &self.room);
+        let (frames, queue) = queue::channel(QUEUE, MAX_FRAME, &self.backpressure);
         let task = LinkTask {
             address: Arc::clone(&address),
             number: self.clock,
@@ -382,7 +382,8 @@ impl Carrier for Tor {
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let open = self.links.values().filter(|link| link.is_open);
-        self.room.poll(open, |link| link.frames.has_room(), cx)
+        self.backpressure
+            .poll(open, |link| link.frames.has_room(), cx)
     }
 }
 

@@ -47,7 +47,7 @@ use self::dial::{DialError, Dialler};
 pub(crate) use self::keys::Keys;
 use self::link::{LinkEvent, MAX_FRAME, SHORT_FRAME, Shared};
 use self::slots::Slots;
-use super::room::Backpressure;
+use super::backpressure::Backpressure;
 use super::{overflows, queue};
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
@@ -124,7 +124,7 @@ impl WebSocket {
             links: BTreeMap::new(),
             shared: Shared {
                 event_sender,
-                room: Backpressure::new(),
+                backpressure: Backpressure::new(),
                 slots: Slots::new(),
             },
             events,
@@ -250,7 +250,7 @@ impl WebSocket {
             return Err(DialError::Hidden.to_string());
         }
         if self.links.len() >= 2 * MAX_LINKS {
-            self.shared.slots.refused().note();
+            self.shared.slots.refused().increment();
             return Err(format!(
                 "the limit of {} connections is reached",
                 self.links.len()
@@ -386,7 +386,7 @@ impl Carrier for WebSocket {
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let open = self.links.values().filter(|link| link.is_open);
         self.shared
-            .room
+            .backpressure
             .poll(open, |link| link.frames.has_room(), cx)
     }
 

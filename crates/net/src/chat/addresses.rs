@@ -119,8 +119,8 @@ impl Addresses {
     }
 
     /// Returns the handle of an address. `None`: the table is full.
-    pub(crate) fn handle_of(&self, place: ChatAddress) -> Option<Peer> {
-        self.write(|table| table.handles.handle(place))
+    pub(crate) fn handle_of(&self, address: ChatAddress) -> Option<Peer> {
+        self.write(|table| table.handles.handle(address))
     }
 
     /// Returns the address behind a handle.
@@ -180,7 +180,7 @@ impl Hosts for Addresses {
         let Ok(IpAddr::V4(host)) = host.parse() else {
             return self
                 .address_of(peer)
-                .is_some_and(|place| place.host() == host);
+                .is_some_and(|address| address.host() == host);
         };
         self.read(|table| {
             let ip = table.ip(peer);

@@ -34,7 +34,7 @@ const PREFIX: &str = "pgi1";
 const CARD: &str = "/sni/";
 const CHECKSUM: usize = 4;
 /// Maximum length of a token.
-const LONGEST: usize = 4 << 10;
+const MAX_LEN: usize = 4 << 10;
 
 /// A token with which a friend outside the LAN can reach a user and write to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,10 +113,10 @@ impl Invitation {
         let text = text.replace(id, "");
         let mut addresses = Vec::new();
         let mut friend = None;
-        for place in text.split(',') {
-            match place.strip_prefix(CARD) {
+        for part in text.split(',') {
+            match part.strip_prefix(CARD) {
                 Some(record) => friend = Some(Box::new(Friend::parse(record)?)),
-                None => addresses.push(format!("{place}{id}")),
+                None => addresses.push(format!("{part}{id}")),
             }
         }
         let address = (!addresses.is_empty()).then(|| Address::from(addresses.join(",")));
@@ -127,12 +127,12 @@ impl Invitation {
 
 /// Returns the scope of a multiaddr, a URL or `host:port`.
 fn reach_of(address: &str) -> Reach {
-    let place = address.split("/p2p/").next().unwrap_or_default();
-    if let Ok(multiaddr) = place.parse() {
+    let part = address.split("/p2p/").next().unwrap_or_default();
+    if let Ok(multiaddr) = part.parse() {
         return Reach::of(&multiaddr);
     }
-    let place = place.split_once("://").map_or(place, |(_, rest)| rest);
-    let host = place.split('/').next().unwrap_or_default();
+    let part = part.split_once("://").map_or(part, |(_, rest)| rest);
+    let host = part.split('/').next().unwrap_or_default();
     let ip = host.parse().map(|socket: SocketAddr| socket.ip());
     let Ok(ip) = ip.or_else(|_| host.parse::<IpAddr>()) else {
         return Reach::Everybody;
@@ -152,9 +152,9 @@ impl fmt::Display for Invitation {
         let address = self.address.as_deref();
         let id = address.map(|address| format!("/p2p/{}", id_of(address)));
         let id = id.unwrap_or_default();
-        let mut places = Vec::from_iter(address.map(|address| address.replace(&id, "")));
-        places.extend(self.friend().map(|friend| format!("{CARD}{friend}")));
-        let text = places.join(",") + &id;
+        let mut parts = Vec::from_iter(address.map(|address| address.replace(&id, "")));
+        parts.extend(self.friend().map(|friend| format!("{CARD}{friend}")));
+        let text = parts.join(",") + &id;
         let token = [text.as_bytes(), &checksum(text.as_bytes())].concat();
         write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(token))
     }
@@ -165,7 +165,7 @@ impl FromStr for Invitation {
 
     fn from_str(text: &str) -> Result<Self, InvitationError> {
         let address = pasted::trim(text);
-        if address.len() <= LONGEST && address.starts_with('/') && is_address(&address) {
+        if address.len() <= MAX_LEN && address.starts_with('/') && is_address(&address) {
             let address = Some(address.into());
             let friend = None;
             return Ok(Self { address, friend });
@@ -175,7 +175,7 @@ impl FromStr for Invitation {
             token
                 .split_last_chunk::<CHECKSUM>()
                 .filter(|(text, sum)| {
-                    PREFIX.len() + body.len() <= LONGEST && checksum(text) == **sum
+                    PREFIX.len() + body.len() <= MAX_LEN && checksum(text) == **sum
                 })
                 .and_then(|(text, _)| Self::read(core::str::from_utf8(text).ok()?))
                 .ok_or(InvitationError::Damaged)
@@ -208,20 +208,20 @@ mod tests {
 
     const ID: &str = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
 
-    fn invitation(places: &[&str]) -> Invitation {
-        let all = places.iter().map(|at| format!("/{at}/tcp/4001/p2p/{ID}"));
+    fn invitation(parts: &[&str]) -> Invitation {
+        let all = parts.iter().map(|at| format!("/{at}/tcp/4001/p2p/{ID}"));
         let address = all.collect::<Vec<_>>().join(",");
         let user = Friend {
             card: Mail::new(&[1; 32], "alice").card().clone(),
             pass: [7; 16],
         };
-        Invitation::new(user, (!places.is_empty()).then(|| address.into()))
+        Invitation::new(user, (!parts.is_empty()).then(|| address.into()))
     }
 
     #[test]
     fn a_token_round_trips_and_a_part_of_it_is_refused() {
-        for places in [&["ip4/192.168.1.9", "dns4/alice.example"][..], &[]] {
-            let invitation = invitation(places);
+        for parts in [&["ip4/192.168.1.9", "dns4/alice.example"][..], &[]] {
+            let invitation = invitation(parts);
             let damaged = Err(InvitationError::Damaged);
             let token = invitation.to_string();
             assert_eq!(format!(" {token}\n").parse(), Ok(invitation));
@@ -257,9 +257,9 @@ mod tests {
 
     #[test]
     fn the_reach_is_that_of_the_best_address_of_any_transport() {
-        let places = ["ip4/192.168.1.9", "dns4/alice.example"];
-        assert_eq!(invitation(&places).reach(), Reach::Everybody);
-        assert_eq!(invitation(&places[..1]).reach(), Reach::Network);
+        let parts = ["ip4/192.168.1.9", "dns4/alice.example"];
+        assert_eq!(invitation(&parts).reach(), Reach::Everybody);
+        assert_eq!(invitation(&parts[..1]).reach(), Reach::Network);
         assert_eq!(invitation(&[]).reach(), Reach::Nobody);
         assert_eq!(reach_of("ws://127.0.0.1:8008"), Reach::Machine);
         assert_eq!(reach_of("ws://10.0.0.1/chat"), Reach::Network);

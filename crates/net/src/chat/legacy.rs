@@ -72,7 +72,7 @@ impl Legacy {
     }
 
     /// Adds a friend, or updates a friend's addresses. Returns whether anything has changed.
-    pub(super) fn befriend(&mut self, address: &Address) -> bool {
+    pub(super) fn add_friend(&mut self, address: &Address) -> bool {
         let id = id_of(address);
         let known = self.position(address);
         // A bare peer ID must not replace known addresses.

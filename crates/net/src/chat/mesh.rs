@@ -1,7 +1,7 @@
 //! [`MeshChat`]: chat with BitChat users, with the commands and events of the LAN chat.
 
 mod favourite;
-mod pace;
+mod rate_limit;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -15,7 +15,7 @@ use peerglass_chat::{Command, Contact, Delivery, Details, Event, What, Who};
 use peerglass_mesh::radio::Radio;
 use peerglass_mesh::{self as protocol, MAX_PRIVATE_TEXT, MAX_PUBLIC_TEXT, PeerId, Profile};
 
-use self::pace::{BURST, Pace};
+use self::rate_limit::{BURST, RateLimit};
 use crate::mesh::{self, Driver, MeshError, Report, system_time};
 
 /// The prefix of the keys under which the account (contacts and history) is saved, with the version
@@ -57,11 +57,11 @@ pub struct MeshChat {
     present: BTreeMap<PeerId, Public>,
     /// Read receipts, which follow the account's events.
     receipts: VecDeque<MeshNotice>,
-    /// Posts that wait for `pace`, oldest first.
+    /// Posts that wait for `rate_limit`, oldest first.
     held: VecDeque<String>,
-    pace: Pace,
+    rate_limit: RateLimit,
     /// Whether the user has been told that posts are rate-limited.
-    has_explained_pace: bool,
+    has_explained_limit: bool,
 }
 
 /// A notification from a [`MeshChat`].
@@ -121,8 +121,8 @@ impl MeshChat {
             present: BTreeMap::new(),
             receipts: VecDeque::new(),
             held: VecDeque::new(),
-            pace: Pace::default(),
-            has_explained_pace: false,
+            rate_limit: RateLimit::default(),
+            has_explained_limit: false,
         })
     }
 
@@ -283,7 +283,7 @@ impl MeshChat {
         }
         self.held.push_back(text);
         self.release_posts();
-        if self.holds_posts() && !std::mem::replace(&mut self.has_explained_pace, true) {
+        if self.holds_posts() && !std::mem::replace(&mut self.has_explained_limit, true) {
             self.warn(format!(
                 "after {BURST} posts, one leaves each second, because iPhones drop faster ones: \
                  keep the chat open until all are shown here"
@@ -296,7 +296,7 @@ impl MeshChat {
     fn release_posts(&mut self) {
         while self.holds_posts()
             && (self.driver.mesh().present().all(|it| it.is_peerglass)
-                || self.pace.admit(Instant::now()))
+                || self.rate_limit.admit(Instant::now()))
             && let Some(text) = self.held.pop_front()
         {
             self.publish(text);
@@ -411,7 +411,7 @@ impl MeshChat {
             On::Private {
                 author, id, text, ..
             } => match favourite::action(&text).filter(|_| !author.is_peerglass) {
-                Some(action) => self.mention(&author, action),
+                Some(action) => self.report_action(&author, action),
                 None => {
                     let key = self.learn(&author);
                     self.account.received(key, Some(id), text, system_time());
@@ -426,7 +426,7 @@ impl MeshChat {
                 let to = if is_private { "you" } else { "everyone" };
                 let action =
                     format!("sent {to} {description}, which the mesh chat does not support");
-                self.mention(&author, &action);
+                self.report_action(&author, &action);
             }
             On::Sent { id, to, .. } => self.advance(id, to, Delivery::Sent),
             On::Delivered { id, to, .. } => self.advance(id, to, Delivery::Delivered),
@@ -447,7 +447,7 @@ impl MeshChat {
     }
 
     /// Reports what a peer has done, unless it is blocked.
-    fn mention(&mut self, peer: &Profile, action: &str) {
+    fn report_action(&mut self, peer: &Profile, action: &str) {
         let key = self.learn(peer);
         if !self.account.blocks(key) {
             self.warn(format!("{} {action}", self.account.label(key)));

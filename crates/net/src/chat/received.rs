@@ -25,7 +25,7 @@ pub(crate) fn store(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<PathB
 
 /// Makes a fetched file or folder private, with all that is in it. Executable files stay so, and
 /// symbolic links are not followed.
-pub(crate) fn narrow(path: &Path) -> io::Result<()> {
+pub(crate) fn make_private(path: &Path) -> io::Result<()> {
     let mut paths = vec![path.to_owned()];
     while let Some(path) = paths.pop() {
         let kind = path.symlink_metadata()?.file_type();
@@ -96,7 +96,7 @@ mod tests {
             fs::set_permissions(at(name), PermissionsExt::from_mode(mode)).unwrap();
         }
         symlink(at("outside"), at("in/link")).unwrap();
-        narrow(&at("in")).unwrap();
+        make_private(&at("in")).unwrap();
         let modes = names.map(|name| at(name).metadata().unwrap().permissions().mode() & 0o777);
         assert_eq!(modes, [0o700, 0o700, 0o700, 0o600, 0o644]);
     }

@@ -19,9 +19,9 @@ use peerglass_mail::{Card, Public};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::courier::{Courier, Job, Report};
 use super::envelope::{self, Pass, TOPIC};
 use super::invitation::Friend;
+use super::send_queue::{Job, Report, SendQueue};
 use crate::carriers::covert::Covert;
 use crate::connect::Problems;
 use crate::{Item, Net, Received, Stopped};
@@ -47,7 +47,7 @@ pub(super) struct Remote {
     pass: Pass,
     /// The remote contacts, each with the pass to put in envelopes to it.
     contacts: BTreeMap<Public, Pass>,
-    courier: Courier,
+    send_queue: SendQueue,
     datagrams: JoinSet<()>,
 }
 
@@ -59,7 +59,7 @@ impl Remote {
             card: net.card.clone(),
             pass,
             contacts: contacts.map(|it| (it.card.key, Pass::default())).collect(),
-            courier: Courier::start(net.clone()),
+            send_queue: SendQueue::start(net.clone()),
             datagrams: JoinSet::new(),
             net,
         })
@@ -86,7 +86,7 @@ impl Remote {
             item = self.net.next() => {
                 item.map_or_else(|| Input::Stopped(self.net.stopped()), Input::Item)
             }
-            Some(report) = self.courier.reports.recv() => Input::Report(report),
+            Some(report) = self.send_queue.reports.recv() => Input::Report(report),
             Ok(()) = self.card.changed() => Input::Card,
         }
     }
@@ -142,21 +142,21 @@ impl Remote {
                 let to = net_key(to);
                 let message = crate::Message::new(self.wrap(to, &message));
                 let message = message.topic(TOPIC).key(key).expires(life);
-                self.courier.push(Job::Send(to, entry, message));
+                self.send_queue.push(Job::Send(to, entry, message));
             }
-            Request::Cancel { to, entry } => self.courier.push(Job::Cancel(net_key(to), entry)),
+            Request::Cancel { to, entry } => self.send_queue.push(Job::Cancel(net_key(to), entry)),
             _ => {}
         }
     }
 
     /// Removes a message from the inbox, after all earlier requests are saved.
     pub(super) fn accept(&self, received: Received) {
-        self.courier.push(Job::Accept(received));
+        self.send_queue.push(Job::Accept(received));
     }
 
     /// Stops the `Net`, once the latest messages have left.
     pub(super) async fn close(self) {
-        self.courier.finish().await;
+        self.send_queue.finish().await;
         self.net.close().await;
     }
 

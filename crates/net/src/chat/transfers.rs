@@ -284,7 +284,7 @@ async fn fetch(folder: &Path, share: &Share, out: PathBuf) -> Result<String, Box
     node.shutdown().await?;
     let finished = fetched?.finished;
     let path = finished.path.clone();
-    peerglass_node::blocking(move || received::narrow(&path)).await?;
+    peerglass_node::blocking(move || received::make_private(&path)).await?;
     match finished.left_out.first() {
         Some(left) => Err(format!("{}: {}", left.path.display(), left.why).into()),
         None => Ok(finished.path.display().to_string()),

@@ -141,8 +141,8 @@ fn address(text: &str) -> Parsed {
 /// is recognised with a port too; a peer's onion service has only one.
 fn onion(text: &str) -> Option<String> {
     let text = text.to_ascii_lowercase();
-    let place = text.strip_prefix("tor://").unwrap_or(&text);
-    let (host, _) = authority(place.trim_end_matches('/'), Some(1)).ok()?;
+    let endpoint = text.strip_prefix("tor://").unwrap_or(&text);
+    let (host, _) = authority(endpoint.trim_end_matches('/'), Some(1)).ok()?;
     let host = host.trim_end_matches('.');
     host.ends_with(".onion").then(|| host.to_owned())
 }
@@ -164,8 +164,8 @@ fn host_and_port(text: &str) -> Parsed {
 
 fn websocket(scheme: &str, rest: &str) -> Parsed {
     reject_login(rest)?;
-    let (place, tail) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    let (host, port) = authority(place, Some(if scheme == "ws" { 80 } else { 443 }))?;
+    let (endpoint, tail) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let (host, port) = authority(endpoint, Some(if scheme == "ws" { 80 } else { 443 }))?;
     // A reverse proxy may lead each path to another peer.
     let path = tail.split('?').next().unwrap_or_default();
     let pin = format!("{host}:{port}{}", path.trim_end_matches('/'));
@@ -175,25 +175,25 @@ fn websocket(scheme: &str, rest: &str) -> Parsed {
 fn multiaddr(text: &str) -> Parsed {
     let parsed: Multiaddr = text.parse().map_err(|_| "it is not a valid multiaddr")?;
     let text = parsed.to_string();
-    let (place, id) = match text.rsplit_once("/p2p/") {
-        Some((place, id)) if !id.contains('/') => (place, Some(id)),
+    let (endpoint, id) = match text.rsplit_once("/p2p/") {
+        Some((endpoint, id)) if !id.contains('/') => (endpoint, Some(id)),
         _ => (&*text, None),
     };
     let tcp = |protocol: &str, host: &str, port: &str| match protocol {
         "ip6" => format!("[{host}]:{port}"),
         _ => format!("{}:{port}", host.to_ascii_lowercase()),
     };
-    let pin = match place.split('/').collect::<Vec<_>>()[..] {
+    let pin = match endpoint.split('/').collect::<Vec<_>>()[..] {
         ["", protocol, host, "tcp", port] => tcp(protocol, host, port),
         ["", protocol, host, "tcp", port, scheme @ ("ws" | "wss")] if id.is_none() => {
             return websocket(scheme, &tcp(protocol, host, port));
         }
         [""] => text.clone(),
-        _ => place.to_owned(),
+        _ => endpoint.to_owned(),
     };
     let mut hints = vec![hint("libp2p", &text)];
     // The transport reports the replies under the ID alone.
-    if let Some(id) = id.filter(|_| !place.is_empty()) {
+    if let Some(id) = id.filter(|_| !endpoint.is_empty()) {
         hints.push(hint("libp2p", format!("/p2p/{id}")));
     }
     Ok((pin, hints))

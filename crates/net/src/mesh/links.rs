@@ -110,7 +110,7 @@ impl Links {
     pub(super) fn write(&mut self, to: Peer, packet: Bytes, cx: &mut Context<'_>) {
         if let Some(link) = self.open.iter_mut().find(|link| link.peer == to) {
             if link.waiting.len() >= QUEUE {
-                return self.overflows.note();
+                return self.overflows.increment();
             }
             link.waiting.push_back(packet);
             link.flush(&mut *self.radio, &mut self.writes, cx);

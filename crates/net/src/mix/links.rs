@@ -79,7 +79,7 @@ impl Links {
         if let Some(link) = self.outgoing.get(&to)
             && let Err(TrySendError::Full(_)) = link.try_send(message)
         {
-            self.overflows.note();
+            self.overflows.increment();
         }
     }
 
@@ -94,7 +94,7 @@ impl Links {
             };
             tokio::select! {
                 Some((peer, input)) = self.inputs.1.recv() => {
-                    self.note(peer, &input);
+                    self.update_status(peer, &input);
                     return (peer, input);
                 }
                 link = accepted => self.admit(link),
@@ -103,7 +103,7 @@ impl Links {
         }
     }
 
-    fn note(&mut self, peer: Peer, input: &Input) {
+    fn update_status(&mut self, peer: Peer, input: &Input) {
         let address = self.nodes.get(peer.index()).map(Entry::address);
         match input {
             Input::Message(_) => {}

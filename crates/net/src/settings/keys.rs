@@ -87,20 +87,21 @@ impl Settings {
         let file = path.to_owned();
         let whole = std::fs::read(path);
         let bytes = whole.map_err(|source| SettingsError::File { path: file, source })?;
-        let wrong = |why: String| SettingsError::Syntax {
+        let invalid = |why: String| SettingsError::Syntax {
             path: path.to_owned(),
             why,
         };
-        let text = peerglass_core::text::read(&bytes[..]).map_err(|why| wrong(why.to_string()))?;
+        let text =
+            peerglass_core::text::read(&bytes[..]).map_err(|why| invalid(why.to_string()))?;
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         if extension != "yaml" && extension != "yml" {
             let keys = from_toml(&text).map_err(|why| match extension.to_str() {
-                Some("toml") => wrong(why.to_string()),
-                _ => wrong(format!("{why} (read as TOML: a YAML file ends in `.yaml`)")),
+                Some("toml") => invalid(why.to_string()),
+                _ => invalid(format!("{why} (read as TOML: a YAML file ends in `.yaml`)")),
             });
             return Self::from_file(path, keys?);
         }
-        let keys = from_yaml(&text).map_err(|why| wrong(why.to_string()))?;
+        let keys = from_yaml(&text).map_err(|why| invalid(why.to_string()))?;
         let settings = Self::from_file(path, keys);
         settings.map_err(|error| {
             let line = match &error {
@@ -110,7 +111,7 @@ impl Settings {
                 SettingsError::Value { name, .. } => line_in_yaml(&text, name),
                 _ => None,
             };
-            let located = line.map(|line| wrong(format!("line {line}: {error}")));
+            let located = line.map(|line| invalid(format!("line {line}: {error}")));
             located.unwrap_or(error)
         })
     }
@@ -162,8 +163,8 @@ impl Settings {
     ) -> Result<Self, SettingsError> {
         let list = |text: String| text.split(',').map(|name| name.trim().to_owned()).collect();
         let number = |text: String| {
-            let wrong = |_| SettingsError::value("PEERGLASS_NET_MAX_PEERS", &text, "a number");
-            text.parse().map_err(wrong)
+            let invalid = |_| SettingsError::value("PEERGLASS_NET_MAX_PEERS", &text, "a number");
+            text.parse().map_err(invalid)
         };
         self.with(Keys {
             websocket: Some(websocket::Keys {
@@ -239,9 +240,9 @@ impl Settings {
         self.group = keys.group.or(self.group);
         if let Some(secs) = keys.flush_interval_secs {
             let expected = "a number of seconds, or 0 to flush every message";
-            let wrong =
+            let invalid =
                 |_| SettingsError::value("flush_interval_secs", &secs.to_string(), expected);
-            self.flush_interval = Duration::try_from_secs_f64(secs).map_err(wrong)?;
+            self.flush_interval = Duration::try_from_secs_f64(secs).map_err(invalid)?;
         }
         Ok(self)
     }

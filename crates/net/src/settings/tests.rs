@@ -84,7 +84,7 @@ fn a_file_in_another_folder_and_from_notepad_means_the_same() {
 }
 
 #[test]
-fn the_environment_counts_more_than_a_file() {
+fn the_environment_overrides_a_file() {
     let file = "carriers = [\"lan\"]\n[websocket]\nlisten = \"0.0.0.0:80\"\nproxy = \"a:1\"\n";
     let variable = |name: &str| match name {
         "CARRIERS" => Some("websocket, libp2p".to_owned()),

@@ -85,17 +85,17 @@ impl Transports {
 
     /// Makes the transport that `address` belongs to listen there.
     pub(super) fn listen(&mut self, address: &str) -> Result<(), SettingsError> {
-        let place = address.strip_prefix("ws://").unwrap_or(address);
-        let place = place.trim_end_matches('/');
-        let place = place.replace("localhost:", "127.0.0.1:");
+        let endpoint = address.strip_prefix("ws://").unwrap_or(address);
+        let endpoint = endpoint.trim_end_matches('/');
+        let endpoint = endpoint.replace("localhost:", "127.0.0.1:");
         if address.starts_with('/') && address.parse::<Multiaddr>().is_ok() {
             self.libp2p.listen.push(address.to_owned());
             self.listening.insert("libp2p");
-        } else if place.parse::<SocketAddr>().is_err() {
+        } else if endpoint.parse::<SocketAddr>().is_err() {
             let expected = "like `0.0.0.0:8008`, `ws://127.0.0.1:8008` or `/ip4/0.0.0.0/tcp/4001`";
             return Err(SettingsError::value("listen", address, expected));
         } else if self.listening.insert("websocket") {
-            self.websocket.listen = Some(place);
+            self.websocket.listen = Some(endpoint);
         } else {
             let expected = "the only WebSocket address; `0.0.0.0` covers all interfaces";
             return Err(SettingsError::value("listen", address, expected));

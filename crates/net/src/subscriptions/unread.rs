@@ -29,14 +29,14 @@ pub(super) enum Item {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Permit {
     #[default]
-    Unasked,
-    Asked,
+    NotRequested,
+    Requested,
     Granted,
 }
 
 impl Unread {
     pub(super) fn push(&mut self, item: Item) {
-        let fixed = usize::from(self.permit != Permit::Unasked);
+        let fixed = usize::from(self.permit != Permit::NotRequested);
         let overtaken = item.job().map_or(0, |(_, new)| {
             let is_lower = |it: &&Item| it.job().is_some_and(|(_, it)| it.priority > new.priority);
             self.items.range(fixed..).rev().take_while(is_lower).count()
@@ -59,21 +59,21 @@ impl Unread {
     pub(super) fn request_permit(&mut self) -> Option<u64> {
         let number = self
             .job_needing_permit()
-            .filter(|_| self.permit == Permit::Unasked)?;
-        self.permit = Permit::Asked;
+            .filter(|_| self.permit == Permit::NotRequested)?;
+        self.permit = Permit::Requested;
         Some(number)
     }
 
     /// Grants the first item's permit, if it was requested.
     pub(super) fn permit(&mut self) {
-        if self.permit == Permit::Asked {
+        if self.permit == Permit::Requested {
             self.permit = Permit::Granted;
         }
     }
 
     pub(super) fn pop(&mut self) -> Option<Item> {
         let item = self.items.pop_front()?;
-        self.permit = Permit::Unasked;
+        self.permit = Permit::NotRequested;
         if let Some((_, headers)) = item.job() {
             self.follows_lost_job = headers.was_lost();
         }

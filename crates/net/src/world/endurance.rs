@@ -95,8 +95,12 @@ fn run_ninety_days(traffic: Traffic) {
         let events = run.world.sim.stats().events;
         let sent = run.sent();
         for day in days {
-            let detour = Fault::Detour { has_gateway: false };
-            run.day(&[if day % 5 == 0 { detour } else { Fault::None }]);
+            let relay_only = Fault::RelayOnly { has_gateway: false };
+            run.day(&[if day % 5 == 0 {
+                relay_only
+            } else {
+                Fault::None
+            }]);
         }
         let events = (run.world.sim.stats().events - events) as usize;
         let [memory, disk, timers] = run.size();
@@ -143,7 +147,7 @@ enum Fault {
     Crash(&'static str),
     Partition(&'static str, Duration),
     /// For hours, only the friend reaches both others.
-    Detour {
+    RelayOnly {
         has_gateway: bool,
     },
 }
@@ -158,7 +162,7 @@ impl Fault {
             3 => Self::Restart(peer),
             4 => Self::Crash(peer),
             5 => Self::Partition(peer, rng.duration(SECOND, HOUR)),
-            _ => Self::Detour {
+            _ => Self::RelayOnly {
                 has_gateway: rng.chance(0.5),
             },
         }
@@ -281,8 +285,8 @@ impl Run {
             Fault::Trouble(trouble) => self.world.trouble("lan", trouble, BUSY),
             Fault::Restart(peer) => self.world.restart(peer),
             Fault::Crash(peer) => self.world.crash(peer),
-            Fault::Partition(peer, lasting) => self.world.partition(&[peer], lasting),
-            Fault::Detour { has_gateway } => {
+            Fault::Partition(peer, duration) => self.world.partition(&[peer], duration),
+            Fault::RelayOnly { has_gateway } => {
                 self.world.cut("sender", "receiver");
                 if has_gateway {
                     friend.become_gateway();

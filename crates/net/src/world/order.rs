@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_frames_with_rivals_move_and_each_link_keeps_its_order() {
+    fn only_simultaneous_frames_get_jitter_and_each_link_keeps_its_order() {
         for (seed, senders) in [(0, 3), (1, 1), (1, 3)] {
             let mut arrivals = Arrivals::new(seed);
             let mut last = vec![Time::ZERO; senders];

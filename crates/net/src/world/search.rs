@@ -195,20 +195,20 @@ impl<'a> Run<'a> {
                 self.send(from, to, message, is_private);
             }
             Step::Request(from, to) => self.request(from, to, number.to_string()),
-            Step::Wait(lasting) => self.world.run_for(lasting),
+            Step::Wait(duration) => self.world.run_for(duration),
             Step::Crash(peer) => self.world.crash(NAMES[peer]),
             Step::Restart(peer) => self.world.restart(NAMES[peer]),
-            Step::AllOff(lasting) => {
+            Step::AllOff(duration) => {
                 NAMES.iter().for_each(|name| self.world.crash(name));
-                self.world.run_for(lasting);
+                self.world.run_for(duration);
                 NAMES.iter().for_each(|name| self.world.restart(name));
             }
-            Step::Trouble(carrier, trouble, lasting) => {
-                self.world.trouble(CARRIERS[carrier], trouble, lasting);
+            Step::Trouble(carrier, trouble, duration) => {
+                self.world.trouble(CARRIERS[carrier], trouble, duration);
             }
-            Step::Partition(peer, lasting) => self.world.partition(&[NAMES[peer]], lasting),
-            Step::OneWay(from, to, carrier, lasting) => {
-                self.cut(from, to, carrier, self.world.sim.now() + lasting);
+            Step::Partition(peer, duration) => self.world.partition(&[NAMES[peer]], duration),
+            Step::OneWay(from, to, carrier, duration) => {
+                self.cut(from, to, carrier, self.world.sim.now() + duration);
             }
             Step::SetClock(peer, seconds) => {
                 self.ahead[peer] += Duration::from_secs(seconds.try_into().unwrap_or(0));

@@ -15,10 +15,12 @@ use peerglass_record::What;
 
 use self::setup::Setup;
 use super::{Engine, Event, Phase, RngStream, Stop};
-use crate::message::{Address, clipped};
+use crate::message::{Address, truncated};
 use crate::records::{Seq, named};
 use crate::results::{OperationCounts, Timeouts};
-use crate::workloads::{Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules};
+use crate::workloads::{
+    HistoryPoint, Operation, Outcome, Problem, Reply, Request, Rpc, WorkloadSpec,
+};
 use crate::{Test, Workload};
 
 /// The number of operations after which no more are generated.
@@ -35,7 +37,7 @@ const FINAL_INTERVAL: Duration = Duration::from_millis(200);
 const FINAL_LIMIT: Duration = Duration::from_secs(10);
 
 pub(super) struct Clients {
-    pub(super) rules: Box<dyn Rules>,
+    pub(super) spec: Box<dyn WorkloadSpec>,
     pub(super) counts: OperationCounts,
     pub(super) timeouts: Timeouts,
     /// The number of requests so far.
@@ -98,7 +100,7 @@ impl Clients {
             ..Worker::default()
         };
         Self {
-            rules: test.workload.rules(test),
+            spec: test.workload.spec(test),
             counts: OperationCounts::new(),
             timeouts: Timeouts::default(),
             requests: 0,
@@ -127,10 +129,10 @@ impl Clients {
     }
 
     /// Returns the position of a new entry in the history.
-    pub(super) fn next_entry(&mut self, time: Time) -> Moment {
+    pub(super) fn next_entry(&mut self, time: Time) -> HistoryPoint {
         self.entries += 1;
         let index = self.entries - 1;
-        Moment { index, time }
+        HistoryPoint { index, time }
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {
@@ -195,11 +197,11 @@ impl Engine<'_> {
         }
         let choice = clients.worker_rng.index(clients.free.len());
         let worker = clients.free.swap_remove(choice);
-        let rules = &mut clients.rules;
+        let spec = &mut clients.spec;
         let wants_update = std::mem::take(&mut clients.wants_update);
-        let request = match wants_update.then(|| rules.update()) {
+        let request = match wants_update.then(|| spec.update()) {
             Some(Some(update)) => update,
-            _ => rules.request(worker, self.now, &mut clients.request_rng),
+            _ => spec.request(worker, self.now, &mut clients.request_rng),
         };
         let gap = clients.gap_rng.unit() * 2.0 / self.test.rate;
         let gap = Duration::from_secs_f64(gap.min(self.test.time_limit.as_secs_f64()));
@@ -217,7 +219,7 @@ impl Engine<'_> {
         let clients = &mut self.clients;
         let round = clients.workers[worker].final_reads;
         clients.workers[worker].final_reads += 1;
-        let request = clients.rules.final_request(worker, round);
+        let request = clients.spec.final_request(worker, round);
         let is_in_time = self.now < clients.finishing.1;
         clients.is_cut_short |= request.is_some() && !is_in_time;
         match request.filter(|_| is_in_time) {
@@ -242,7 +244,7 @@ impl Engine<'_> {
             is_final: self.phase == Phase::Final,
         };
         self.clients.operations += 1;
-        self.clients.rules.invoked(&operation);
+        self.clients.spec.invoked(&operation);
         if let Some(store) = &mut self.store {
             store.invoked(&operation);
         }
@@ -262,7 +264,9 @@ impl Engine<'_> {
         let number = open.operation.worker;
         let worker = &mut self.clients.workers[number];
         let node = number % self.nodes.len();
-        let client = *worker.client.get_or_insert_with(|| self.names.add_client());
+        let client = *worker
+            .client
+            .get_or_insert_with(|| self.addresses.add_client());
         worker.msg_id += 1;
         let msg_id = worker.msg_id;
         let cause = open.cause;
@@ -306,7 +310,7 @@ impl Engine<'_> {
     pub(super) fn on_reply(&mut self, client: usize, body: &str, cause: Seq) -> Result<(), Stop> {
         let msg_id = reply::answered_id(body);
         if msg_id.is_none() && self.clients.unaddressed.is_none() {
-            self.clients.unaddressed = Some(clipped(body, 200).into_owned());
+            self.clients.unaddressed = Some(truncated(body, 200).into_owned());
         }
         let Some(open) = self.take_open(client, msg_id) else {
             return self.on_setup_reply(client, msg_id, body, cause);
@@ -320,10 +324,10 @@ impl Engine<'_> {
             let node = open.operation.worker % self.nodes.len();
             let limit = MAX_KEPT >> 20;
             let problem = format!("floods its output: the replies exceed {limit} MiB");
-            return Err(self.nodes[node].blame_line(problem).into());
+            return Err(self.nodes[node].line_misbehaviour(problem).into());
         }
         let reply = reply::check(&open.rpc, body).and_then(|fields| {
-            let reply = clients.rules.reply(&open.operation, fields);
+            let reply = clients.spec.reply(&open.operation, fields);
             reply.map_err(|how| reply::malformed(&how, body))
         });
         match reply {
@@ -349,7 +353,7 @@ impl Engine<'_> {
         let at = clients.next_entry(self.now);
         let cause = open.cause;
         clients.counts.entry(operation.f).or_default()[outcome.index()] += 1;
-        clients.rules.completed(operation, &outcome, at);
+        clients.spec.completed(operation, &outcome, at);
         self.records.completed(self.now, cause, operation, &outcome);
         if let Some(store) = &mut self.store {
             store.completed(operation, &outcome, at);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::message::{Object, clipped};
+use crate::message::{Object, truncated};
 use crate::workloads::{Body, Problem, Rpc};
 
 pub(super) fn request_body(rpc: &Rpc, msg_id: i64) -> String {
@@ -25,7 +25,7 @@ pub(super) fn check(rpc: &Rpc, text: &str) -> Result<Body, Problem> {
         let code = body.get("code").and_then(Value::as_i64);
         let code = code.ok_or_else(|| malformed("an error needs an integer `code`".to_owned()))?;
         let text = body.get("text").and_then(Value::as_str).unwrap_or_default();
-        let text = clipped(text, 200).into_owned();
+        let text = truncated(text, 200).into_owned();
         return Err(Problem::Error { code, text });
     }
     if kind.strip_suffix("_ok") != Some(rpc.kind) {
@@ -38,14 +38,14 @@ pub(super) fn check(rpc: &Rpc, text: &str) -> Result<Body, Problem> {
         matches!(field, "type" | "in_reply_to" | "msg_id") || rpc.reply_fields.contains(&field)
     };
     if let Some(field) = body.keys().find(|field| !is_allowed(field)) {
-        let field = clipped(field, 40);
+        let field = truncated(field, 40);
         return Err(malformed(format!("`{field}` is not allowed")));
     }
     Ok(body)
 }
 
 pub(super) fn malformed(how: &str, body: &str) -> Problem {
-    Problem::Malformed(format!("{how} in {}", clipped(body, 200)))
+    Problem::Malformed(format!("{how} in {}", truncated(body, 200)))
 }
 
 #[cfg(test)]

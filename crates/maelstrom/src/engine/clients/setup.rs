@@ -49,7 +49,7 @@ impl Engine<'_> {
         let name = &self.test.nodes[node];
         let up = self.records.up(self.now, Address::Node(node), name);
         let fields = json!({"node_id": name, "node_ids": self.test.nodes});
-        let client = self.names.add_client();
+        let client = self.addresses.add_client();
         self.call_for_setup(node, client, 1, Rpc::new("init", fields, &[]), up);
     }
 
@@ -80,7 +80,7 @@ impl Engine<'_> {
         let kind = setup.rpc.kind;
         if let Err(problem) = reply::check(&setup.rpc, body) {
             let problem = format!("did not accept `{kind}`: {problem}");
-            return Err(self.nodes[node].blame_line(problem).into());
+            return Err(self.nodes[node].line_misbehaviour(problem).into());
         }
         if kind == "init" && self.test.workload == Workload::Broadcast {
             let fields = json!({"topology": self.test.topology.of(&self.test.nodes)});
@@ -106,7 +106,7 @@ impl Engine<'_> {
                      with `in_reply_to` {msg_id}, end the line, and flush standard output; if it \
                      only starts slowly, raise --node-timeout"
                 );
-                return Err(self.nodes[*node].blame(problem).into());
+                return Err(self.nodes[*node].misbehaviour(problem).into());
             }
         }
         Ok(())

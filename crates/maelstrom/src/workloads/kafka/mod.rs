@@ -15,7 +15,9 @@ use serde_json::{Value, json};
 use self::commits::Commits;
 use self::logs::Logs;
 use super::keys::Keys;
-use super::{Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, take};
+use super::{
+    Body, Findings, HistoryPoint, Operation, Outcome, Reply, Request, Rpc, WorkloadSpec, take,
+};
 use crate::Test;
 
 /// One operation in this many is an assignment.
@@ -142,7 +144,7 @@ impl Kafka {
     }
 }
 
-impl Rules for Kafka {
+impl WorkloadSpec for Kafka {
     fn request(&mut self, worker: usize, now: Time, rng: &mut Rng) -> Request {
         let client = &mut self.clients[worker];
         let renews_client = client.expires.is_some_and(|expires| expires <= now);
@@ -202,7 +204,7 @@ impl Rules for Kafka {
         }
     }
 
-    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: HistoryPoint) {
         self.commits.end(operation.worker, outcome);
         let client = &mut self.clients[operation.worker];
         client.committing = None;

@@ -22,7 +22,7 @@ pub(super) struct Gate {
     me: String,
     secret: String,
     /// The peers that were called, each with the secret that it has to prove.
-    called: VecDeque<(Address, Address)>,
+    requested: VecDeque<(Address, Address)>,
     admitted: VecDeque<Address>,
 }
 
@@ -30,9 +30,9 @@ pub(super) struct Gate {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// A proof of this peer's secret, which needs this answer.
-    Called(Vec<u8>),
+    Request(Vec<u8>),
     /// The answer to a call with this secret.
-    Answered(Address),
+    Response(Address),
     /// Any other frame of an admitted peer.
     Pass,
     Drop,
@@ -43,15 +43,15 @@ impl Gate {
         Self {
             me,
             secret,
-            called: VecDeque::new(),
+            requested: VecDeque::new(),
             admitted: VecDeque::new(),
         }
     }
 
     /// Returns the proof for a peer that claims to own `secret`.
-    pub(super) fn call(&mut self, peer: Address, secret: Address) -> Vec<u8> {
+    pub(super) fn request(&mut self, peer: Address, secret: Address) -> Vec<u8> {
         let proof = proof(&secret, "call", &self.me, &peer);
-        remember(&mut self.called, (peer, secret));
+        remember(&mut self.requested, (peer, secret));
         proof
     }
 
@@ -64,11 +64,11 @@ impl Gate {
         let proves = |secret: &str, role| {
             frame.len() == PROOF_LEN && bool::from(proof(secret, role, from, &self.me).ct_eq(frame))
         };
-        let mut called = self.called.iter().filter(|(peer, _)| peer == from);
-        let verdict = match called.find(|(_, secret)| proves(secret, "answer")) {
-            Some((_, secret)) => Verdict::Answered(Arc::clone(secret)),
+        let mut requested = self.requested.iter().filter(|(peer, _)| peer == from);
+        let verdict = match requested.find(|(_, secret)| proves(secret, "answer")) {
+            Some((_, secret)) => Verdict::Response(Arc::clone(secret)),
             None if proves(&self.secret, "call") => {
-                Verdict::Called(proof(&self.secret, "answer", &self.me, from))
+                Verdict::Request(proof(&self.secret, "answer", &self.me, from))
             }
             None if self.admits(from) => return Verdict::Pass,
             None => return Verdict::Drop,
@@ -103,12 +103,12 @@ mod tests {
     #[test]
     fn one_card_admits_both_peers() {
         let [(a, mut anna), (b, mut ben)] = ["anna", "ben"].map(peer);
-        let call = anna.call(b.clone(), "ben".into());
+        let request = anna.request(b.clone(), "ben".into());
         assert_eq!(anna.check(&b, b"early"), Verdict::Drop);
-        let Verdict::Called(answer) = ben.check(&a, &call) else {
+        let Verdict::Request(answer) = ben.check(&a, &request) else {
             panic!("the call is refused");
         };
-        assert_eq!(anna.check(&b, &answer), Verdict::Answered("ben".into()));
+        assert_eq!(anna.check(&b, &answer), Verdict::Response("ben".into()));
         assert_eq!(anna.check(&b, b"frame"), Verdict::Pass);
         assert_eq!(ben.check(&a, b"frame"), Verdict::Pass);
     }
@@ -116,10 +116,13 @@ mod tests {
     #[test]
     fn a_false_provider_can_neither_reflect_nor_forward_a_proof() {
         let [(_, mut anna), (b, mut ben), (e, mut eve)] = ["anna", "ben", "eve"].map(peer);
-        let call = anna.call(e.clone(), "ben".into());
-        assert_eq!(anna.check(&e, &call), Verdict::Drop);
-        assert_eq!(ben.check(&e, &call), Verdict::Drop);
-        assert_eq!(ben.check(&e, &eve.call(b, "guess".into())), Verdict::Drop);
+        let request = anna.request(e.clone(), "ben".into());
+        assert_eq!(anna.check(&e, &request), Verdict::Drop);
+        assert_eq!(ben.check(&e, &request), Verdict::Drop);
+        assert_eq!(
+            ben.check(&e, &eve.request(b, "guess".into())),
+            Verdict::Drop
+        );
         assert!(!anna.admits(&e) && !ben.admits(&e));
     }
 }

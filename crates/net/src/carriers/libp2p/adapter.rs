@@ -14,7 +14,7 @@ use tokio::time::interval;
 
 use super::passthrough::{Event, Passthrough, SendFrame};
 use crate::carrier::{Address, Signal};
-use crate::carriers::room::Backpressure;
+use crate::carriers::backpressure::Backpressure;
 
 /// The interval between checks of the node's reachable addresses.
 const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -121,7 +121,7 @@ impl Adapter {
     }
 
     async fn send(&mut self, to: Address, frame: Vec<u8>) -> Option<Signal> {
-        let Some(peer) = self.handle(&to).await else {
+        let Some(peer) = self.handle_of(&to).await else {
             return self.dial(to, frame);
         };
         if !to.contains("/p2p/") {
@@ -153,7 +153,7 @@ impl Adapter {
 
     async fn dialled(&mut self, to: Address, frame: Vec<u8>) -> Option<Signal> {
         self.unresolved.remove(&to);
-        match self.handle(&to).await {
+        match self.handle_of(&to).await {
             Some(_) => self.send(to, frame).await,
             None => Some(Signal::Lost(to)),
         }
@@ -163,7 +163,7 @@ impl Adapter {
     /// reported.
     async fn resolve(&mut self) {
         for address in self.unresolved.clone() {
-            if let Some(peer) = self.handle(&address).await {
+            if let Some(peer) = self.handle_of(&address).await {
                 self.unresolved.remove(&address);
                 self.aliases.insert(peer, address);
             }
@@ -183,7 +183,7 @@ impl Adapter {
     }
 
     /// Returns the handle of an address, and adds the peer to the node's address book if necessary.
-    async fn handle(&mut self, address: &Address) -> Option<Peer> {
+    async fn handle_of(&mut self, address: &Address) -> Option<Peer> {
         if let Some(peer) = self.peers.get(address) {
             return Some(*peer);
         }

@@ -64,7 +64,7 @@ pub(super) async fn run(
             if let Event::Received { from, body, .. } = event
                 && updates.try_send(Update::Frame(from, body)).is_err()
             {
-                driver.overflows().note();
+                driver.overflows().increment();
             }
         }
     }

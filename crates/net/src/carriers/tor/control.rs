@@ -131,16 +131,16 @@ impl Service {
         let command = format!("ADD_ONION {} Port={PORT},{}", self.key, self.target);
         let remedy = "check that no other process runs this peer, and that tor is a client of \
                       version 0.4 or later";
-        let reply = control.ask(&command, remedy).await?;
+        let reply = control.request(&command, remedy).await?;
         let address = format!("{}.onion", reply.value("ServiceID").unwrap_or_default());
         let key = reply.value("PrivateKey").unwrap_or(&self.key).to_owned();
         if !is_onion(&address) || !is_key(&key) {
             return Err(control.failed("returned no valid onion service", remedy));
         }
         self.key = key;
-        control.ask("SETEVENTS STATUS_CLIENT", remedy).await?;
+        control.request("SETEVENTS STATUS_CLIENT", remedy).await?;
         let status = control
-            .ask("GETINFO status/circuit-established", remedy)
+            .request("GETINFO status/circuit-established", remedy)
             .await?;
         Ok(Session {
             control,
@@ -212,7 +212,7 @@ impl Control {
     }
 
     /// Sends a command, and returns its reply if it has succeeded. Errors quote no argument.
-    async fn ask(&mut self, command: &str, remedy: &str) -> Result<Reply, String> {
+    async fn request(&mut self, command: &str, remedy: &str) -> Result<Reply, String> {
         let exchange = async {
             let line = format!("{command}\r\n");
             self.stream.write_all(line.as_bytes()).await?;
@@ -242,7 +242,7 @@ impl Control {
     }
 
     async fn authenticate(&mut self, options: &TorOptions) -> Result<(), String> {
-        let info = self.ask("PROTOCOLINFO 1", "update it").await?;
+        let info = self.request("PROTOCOLINFO 1", "update it").await?;
         let methods = info.value("METHODS").unwrap_or_default();
         let offers = |method| methods.split(',').any(|other| other == method);
         let named = info.value("COOKIEFILE").map(Path::new);
@@ -260,7 +260,7 @@ impl Control {
         };
         let command = format!("AUTHENTICATE {}", HEX.encode(&secret));
         let remedy = "check `tor.password` or `tor.cookie`";
-        self.ask(command.trim_end(), remedy).await.map(drop)
+        self.request(command.trim_end(), remedy).await.map(drop)
     }
 
     /// Verifies that tor knows the cookie, and returns the proof that this peer does.
@@ -268,7 +268,7 @@ impl Control {
         let mut nonce = [0; 32];
         getrandom::fill(&mut nonce).map_err(|why| why.to_string())?;
         let command = format!("AUTHCHALLENGE SAFECOOKIE {}", HEX.encode(&nonce));
-        let reply = self.ask(&command, "update it").await?;
+        let reply = self.request(&command, "update it").await?;
         let bytes = |key| {
             let text = reply.value(key).unwrap_or_default();
             HEX.decode(text.as_bytes()).unwrap_or_default()
@@ -288,7 +288,7 @@ impl Control {
 
     async fn socks_port(&mut self) -> Result<Socket, String> {
         let remedy = "its torrc needs a `SocksPort` and `DisableNetwork 0`, or set `tor.socks`";
-        let reply = self.ask("GETINFO net/listeners/socks", remedy).await?;
+        let reply = self.request("GETINFO net/listeners/socks", remedy).await?;
         let words = reply.words.iter();
         let mut ports = words.map(|word| word.trim_start_matches("net/listeners/socks="));
         let port = ports.find_map(Socket::parse);

@@ -22,8 +22,8 @@ use super::covert::record;
 use super::dial::{DialError, Dialler};
 use super::slots::Slots;
 use crate::carrier::Address;
+use crate::carriers::backpressure::Backpressure;
 use crate::carriers::queue;
-use crate::carriers::room::Backpressure;
 use crate::carriers::tcp::Tcp;
 
 /// The size of frames on a slow link: 2 KiB of a message, and headers. Nothing overtakes a frame
@@ -73,7 +73,7 @@ pub(super) enum LinkEvent {
 pub(super) struct Shared {
     pub(super) event_sender: mpsc::Sender<LinkEvent>,
     /// Wakes the driver when a full queue has room again.
-    pub(super) room: Backpressure,
+    pub(super) backpressure: Backpressure,
     /// The limit on open connections.
     pub(super) slots: Slots,
 }
@@ -87,7 +87,7 @@ impl Shared {
         } else {
             WRITE_BUFFER
         };
-        queue::channel(QUEUE, min_bytes, &self.room)
+        queue::channel(QUEUE, min_bytes, &self.backpressure)
     }
 }
 
@@ -123,7 +123,7 @@ pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
             let (frames, mut out) = shared.queue(false);
             let event = LinkEvent::Accepted(Arc::clone(&address), frames);
             if event_sender.send(event).await.is_ok() {
-                carry(link, &address, None, &mut out, &shared).await;
+                pump_frames(link, &address, None, &mut out, &shared).await;
                 // If the transport was dropped, the report is not needed.
                 let _ = event_sender.send(LinkEvent::Ended(address)).await;
             }
@@ -194,7 +194,7 @@ pub(super) async fn keep_connected(
                 {
                     return;
                 }
-                carry(link, &address, first.take(), &mut out, &shared).await;
+                pump_frames(link, &address, first.take(), &mut out, &shared).await;
                 (retries, until) = (0, Instant::now() + REDIAL_PERIOD);
             }
             // If the transport was dropped, the next report ends this task.
@@ -232,7 +232,7 @@ pub(super) async fn keep_connected(
 
 /// Carries frames over an open link until it is closed or dead. Reading and writing run
 /// concurrently, because two peers that each wait for the other to read would deadlock.
-async fn carry<S: AsyncRead + AsyncWrite + Unpin>(
+async fn pump_frames<S: AsyncRead + AsyncWrite + Unpin>(
     link: WebSocketStream<S>,
     address: &Address,
     mut first: Option<Vec<u8>>,

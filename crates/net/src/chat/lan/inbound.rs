@@ -10,10 +10,10 @@ use super::outside::Input;
 use super::{Lan, NetError, Notice};
 use crate::carrier::{Address, Signal};
 use crate::chat::addresses::ChatAddress;
-use crate::chat::courier::Report;
 use crate::chat::envelope::{self, Pass, TOPIC};
 use crate::chat::invitation::{Friend, Invitation};
 use crate::chat::remote::{self, chat_key, net_key};
+use crate::chat::send_queue::Report;
 use crate::{Item, Question, Received};
 
 impl Lan {
@@ -61,7 +61,7 @@ impl Lan {
     /// in between brings it again, and the chat recognises its id.
     fn on_mail(&mut self, received: Received) -> Result<(), NetError> {
         let from = received.from();
-        if let Some(message) = self.open(from, received.topic(), received.body()) {
+        if let Some(message) = self.decode_envelope(from, received.topic(), received.body()) {
             if self.is_verbose {
                 self.notices.push_back(Notice::Received {
                     from: ChatAddress::Remote(from).to_string(),
@@ -79,7 +79,7 @@ impl Lan {
 
     fn on_datagram(&mut self, request: Question) -> Result<(), NetError> {
         let from = request.from();
-        let Some(message) = self.open(from, request.topic(), request.body()) else {
+        let Some(message) = self.decode_envelope(from, request.topic(), request.body()) else {
             return Ok(());
         };
         request.answer(Vec::new());
@@ -87,7 +87,7 @@ impl Lan {
     }
 
     /// Returns the contents of an envelope, or `None` if it is invalid or its sender was removed.
-    fn open(&mut self, from: Public, topic: &str, body: &[u8]) -> Option<Message> {
+    fn decode_envelope(&mut self, from: Public, topic: &str, body: &[u8]) -> Option<Message> {
         let decoded = match topic {
             _ if !self.is_contact(from) => Err("its sender is no contact"),
             TOPIC => envelope::decode(body),
@@ -125,14 +125,17 @@ impl Lan {
         }
         let parsed = Message::parse(frame).map_err(|flaw| flaw.why());
         let parsed = parsed.and_then(signed);
-        let place = ChatAddress::Legacy(from.clone());
+        let address = ChatAddress::Legacy(from.clone());
         let mut is_new = false;
         let mut trusted = None;
         if let (Ok((message, _)), Some(outside)) = (&parsed, &mut self.outside) {
-            is_new = outside.legacy.as_mut().is_some_and(|it| it.befriend(from));
-            trusted = self.chat().correspondent(message, &place.host());
+            is_new = outside
+                .legacy
+                .as_mut()
+                .is_some_and(|it| it.add_friend(from));
+            trusted = self.chat().correspondent(message, &address.host());
         }
-        self.receive(place, parsed)?;
+        self.receive(address, parsed)?;
         if is_new {
             self.announce()?;
         }

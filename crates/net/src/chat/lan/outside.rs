@@ -208,7 +208,7 @@ impl Lan {
             }
             (None, Some((legacy, address))) if id_of(address) == legacy.id() => return Ok(false),
             (None, Some((legacy, address))) => {
-                legacy.befriend(address);
+                legacy.add_friend(address);
                 None
             }
             (None, None) if is_concealed => Some(
@@ -308,10 +308,10 @@ impl Lan {
             return Vec::new();
         };
         let legacy = legacy.iter().flat_map(Legacy::friends).cloned();
-        let places = remote.contacts().map(ChatAddress::Remote);
-        let places = places.chain(legacy.map(ChatAddress::Legacy));
-        places
-            .filter_map(|place| self.addresses.handle_of(place))
+        let addresses = remote.contacts().map(ChatAddress::Remote);
+        let addresses = addresses.chain(legacy.map(ChatAddress::Legacy));
+        addresses
+            .filter_map(|address| self.addresses.handle_of(address))
             .collect()
     }
 

@@ -78,14 +78,14 @@ impl Calls {
 }
 
 /// A waker that records a wake-up, and unparks the suite's thread.
-struct Alarm {
-    is_due: AtomicBool,
+struct ThreadWaker {
+    is_woken: AtomicBool,
     thread: Thread,
 }
 
-impl Wake for Alarm {
+impl Wake for ThreadWaker {
     fn wake(self: Arc<Self>) {
-        self.is_due.store(true, Ordering::SeqCst);
+        self.is_woken.store(true, Ordering::SeqCst);
         self.thread.unpark();
     }
 }
@@ -93,7 +93,7 @@ impl Wake for Alarm {
 pub(super) struct Probe {
     carrier: Box<dyn Carrier>,
     calls: Calls,
-    alarm: Arc<Alarm>,
+    thread_waker: Arc<ThreadWaker>,
     has_room: bool,
     /// The reason for the latest failure that the transport reported.
     pub(super) failure: Option<String>,
@@ -101,14 +101,14 @@ pub(super) struct Probe {
 
 impl Probe {
     pub(super) fn new(carrier: Box<dyn Carrier>, calls: &Calls) -> Self {
-        let alarm = Alarm {
-            is_due: AtomicBool::new(true),
+        let thread_waker = ThreadWaker {
+            is_woken: AtomicBool::new(true),
             thread: thread::current(),
         };
         Self {
             carrier,
             calls: calls.clone(),
-            alarm: Arc::new(alarm),
+            thread_waker: Arc::new(thread_waker),
             has_room: false,
             failure: None,
         }
@@ -128,16 +128,16 @@ impl Probe {
     }
 
     pub(super) fn wake(&self) {
-        Arc::clone(&self.alarm).wake();
+        Arc::clone(&self.thread_waker).wake();
     }
 
     /// Polls the transport for as long as it is woken, and returns its signals.
     pub(super) fn drain(&mut self) -> Result<Vec<Signal>, Violation> {
-        let waker = Waker::from(Arc::clone(&self.alarm));
+        let waker = Waker::from(Arc::clone(&self.thread_waker));
         let cx = &mut Context::from_waker(&waker);
         let mut signals = Vec::new();
         for _ in 0..SPIN {
-            if !self.alarm.is_due.swap(false, Ordering::SeqCst) {
+            if !self.thread_waker.is_woken.swap(false, Ordering::SeqCst) {
                 return Ok(signals);
             }
             if let Poll::Ready(signal) = self.calls.time("poll", || self.carrier.poll(cx)) {

@@ -40,7 +40,7 @@ pub(super) async fn run(name: &str, net: Net, traffic: Traffic, seen: Shared) {
             let options = Subscribe::new("count.*").durable("counter");
             let numbers = net.subscribe(options).await.unwrap();
             while let Some(message) = numbers.next().await {
-                note(message, traffic, &seen)
+                record_arrival(message, traffic, &seen)
                     .into_iter()
                     .for_each(Received::accept);
             }
@@ -58,7 +58,9 @@ async fn receive(net: Net, traffic: Traffic, seen: Shared) {
             false => net.timeout(SECOND / 2, net.next()).await.ok(),
         };
         match item {
-            Some(Some(Item::Message(message))) => unaccepted.extend(note(message, traffic, &seen)),
+            Some(Some(Item::Message(message))) => {
+                unaccepted.extend(record_arrival(message, traffic, &seen))
+            }
             Some(Some(Item::Question(request))) => answer(request, &seen),
             Some(Some(_)) => {}
             Some(None) => return,
@@ -68,7 +70,7 @@ async fn receive(net: Net, traffic: Traffic, seen: Shared) {
 }
 
 /// Notes an arrival, and rejects some messages once. Returns the others.
-fn note(message: Received, traffic: Traffic, seen: &Shared) -> Option<Received> {
+fn record_arrival(message: Received, traffic: Traffic, seen: &Shared) -> Option<Received> {
     let number = number_in(message.body());
     let seen = &mut *seen.borrow_mut();
     let is_new = !seen.messages.contains(&number);

@@ -59,8 +59,8 @@ impl Plan {
         }
         let mut steps: Vec<Step> = (0..STEPS).flat_map(|_| Step::random(rng)).collect();
         if rng.chance(0.4) {
-            let lasting = Duration::from_secs([8, 20, 40][rng.index(3)] * DAY);
-            steps.insert(rng.index(steps.len()), Step::AllOff(lasting));
+            let duration = Duration::from_secs([8, 20, 40][rng.index(3)] * DAY);
+            steps.insert(rng.index(steps.len()), Step::AllOff(duration));
         }
         Self {
             seed,
@@ -124,7 +124,7 @@ impl Step {
         let peer = rng.index(NAMES.len());
         let other = (peer + 1 + rng.index(NAMES.len() - 1)) % NAMES.len();
         let carrier = rng.index(CARRIERS.len());
-        let lasting = span(rng);
+        let duration = span(rng);
         vec![match rng.below(21) {
             0..=4 => {
                 let bytes = [10, 10, 10, 10, 3_000, 34_000][rng.index(6)];
@@ -134,7 +134,7 @@ impl Step {
             5 => Self::Request(peer, other),
             // The first copy of a request is overtaken by its retransmission.
             6 | 7 => {
-                let late = Trouble::Delay(lasting);
+                let late = Trouble::Delay(duration);
                 let moment = Duration::from_micros(50);
                 return vec![
                     Self::Trouble(carrier, late, moment),
@@ -142,7 +142,7 @@ impl Step {
                     Self::Wait(Duration::from_secs(2)),
                 ];
             }
-            8..=11 => Self::Wait(lasting),
+            8..=11 => Self::Wait(duration),
             12 => Self::Crash(peer),
             13 | 14 => Self::Restart(peer),
             15..=17 => {
@@ -154,10 +154,10 @@ impl Step {
                     Trouble::Doubles(part),
                     delay,
                 ];
-                Self::Trouble(carrier, all[rng.index(all.len())], lasting)
+                Self::Trouble(carrier, all[rng.index(all.len())], duration)
             }
-            18 => Self::Partition(peer, lasting),
-            19 => Self::OneWay(peer, other, carrier, lasting),
+            18 => Self::Partition(peer, duration),
+            19 => Self::OneWay(peer, other, carrier, duration),
             _ => Self::SetClock(peer, [-100, -2, 100, 2 * DAY as i64][rng.index(4)]),
         }]
     }

@@ -22,8 +22,8 @@ use crate::carrier::Address;
 use crate::carriers::queue;
 
 /// Bounds of the pause between two dials.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MIN_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 pub(in super::super) struct Client {
     pub(in super::super) dialler: Dialler,
@@ -59,7 +59,7 @@ impl Client {
             match dialled.unwrap_or(Err(DialError::Timeout(DIAL_TIMEOUT.as_secs()))) {
                 Ok((connection, _slot)) => {
                     link.report(LinkEvent::Open).await?;
-                    link.carry(connection).await;
+                    link.pump_frames(connection).await;
                     (since, limit, retries) = (Instant::now(), REDIAL_PERIOD, 0);
                 }
                 Err(why) => {
@@ -80,7 +80,7 @@ impl Client {
             }
             link.fill(Session::has_room);
             link.report(LinkEvent::Lost).await?;
-            let pause = backoff::delay(SHORTEST_PAUSE, retries, LONGEST_PAUSE);
+            let pause = backoff::delay(MIN_BACKOFF, retries, MAX_BACKOFF);
             wait(&mut link, pause).await?;
             retries = retries.saturating_add(1);
         }
@@ -119,7 +119,7 @@ impl Client {
         let covert = self.covert.clone();
         let address = Arc::clone(address);
         let store = covert.ok_or(DialError::NoLine)?.store;
-        let site = peerglass_node::blocking(move || store.next_visit(&address));
+        let site = peerglass_node::blocking(move || store.next_credentials(&address));
         site.await?.ok_or(DialError::NoLine)
     }
 }
@@ -136,7 +136,7 @@ fn credentials(site: &Site, [first, second]: [SecretKey; 2]) -> Option<(String, 
 
 /// Waits before the next dial. A new frame shortens the wait. `None`: the transport is gone.
 async fn wait(link: &mut Link, pause: Duration) -> Option<()> {
-    sleep(SHORTEST_PAUSE).await;
+    sleep(MIN_BACKOFF).await;
     tokio::select! {
         () = sleep(jitter(Duration::ZERO, pause)) => {}
         frame = link.out.recv(), if link.session.has_room() => link.session.push_frame(&frame?),

@@ -34,7 +34,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(70);
 /// The time for the last frames of a transport that is dropped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of an HTTP request or response before its body, in bytes.
-const LONGEST_HEAD: usize = 16 << 10;
+const MAX_HEAD_LEN: usize = 16 << 10;
 
 pub(super) type Stream = MaybeTlsStream<Tcp>;
 type Socket = WebSocketStream<Stream>;
@@ -61,7 +61,7 @@ pub(super) async fn read_head(stream: &mut Stream) -> io::Result<Vec<u8>> {
     let mut searched = 0;
     while !head[searched..].windows(4).any(|end| end == b"\r\n\r\n") {
         searched = head.len().saturating_sub(3);
-        if head.len() >= LONGEST_HEAD || stream.read_buf(&mut head).await? == 0 {
+        if head.len() >= MAX_HEAD_LEN || stream.read_buf(&mut head).await? == 0 {
             return Err(io::Error::other("the HTTP header is cut short or too long"));
         }
     }
@@ -92,9 +92,9 @@ impl Link {
         self.shared.event_sender.send(event).await.ok()
     }
 
-    /// Moves queued frames into the session, for as long as `takes` returns true.
-    pub(super) fn fill(&mut self, takes: fn(&Session) -> bool) {
-        while takes(&self.session)
+    /// Moves queued frames into the session, for as long as `has_room` returns true.
+    pub(super) fn fill(&mut self, has_room: fn(&Session) -> bool) {
+        while has_room(&self.session)
             && let Some(frame) = self.out.try_recv()
         {
             self.session.push_frame(&frame);
@@ -102,7 +102,7 @@ impl Link {
     }
 
     /// Carries frames until the connection ends. Cancelling this loses no frame.
-    pub(super) async fn carry(&mut self, Connection { socket, mut cipher }: Connection) {
+    pub(super) async fn pump_frames(&mut self, Connection { socket, mut cipher }: Connection) {
         self.session.reconnect();
         let (mut sink, stream) = socket.split();
         let (records, mut queued) = mpsc::channel(1);

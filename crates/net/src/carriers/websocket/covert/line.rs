@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_and_keys_that_begin_like_a_line_are_none() {
+    fn hosts_and_keys_with_the_prefix_are_not_access_lines() {
         for text in ["pgw1.example:80", &format!("pgw1{}", "A".repeat(39))] {
             assert!(!is_line(text), "{text}");
         }
@@ -204,7 +204,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_line_survives_wrapping_and_no_cut(key: PublicKey, ticket: [u8; 16], at: usize) {
+        fn a_line_parses_wrapped_but_not_truncated(key: PublicKey, ticket: [u8; 16], at: usize) {
             let text = line(key, ticket).encode();
             let (start, end) = text.split_at(at % text.len());
             let wrapped = AccessLine::parse(&format!(" {start}\r\n{end}\n")).unwrap();

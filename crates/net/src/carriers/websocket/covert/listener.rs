@@ -89,7 +89,7 @@ impl Listener {
         let Some((id, response, noise)) = admitted else {
             return stream.write_all(NOT_FOUND).await.ok();
         };
-        let Some((connections, slot)) = self.enter(id) else {
+        let Some((connections, slot)) = self.session_for(id) else {
             return stream.write_all(FULL).await.ok();
         };
         stream.write_all(&response).await.ok()?;
@@ -111,7 +111,7 @@ impl Listener {
     }
 
     /// Returns the queue of a ticket's session, and a slot. `None`: `max_peers` is reached.
-    fn enter(&self, id: TicketId) -> Option<(mpsc::Sender<Admitted>, Arc<Slot>)> {
+    fn session_for(&self, id: TicketId) -> Option<(mpsc::Sender<Admitted>, Arc<Slot>)> {
         let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = sessions.entry(id).or_insert_with(|| {
             let (connections, queue) = mpsc::channel(1);
@@ -137,8 +137,8 @@ async fn serve(
     loop {
         let first = connections.recv().await?;
         let (frames, out) = shared.queue(true);
-        let taken = LinkEvent::Accepted(Arc::clone(&address), frames);
-        shared.event_sender.send(taken).await.ok()?;
+        let accepted = LinkEvent::Accepted(Arc::clone(&address), frames);
+        shared.event_sender.send(accepted).await.ok()?;
         let link = Link {
             session: new_session(),
             address: Arc::clone(&address),
@@ -162,7 +162,7 @@ async fn run_session(
         let replacement = {
             let (connection, _slot, _permit) = admitted;
             tokio::select! {
-                () = link.carry(connection) => None,
+                () = link.pump_frames(connection) => None,
                 Some(next) = connections.recv() => Some(next),
             }
         };

@@ -19,8 +19,8 @@ use super::record::{SIZES, TAG};
 
 const PATTERN: &str = "Noise_XK_25519_ChaChaPoly_SHA256";
 /// Bounds of the size of a handshake message, in bytes.
-const SHORTEST: usize = 96;
-const LONGEST: usize = 512;
+const MIN_MESSAGE_LEN: usize = 96;
+const MAX_MESSAGE_LEN: usize = 512;
 /// The size of each handshake message without its padding.
 const UNPADDED: [usize; 3] = [48, 48, 64];
 /// The number of records after which a direction changes its key.
@@ -95,7 +95,7 @@ impl Handshake {
 
     /// Returns the next message, whose size `random` selects.
     pub(super) fn write(&mut self, random: usize) -> Option<Vec<u8>> {
-        let size = SHORTEST + random % (LONGEST - SHORTEST + 1);
+        let size = MIN_MESSAGE_LEN + random % (MAX_MESSAGE_LEN - MIN_MESSAGE_LEN + 1);
         let padding = vec![0; size - UNPADDED.get(self.step)?];
         let mut message = vec![0; size];
         self.state.write_message(&padding, &mut message).ok()?;
@@ -105,7 +105,7 @@ impl Handshake {
 
     pub(super) fn read(&mut self, message: &[u8]) -> Option<()> {
         self.step += 1;
-        let read = self.state.read_message(message, &mut [0; LONGEST]);
+        let read = self.state.read_message(message, &mut [0; MAX_MESSAGE_LEN]);
         read.ok().map(drop)
     }
 
@@ -211,7 +211,7 @@ mod tests {
 
         #[test]
         fn messages_are_padded_and_a_changed_bit_fails(random: usize, at in 0..3usize, bit: usize) {
-            let size = SHORTEST + random % 417;
+            let size = MIN_MESSAGE_LEN + random % 417;
             let measure = |_, message: &mut Vec<u8>| assert_eq!(message.len(), size);
             prop_assert!(connect([CLIENT, LISTENER], "c", random, measure).is_some());
             let flip = |step, message: &mut Vec<u8>| {

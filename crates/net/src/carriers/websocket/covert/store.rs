@@ -175,7 +175,7 @@ impl Store {
     }
 
     /// Returns the site at `address`, with a counter that was never returned before.
-    pub(super) fn next_visit(&self, address: &str) -> Result<Option<Site>, CovertError> {
+    pub(super) fn next_credentials(&self, address: &str) -> Result<Option<Site>, CovertError> {
         let Some(path) = self.site_file(address) else {
             return Ok(None);
         };

@@ -1,4 +1,4 @@
-//! [`Pace`]: the rate at which iPhones show one user's posts.
+//! [`RateLimit`]: the rate at which iPhones show one user's posts.
 //!
 //! The iOS app has a token bucket for each author: 5 posts at once, then one a second. It drops the
 //! others permanently: the mesh's history sync counts them as received, and does not fetch them
@@ -12,12 +12,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A token bucket.
 #[derive(Default)]
-pub(super) struct Pace {
+pub(super) struct RateLimit {
     /// The time at which the bucket is full again. `None`: it has never been used.
     full: Option<Instant>,
 }
 
-impl Pace {
+impl RateLimit {
     /// Returns whether a post may leave now, and counts it if so.
     pub(super) fn admit(&mut self, now: Instant) -> bool {
         let full = self.full.map_or(now, |full| full.max(now)) + INTERVAL;
@@ -34,12 +34,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bucket_of_an_iphone_never_runs_dry() {
-        let mut pace = Pace::default();
+    fn admitted_posts_stay_within_the_ios_rate_limit() {
+        let mut rate_limit = RateLimit::default();
         let start = Instant::now();
         // Milliseconds, with a pause in which the bucket must not fill beyond its size.
         let attempts = (0..=10_000).chain(60_000..=70_000).step_by(10);
-        let sent = attempts.filter(|&at| pace.admit(start + Duration::from_millis(at)));
+        let sent = attempts.filter(|&at| rate_limit.admit(start + Duration::from_millis(at)));
         let mut tokens = 5000;
         let mut last = 0;
         let mut count = 0;

@@ -47,6 +47,6 @@ impl Backpressure {
 }
 
 /// Returns whether a queue has few enough frames to take another.
-pub(super) fn is_short<T>(queue: &mpsc::Sender<T>) -> bool {
+pub(super) fn has_capacity<T>(queue: &mpsc::Sender<T>) -> bool {
     queue.is_closed() || queue.max_capacity() - queue.capacity() < BACKLOG
 }

@@ -1,4 +1,4 @@
-//! [`Courier`]: the task that gives the chat's messages to the [`Net`], in order.
+//! [`SendQueue`]: the task that gives the chat's messages to the [`Net`], in order.
 //!
 //! [`Net::send`] waits for the disk, which the chat's handlers cannot. The order matters twice: for
 //! the messages of a conversation, and because a received message must not be accepted before its
@@ -36,13 +36,13 @@ pub(super) enum Report {
     Rejected { entry: u64, to: Public },
 }
 
-pub(super) struct Courier {
+pub(super) struct SendQueue {
     jobs: mpsc::UnboundedSender<Job>,
     pub(super) reports: mpsc::UnboundedReceiver<Report>,
     task: JoinHandle<()>,
 }
 
-impl Courier {
+impl SendQueue {
     pub(super) fn start(net: Net) -> Self {
         let (jobs, queue) = mpsc::unbounded_channel();
         let (report, reports) = mpsc::unbounded_channel();

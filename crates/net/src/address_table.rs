@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hints_lead_to_paths_of_carriers_that_are_here() {
+    fn only_addresses_of_enabled_transports_resolve() {
         let table = Table::new(vec!["lan".to_owned(), "relay".to_owned()]);
         let find = |carrier: &str| {
             let carrier = carrier.to_owned();

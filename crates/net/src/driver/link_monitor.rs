@@ -1,4 +1,4 @@
-//! [`Gauge`]: turns a transport's rate and back-pressure into reports for the endpoint's pacing.
+//! [`LinkMonitor`]: turns a transport's rate and back-pressure into reports for the endpoint's pacing.
 
 use std::task::{Context, Waker};
 
@@ -8,7 +8,7 @@ use crate::carrier::Carrier;
 
 /// The state of one transport, as last reported to the endpoint.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Gauge {
+pub(super) struct LinkMonitor {
     rate: Option<u64>,
     /// Whether the transport has ever refused a frame. The endpoint then sends one frame for each
     /// `Report::Room`.
@@ -17,7 +17,7 @@ pub(super) struct Gauge {
     awaits_room: bool,
 }
 
-impl Gauge {
+impl LinkMonitor {
     pub(super) fn awaits_room(&self) -> bool {
         self.awaits_room
     }
@@ -54,12 +54,12 @@ impl Gauge {
 
 /// Polls the gauge of each transport.
 pub(super) fn poll_all(
-    gauges: &mut [Gauge],
+    monitors: &mut [LinkMonitor],
     carriers: &mut [Box<dyn Carrier>],
     cx: &mut Context<'_>,
     mut report: impl FnMut(Report),
 ) {
-    for ((number, carrier), gauge) in (0..).zip(carriers).zip(gauges) {
-        gauge.poll((number, carrier.as_mut()), cx, &mut report);
+    for ((number, carrier), monitor) in (0..).zip(carriers).zip(monitors) {
+        monitor.poll((number, carrier.as_mut()), cx, &mut report);
     }
 }
