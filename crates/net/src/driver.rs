@@ -256,7 +256,7 @@ impl Driver {
         self.monitors.iter().any(LinkMonitor::awaits_room)
     }
 
-    /// Waits until a gauge has added a report to `waiting`.
+    /// Waits until a link monitor has added a report to `waiting`.
     async fn next_report(&mut self) {
         poll_fn(|cx| {
             let report = |report| self.waiting.push_back(Input::Link(report));

@@ -12,9 +12,9 @@
 //! The parts: `clock` advances time and exchanges lines with the nodes, `routing` carries messages,
 //! `clients` makes requests, and `faults` applies the nemesis.
 //!
-//! Messages to a node are *held* (buffered) while it is paused or being set up. To *blame* a node
-//! is to end the run with its protocol violation. Each event becomes a trace *record*, whose
-//! `cause` is the sequence number (`Seq`) of the record that led to it.
+//! Messages to a node are *held* (buffered) while it is paused or being set up. A node's protocol
+//! violation (`Misbehaviour`) ends the run. Each event becomes a trace *record*, whose `cause` is
+//! the sequence number (`Seq`) of the record that led to it.
 
 mod clients;
 mod clock;

@@ -1,4 +1,4 @@
-//! [`LinkMonitor`]: turns a transport's rate and back-pressure into reports for the endpoint's pacing.
+//! [`LinkMonitor`]: reports a transport's rate and back-pressure to the endpoint's pacing.
 
 use std::task::{Context, Waker};
 
@@ -52,7 +52,7 @@ impl LinkMonitor {
     }
 }
 
-/// Polls the gauge of each transport.
+/// Polls the monitor of each transport.
 pub(super) fn poll_all(
     monitors: &mut [LinkMonitor],
     carriers: &mut [Box<dyn Carrier>],

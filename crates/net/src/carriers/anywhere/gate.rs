@@ -1,8 +1,8 @@
 //! [`Gate`]: admits only peers that prove knowledge of a secret from a card.
 //!
-//! The dialler sends its proof (a *call*), and the other peer returns one (an *answer*). Both prove
-//! knowledge of the dialled peer's secret. A proof is an HMAC of its role and both peer IDs. The
-//! connection authenticates those, so a proof is of no use to a third peer.
+//! The dialler sends its proof as a request, and the other peer responds with its own. Both prove
+//! knowledge of the dialled peer's secret. A proof is an HMAC of its role (`call` or `answer`) and
+//! both peer IDs. The connection authenticates those, so a proof is of no use to a third peer.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use subtle::ConstantTimeEq;
 
 use crate::carrier::Address;
 
-/// Maximum number of admitted peers, and of remembered calls. The oldest are evicted.
+/// Maximum number of admitted peers, and of remembered requests. The oldest are evicted.
 const CAPACITY: usize = 1_024;
 /// The length of a proof in bytes.
 const PROOF_LEN: usize = 32;
@@ -21,7 +21,7 @@ const PROOF_LEN: usize = 32;
 pub(super) struct Gate {
     me: String,
     secret: String,
-    /// The peers that were called, each with the secret that it has to prove.
+    /// The peers that were sent a request, each with the secret that it has to prove.
     requested: VecDeque<(Address, Address)>,
     admitted: VecDeque<Address>,
 }
@@ -29,9 +29,9 @@ pub(super) struct Gate {
 /// The classification of a received frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// A proof of this peer's secret, which needs this answer.
+    /// A proof of this peer's secret, which needs this response.
     Request(Vec<u8>),
-    /// The answer to a call with this secret.
+    /// The response to a request with this secret.
     Response(Address),
     /// Any other frame of an admitted peer.
     Pass,
