@@ -254,8 +254,10 @@ impl Look for RowRef<'_> {
             .find(|(known, _)| known == name)
             .map(|(_, value)| Cow::Borrowed(value))
     }
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
-        self.contents().iter().any(|(name, value)| see(name, value))
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
+        self.contents()
+            .iter()
+            .any(|(name, value)| visitor(name, value))
     }
     fn operation_number(&self) -> Option<u32> {
         RowRef::operation_number(self)

@@ -68,7 +68,7 @@ impl Column {
         self.non_null += levels.map_or(rows, |levels| levels.non_null);
         let header = header(
             self.bodies.len() - start,
-            Content::Rows(rows, self.packing.encoding()),
+            PageType::Data(rows, self.packing.encoding()),
         )?;
         self.pages.push((header, self.bodies.len()));
         Ok(())
@@ -120,7 +120,7 @@ impl Column {
             written += bytes.len() as i64;
             out.write_all(bytes)
         };
-        let dictionary = if self.packing == Packing::Words {
+        let dictionary = if self.packing == Packing::Dictionary {
             dictionary(&self.words)?
         } else {
             Vec::new()
@@ -265,29 +265,29 @@ fn dictionary(words: &[&str]) -> io::Result<Vec<u8>> {
     for word in words {
         put_sized(&mut body, |body| body.extend_from_slice(word.as_bytes()));
     }
-    let mut page = header(body.len(), Content::Words(words.len()))?;
+    let mut page = header(body.len(), PageType::Dictionary(words.len()))?;
     page.extend_from_slice(&body);
     Ok(page)
 }
 
 /// The type of a page and its number of values.
-enum Content {
-    Rows(usize, Encoding),
-    Words(usize),
+enum PageType {
+    Data(usize, Encoding),
+    Dictionary(usize),
 }
 
 /// Encodes the header of a page of `length` bytes: a Parquet `PageHeader` in Thrift's compact
 /// protocol, where one byte holds each field's id delta and type.
-fn header(length: usize, content: Content) -> io::Result<Vec<u8>> {
+fn header(length: usize, content: PageType) -> io::Result<Vec<u8>> {
     let length = i32::try_from(length).map_err(|_| {
         io::Error::other("the contents of some records are larger than Parquet takes: 2 GiB")
     })?;
     let levels = Encoding::RLE as i64;
     let (kind, structure, content) = match content {
-        Content::Rows(rows, encoding) => {
+        PageType::Data(rows, encoding) => {
             (0, 0x2c, &[rows as i64, encoding as i64, levels, levels][..])
         }
-        Content::Words(words) => (2, 0x4c, &[words as i64, Encoding::PLAIN as i64][..]),
+        PageType::Dictionary(words) => (2, 0x4c, &[words as i64, Encoding::PLAIN as i64][..]),
     };
     let mut out = Vec::with_capacity(32);
     // The length appears twice: uncompressed and compressed.

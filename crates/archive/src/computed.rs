@@ -38,7 +38,7 @@ use self::segment::{Encoded, Statistics};
 use crate::error::ReadError;
 use crate::groups::{self, Group};
 use crate::index::Indexer;
-use crate::operations::{Merged, OperationAt, Wanted};
+use crate::operations::{MergedOperations, OperationAt, OperationQuery};
 use crate::platform::HAS_THREADS;
 use crate::run::RecordFile;
 
@@ -86,7 +86,7 @@ struct Progress {
     is_complete: bool,
     /// The source's `first_pending_cause` after the last of `segments`.
     first_pending_cause: Option<u64>,
-    operations: Merged,
+    operations: MergedOperations,
     indexer: Indexer,
     index: Vec<Arc<index::Segment>>,
     cache: Cache,
@@ -157,7 +157,10 @@ impl Computed {
         }
     }
 
-    pub(crate) fn operations(&self, wanted: &Wanted<'_>) -> Result<Vec<OperationAt>, ReadError> {
+    pub(crate) fn operations(
+        &self,
+        wanted: &OperationQuery<'_>,
+    ) -> Result<Vec<OperationAt>, ReadError> {
         let progress = self.pass_until(|progress| progress.first_pending_cause.is_some())?;
         Ok(progress.operations.find(wanted))
     }

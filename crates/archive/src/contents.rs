@@ -25,7 +25,7 @@ impl Contents {
 
     /// Returns whether `row` has contents.
     #[inline]
-    pub(crate) fn are_in(&self, row: &Packed) -> bool {
+    pub(crate) fn has_contents(&self, row: &Packed) -> bool {
         self.shapes[row.shape as usize].is_some()
     }
 

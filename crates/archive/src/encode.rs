@@ -68,7 +68,8 @@ impl Encoder {
         self.rows += chunk.len();
         // Contents come first: encoding them copies a step's field `peer` to `row.other`.
         self.contents.add_shapes(&chunk.shapes);
-        page.levels.of(&chunk.rows, |row| self.contents.are_in(row));
+        page.levels
+            .of(&chunk.rows, |row| self.contents.has_contents(row));
         columns[at::FIELDS].add(chunk.len(), Some(&page.levels), |out| {
             self.contents.put(out, &mut chunk.rows, &chunk.values)
         })?;

@@ -12,9 +12,9 @@ use crate::encode::Encoder;
 use crate::error::OpenError;
 use crate::index::{self, IndexWriter};
 use crate::manifest::{self, Manifest};
-use crate::names::Renumbering;
 use crate::operations::Operations;
 use crate::platform::{lock, rename};
+use crate::renumbering::Renumbering;
 use crate::schema::{FILE, GROUP, GROUP_BYTES, PAGE};
 use crate::table::{RunMetadata, Table};
 
@@ -33,7 +33,7 @@ pub(crate) struct Files {
     group: Encoder,
     /// The number of the open file, or of the next.
     number: u32,
-    open: Option<Open>,
+    open: Option<OpenFile>,
     /// The writer of the replay index, which only a simulation has. If it cannot be written, the
     /// records go on without it.
     index: Option<IndexWriter>,
@@ -46,7 +46,7 @@ pub(crate) struct Files {
     _lock: Option<File>,
 }
 
-struct Open {
+struct OpenFile {
     table: Table,
     operations: Operations,
 }
@@ -95,7 +95,7 @@ impl Files {
         }
         let lock = lock(&dir.join(RECORDS)).map_err(to_error)?;
         let metadata =
-            RunMetadata::new(&manifest.header).map_err(|error| to_error(in_io(error)))?;
+            RunMetadata::new(&manifest.header).map_err(|error| to_error(to_io_error(error)))?;
         Ok(Self {
             dir: dir.to_owned(),
             manifest: manifest.clone(),
@@ -126,8 +126,8 @@ impl Files {
         self.renumbering = renumbering;
         let open = match &mut self.open {
             Some(open) => open,
-            none => none.insert(Open::create(
-                &part(&self.dir, RECORDS, self.number),
+            none => none.insert(OpenFile::create(
+                &temporary_path(&self.dir, RECORDS, self.number),
                 &self.metadata,
             )?),
         };
@@ -160,9 +160,9 @@ impl Files {
         open.table.write(&mut self.group)?;
         let rows = open.table.rows();
         let file = open.table.close()?;
-        let records = part(&self.dir, RECORDS, self.number);
+        let records = temporary_path(&self.dir, RECORDS, self.number);
         open.operations.write(
-            &part(&self.dir, OPERATIONS, self.number),
+            &temporary_path(&self.dir, OPERATIONS, self.number),
             &self.manifest.header,
             self.index.as_mut().and_then(|it| it.close(&records)),
         )?;
@@ -175,8 +175,8 @@ impl Files {
         // The operation index comes first, so that every record file has one.
         for folder in [OPERATIONS, RECORDS] {
             rename(
-                &part(&self.dir, folder, self.number),
-                &whole(&self.dir, folder, self.number),
+                &temporary_path(&self.dir, folder, self.number),
+                &final_path(&self.dir, folder, self.number),
             )?;
         }
         self.number += 1;
@@ -185,7 +185,7 @@ impl Files {
     }
 }
 
-impl Open {
+impl OpenFile {
     fn create(path: &Path, metadata: &RunMetadata) -> io::Result<Self> {
         Ok(Self {
             table: Table::create(path, metadata.clone())?,
@@ -195,7 +195,7 @@ impl Open {
 }
 
 /// Converts a Parquet error, preserving the I/O error kind so that a full disk is reported as one.
-pub(crate) fn in_io(error: ParquetError) -> io::Error {
+pub(crate) fn to_io_error(error: ParquetError) -> io::Error {
     match error {
         ParquetError::External(inner) => match inner.downcast::<io::Error>() {
             Ok(inner) => *inner,
@@ -206,11 +206,11 @@ pub(crate) fn in_io(error: ParquetError) -> io::Error {
 }
 
 /// Returns the final path of the file with this number in `folder`.
-pub(crate) fn whole(dir: &Path, folder: &str, number: u32) -> PathBuf {
+pub(crate) fn final_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
     dir.join(folder).join(format!("{number:06}.{SUFFIX}"))
 }
 
-fn part(dir: &Path, folder: &str, number: u32) -> PathBuf {
+fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
     dir.join(folder).join(format!("{number:06}.{SUFFIX}.part"))
 }
 

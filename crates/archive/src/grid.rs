@@ -13,7 +13,7 @@ use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 use peerglass_trace::csv::writer::{Cell, Dialect};
 
-use crate::files::in_io;
+use crate::files::to_io_error;
 use crate::schema::CREATED_BY;
 
 /// A table of results.
@@ -98,9 +98,10 @@ impl Grid {
             .set_created_by(CREATED_BY.to_owned())
             .set_compression(Compression::UNCOMPRESSED)
             .build();
-        let mut writer = ArrowWriter::try_new(out, schema, Some(properties)).map_err(in_io)?;
-        writer.write(&batch).map_err(in_io)?;
-        writer.close().map(drop).map_err(in_io)
+        let mut writer =
+            ArrowWriter::try_new(out, schema, Some(properties)).map_err(to_io_error)?;
+        writer.write(&batch).map_err(to_io_error)?;
+        writer.close().map(drop).map_err(to_io_error)
     }
 
     /// Returns the table as CSV, with a header row. A text that a spreadsheet would run as a

@@ -93,8 +93,8 @@ impl Indexed for Source<'_> {
         &self,
         records: RangeInclusive<u64>,
         filter: Option<&Filter>,
-        see: &mut dyn FnMut(&dyn Look) -> bool,
+        visitor: &mut dyn FnMut(&dyn Look) -> bool,
     ) -> Option<()> {
-        self.ok(self.run.visit(records, filter, see))
+        self.ok(self.run.visit(records, filter, visitor))
     }
 }

@@ -28,7 +28,7 @@ pub struct Live {
     /// The recording's error slot, shared so that it can be borrowed without the lock.
     error: Arc<OnceLock<io::Error>>,
     /// The flush timer's stop channel and thread. `None` once it has stopped.
-    clock: Option<(Sender<()>, JoinHandle<()>)>,
+    flush_timer: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Live {
@@ -55,27 +55,27 @@ impl Live {
         let recording = Arc::new(Mutex::new(recording));
         let (end, ended) = mpsc::channel();
         let flushed = Arc::clone(&recording);
-        let clock = std::thread::spawn(move || {
-            let mut passed = Duration::ZERO;
+        let flush_timer = std::thread::spawn(move || {
+            let mut elapsed = Duration::ZERO;
             let mut interval = first;
             while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
                 lock(&flushed).flush();
-                passed += interval;
-                interval = first.max(passed / 100);
+                elapsed += interval;
+                interval = first.max(elapsed / 100);
             }
         });
         Ok(Self {
             recording,
             error,
-            clock: Some((end, clock)),
+            flush_timer: Some((end, flush_timer)),
         })
     }
 
     fn stop_timer(&mut self) {
-        if let Some((end, clock)) = self.clock.take() {
+        if let Some((end, flush_timer)) = self.flush_timer.take() {
             drop(end);
             // The thread only waits and flushes.
-            let _ = clock.join();
+            let _ = flush_timer.join();
         }
     }
 }

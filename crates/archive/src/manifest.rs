@@ -11,7 +11,7 @@ use peerglass_core::text;
 use peerglass_trace::{Capture, RunHeader};
 use serde::{Deserialize, Serialize};
 
-use crate::names::NextUnused;
+use crate::renumbering::NextIds;
 
 /// The file's name.
 pub const NAME: &str = "run.json";
@@ -110,7 +110,7 @@ impl Manifest {
 
     /// Returns the first unused ids of records, peers and operations that the node last saved for
     /// the run in `dir`. Older versions did not save them.
-    pub(crate) fn next_ids(dir: &Path) -> Option<NextUnused> {
+    pub(crate) fn next_ids(dir: &Path) -> Option<NextIds> {
         Extras::read(dir)?.free_names
     }
 
@@ -118,7 +118,7 @@ impl Manifest {
     pub(crate) fn write(
         &self,
         dir: &Path,
-        free_names: Option<NextUnused>,
+        free_names: Option<NextIds>,
         partial: Option<String>,
     ) -> io::Result<()> {
         let extras = Extras {
@@ -157,7 +157,7 @@ struct Written<'a> {
 struct Extras {
     /// The numbers from which a restarted node continues the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    free_names: Option<NextUnused>,
+    free_names: Option<NextIds>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     partial: Option<String>,
 }

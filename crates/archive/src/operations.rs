@@ -19,7 +19,7 @@ use peerglass_trace::{Row, RunHeader};
 use crate::chunk::{Chunk, Packed, STEP};
 use crate::column::DictionaryIndices;
 use crate::error::ReadError;
-use crate::files::in_io;
+use crate::files::to_io_error;
 use crate::platform::{Readable, readable};
 use crate::schema;
 
@@ -41,14 +41,14 @@ pub struct OperationAt {
 }
 
 /// A query for operations; `None` matches any value.
-pub(crate) struct Wanted<'a> {
+pub(crate) struct OperationQuery<'a> {
     pub(crate) protocol: Option<&'a str>,
     pub(crate) peer: Option<Peer>,
     pub(crate) number: Option<u32>,
 }
 
-impl Wanted<'_> {
-    fn admits(&self, protocol: &str, peer: u32, number: u32) -> bool {
+impl OperationQuery<'_> {
+    fn matches(&self, protocol: &str, peer: u32, number: u32) -> bool {
         self.peer.is_none_or(|wanted| wanted.0 == peer)
             && self.number.is_none_or(|wanted| wanted == number)
             && self.protocol.is_none_or(|wanted| wanted == protocol)
@@ -59,7 +59,7 @@ impl Wanted<'_> {
 /// steps has none.
 pub(crate) fn read(
     path: &Path,
-    wanted: &Wanted<'_>,
+    wanted: &OperationQuery<'_>,
     all: &mut Vec<OperationAt>,
 ) -> Result<(), ReadError> {
     let to_error = |why: String| ReadError {
@@ -85,9 +85,9 @@ pub(crate) fn read(
             ))
         };
         let (protocols, peers, numbers, firsts, lasts, steps) =
-            columns().ok_or_else(|| to_error("it has not the columns of an index".to_owned()))?;
+            columns().ok_or_else(|| to_error("it lacks the columns of an index".to_owned()))?;
         let rows = (0..batch.num_rows()).filter(|&row| {
-            wanted.admits(protocols.value(row), peers.value(row), numbers.value(row))
+            wanted.matches(protocols.value(row), peers.value(row), numbers.value(row))
         });
         all.extend(rows.map(|row| OperationAt {
             protocol: protocols.value(row).to_owned(),
@@ -191,9 +191,9 @@ impl OperationAt {
 
 /// The operations of a computed run, by peer, number and protocol.
 #[derive(Default)]
-pub(crate) struct Merged(BTreeMap<(u32, u32, &'static str), Entry>);
+pub(crate) struct MergedOperations(BTreeMap<(u32, u32, &'static str), Entry>);
 
-impl Merged {
+impl MergedOperations {
     /// Adds the next segment.
     pub(crate) fn add(&mut self, chunks: &[Chunk]) {
         let mut segment = Operations::default();
@@ -205,9 +205,9 @@ impl Merged {
         }
     }
 
-    pub(crate) fn find(&self, wanted: &Wanted<'_>) -> Vec<OperationAt> {
+    pub(crate) fn find(&self, wanted: &OperationQuery<'_>) -> Vec<OperationAt> {
         let all = self.0.iter();
-        all.filter(|((peer, number, protocol), _)| wanted.admits(protocol, *peer, *number))
+        all.filter(|((peer, number, protocol), _)| wanted.matches(protocol, *peer, *number))
             .map(|(&(peer, number, protocol), entry)| OperationAt {
                 protocol: protocol.to_owned(),
                 peer: Peer(peer),
@@ -336,9 +336,9 @@ impl Operations {
             schema,
             Some(schema::properties(header, seal)),
         )
-        .map_err(in_io)?;
-        writer.write(&batch).map_err(in_io)?;
-        writer.close().map_err(in_io)?;
+        .map_err(to_io_error)?;
+        writer.write(&batch).map_err(to_io_error)?;
+        writer.close().map_err(to_io_error)?;
         Ok(())
     }
 }

@@ -20,31 +20,31 @@ use parquet::basic::Encoding;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Packing {
     /// Plain little-endian integers of four bytes.
-    Four,
+    Plain32,
     /// Plain little-endian integers of eight bytes.
-    Eight,
+    Plain64,
     /// Delta encoding: each number's difference from the previous one.
-    Differences,
+    Delta,
     /// Dictionary indices.
-    Words,
+    Dictionary,
     /// Length-prefixed texts or bytes.
-    Texts,
+    ByteArray,
 }
 
 impl Packing {
     pub(crate) fn encoding(self) -> Encoding {
         match self {
-            Packing::Four | Packing::Eight | Packing::Texts => Encoding::PLAIN,
-            Packing::Differences => Encoding::DELTA_BINARY_PACKED,
-            Packing::Words => Encoding::RLE_DICTIONARY,
+            Packing::Plain32 | Packing::Plain64 | Packing::ByteArray => Encoding::PLAIN,
+            Packing::Delta => Encoding::DELTA_BINARY_PACKED,
+            Packing::Dictionary => Encoding::RLE_DICTIONARY,
         }
     }
 
     /// Appends numbers.
     pub(crate) fn put(self, out: &mut Vec<u8>, numbers: &[u64]) {
         match self {
-            Packing::Differences => put_differences(out, numbers),
-            Packing::Four => put_plain::<4>(out, numbers),
+            Packing::Delta => put_deltas(out, numbers),
+            Packing::Plain32 => put_plain::<4>(out, numbers),
             _ => put_plain::<8>(out, numbers),
         }
     }
@@ -52,7 +52,7 @@ impl Packing {
 
 /// Deltas per block and per miniblock (a quarter): the sizes that all writers use.
 const BLOCK: usize = 128;
-const QUARTER: usize = BLOCK / 4;
+const MINIBLOCK: usize = BLOCK / 4;
 
 /// Appends `number` as a varint (ULEB128).
 fn put_varint(out: &mut Vec<u8>, mut number: u64) {
@@ -131,9 +131,9 @@ pub(crate) fn put_indices(out: &mut Vec<u8>, indices: &[u16]) {
         return;
     }
     // Bit-packed runs come in groups of eight values.
-    let whole = indices.len().next_multiple_of(8);
-    put_varint(out, (whole as u64 / 8) << 1 | 1);
-    let end = out.len() + whole * bytes;
+    let padded = indices.len().next_multiple_of(8);
+    put_varint(out, (padded as u64 / 8) << 1 | 1);
+    let end = out.len() + padded * bytes;
     if bytes == 1 {
         out.extend(indices.iter().map(|index| *index as u8));
     } else {
@@ -152,12 +152,12 @@ fn put_plain<const N: usize>(out: &mut Vec<u8>, numbers: &[u64]) {
 }
 
 /// Appends numbers in delta encoding.
-fn put_differences(out: &mut Vec<u8>, numbers: &[u64]) {
+fn put_deltas(out: &mut Vec<u8>, numbers: &[u64]) {
     let (mut before, rest) = numbers
         .split_first()
         .map_or((0, numbers), |(first, rest)| (*first, rest));
     put_varint(out, BLOCK as u64);
-    put_varint(out, (BLOCK / QUARTER) as u64);
+    put_varint(out, (BLOCK / MINIBLOCK) as u64);
     put_varint(out, numbers.len() as u64);
     put_signed(out, before as i64);
     for block in rest.chunks(BLOCK) {
@@ -173,23 +173,23 @@ fn put_differences(out: &mut Vec<u8>, numbers: &[u64]) {
         excess[..block.len()]
             .iter_mut()
             .for_each(|excess| *excess = excess.wrapping_sub(min_delta as u64));
-        let quarters = excess.as_chunks::<QUARTER>().0;
-        let width = |quarter: &[u64; QUARTER]| {
-            64 - quarter
+        let miniblocks = excess.as_chunks::<MINIBLOCK>().0;
+        let width = |miniblock: &[u64; MINIBLOCK]| {
+            64 - miniblock
                 .iter()
                 .fold(0, |all, excess| all | excess)
                 .leading_zeros()
         };
         // Unused quarters have width 0, so no data is written for them.
-        out.extend(quarters.iter().map(|quarter| width(quarter) as u8));
-        quarters
+        out.extend(miniblocks.iter().map(|miniblock| width(miniblock) as u8));
+        miniblocks
             .iter()
-            .for_each(|quarter| put_bits(out, quarter, width(quarter)));
+            .for_each(|miniblock| put_bits(out, miniblock, width(miniblock)));
     }
 }
 
 /// Appends numbers bit-packed at `width` bits each.
-fn put_bits(out: &mut Vec<u8>, numbers: &[u64; QUARTER], width: u32) {
+fn put_bits(out: &mut Vec<u8>, numbers: &[u64; MINIBLOCK], width: u32) {
     if width == 0 {
         return;
     }

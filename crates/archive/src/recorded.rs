@@ -39,10 +39,10 @@ use crate::manifest::{self, State};
 use crate::{OpenError, OperationAt, ReadError, Run};
 
 /// Number of operations looked up per query, because the length of a filter is limited.
-const OUTLINES: usize = 1000;
+const OUTLINE_BATCH: usize = 1000;
 /// The number of preceding records read with each record of a causal chain: its cause is often
 /// among them.
-const NEAR: u64 = 500;
+const LOOKBEHIND: u64 = 500;
 
 /// The stored records of a run, opened for reading.
 #[derive(Clone, Debug)]
@@ -177,16 +177,16 @@ impl Recorded {
         }
     }
 
-    /// Calls `see` with each record that matches `filter`. Records from a run's directory are
+    /// Calls `visitor` with each record that matches `filter`. Records from a run's directory are
     /// passed without their contents, and are not copied. Stops at the first error.
     ///
     /// # Errors
     ///
-    /// Fails if the records cannot be read, or `see` fails.
+    /// Fails if the records cannot be read, or `visitor` fails.
     pub fn each<E: From<RecordedError>>(
         &self,
         filter: Option<&Filter>,
-        mut see: impl FnMut(&dyn Look) -> Result<(), E>,
+        mut visitor: impl FnMut(&dyn Look) -> Result<(), E>,
     ) -> Result<(), E> {
         match self {
             Recorded::Run(run) => {
@@ -197,17 +197,17 @@ impl Recorded {
                     let batch = batch.map_err(RecordedError::from)?;
                     batch.rows().try_for_each(|row| {
                         if !row.is_correction() {
-                            return see(&row);
+                            return visitor(&row);
                         }
                         let rest = || format!("seq >= {} && {CORRECTIONS}", row.seq());
                         let rest = corrections
-                            .get_or_insert_with(|| run.rows(own_filter(&rest()).as_ref()));
+                            .get_or_insert_with(|| run.rows(internal_filter(&rest()).as_ref()));
                         let whole = rest.find(|it| !matches!(it, Ok(it) if it.seq < row.seq()));
-                        whole.map_or(Ok(()), |it| see(&it.map_err(RecordedError::from)?))
+                        whole.map_or(Ok(()), |it| visitor(&it.map_err(RecordedError::from)?))
                     })
                 })
             }
-            Recorded::Lines(_) => self.rows(filter)?.try_for_each(|row| see(&row?)),
+            Recorded::Lines(_) => self.rows(filter)?.try_for_each(|row| visitor(&row?)),
         }
     }
 
@@ -226,7 +226,7 @@ impl Recorded {
         let found = match self {
             Recorded::Run(run) => run.operations(protocol, peer, number)?,
             Recorded::Lines(_) => {
-                let steps = self.rows(own_filter("kind == step").as_ref())?;
+                let steps = self.rows(internal_filter("kind == step").as_ref())?;
                 OperationAt::among(steps, protocol, peer, number)?
             }
         };
@@ -242,7 +242,7 @@ impl Recorded {
         let mut downs: BTreeMap<Peer, Vec<u64>> = BTreeMap::new();
         let ending = found.iter().filter(|at| at.number != 0);
         let filter = format!("kind == down && {}", span(ending));
-        self.each(own_filter(&filter).as_ref(), |row| {
+        self.each(internal_filter(&filter).as_ref(), |row| {
             downs.entry(row.peer()).or_default().push(row.seq());
             Ok::<_, RecordedError>(())
         })?;
@@ -262,7 +262,7 @@ impl Recorded {
             );
             let name = at.name();
             let mut began = None;
-            for row in self.rows(own_filter(&filter).as_ref())? {
+            for row in self.rows(internal_filter(&filter).as_ref())? {
                 let row = row?;
                 if row.operation.as_ref() != Some(&name) {
                     continue;
@@ -296,7 +296,7 @@ impl Recorded {
     /// When the records cannot be read.
     pub fn outlines(&self, operations: &[OperationAt]) -> Result<Vec<Outline>, RecordedError> {
         let mut all = Vec::with_capacity(operations.len());
-        for batch in operations.chunks(OUTLINES) {
+        for batch in operations.chunks(OUTLINE_BATCH) {
             let steps = self.among("seq", batch.iter().flat_map(|at| [at.first, at.last]))?;
             let causes = batch.iter().filter_map(|at| steps.get(&at.last)?.cause);
             let first = causes.clone().min().unwrap_or_default();
@@ -347,7 +347,7 @@ impl Recorded {
             return Ok(BTreeMap::new());
         }
         let values: Vec<String> = values.into_iter().collect();
-        let filter = own_filter(&format!("{column} in {{{}}}", values.join(", ")));
+        let filter = internal_filter(&format!("{column} in {{{}}}", values.join(", ")));
         let rows = self.rows(filter.as_ref())?;
         rows.map(|row| row.map(|row| (row.seq, row))).collect()
     }
@@ -376,7 +376,7 @@ impl Recorded {
         let at = at.clone();
         let mut walk = Walk::new(at.peer, &at.name());
         let mut until = self.last_effect(at.last)?;
-        let mut rows = self.concerning(&at, at.first, until)?;
+        let mut rows = self.walk_records(&at, at.first, until)?;
         let mut read = 0;
         let mut next = move || {
             while read <= at.last || !walk.is_settled() {
@@ -392,7 +392,7 @@ impl Recorded {
                     break;
                 }
                 let from = std::mem::replace(&mut until, further) + 1;
-                rows = recorded.concerning(&at, from, until)?;
+                rows = recorded.walk_records(&at, from, until)?;
             }
             Ok(None)
         };
@@ -400,7 +400,7 @@ impl Recorded {
     }
 
     /// Iterates over the records `from..=until` that a [`Walk`] of the operation may need.
-    fn concerning(&self, at: &OperationAt, from: u64, until: u64) -> Result<Rows, RecordedError> {
+    fn walk_records(&self, at: &OperationAt, from: u64, until: u64) -> Result<Rows, RecordedError> {
         let Peer(peer) = at.peer;
         let last = at.last;
         // In its next incarnation the peer may reuse the number for another operation.
@@ -409,7 +409,7 @@ impl Recorded {
              || ((peer == {peer} || other == {peer}) && kind in {{sent, received}}) \
              || (peer == {peer} && kind == step && seq <= {last}))"
         );
-        self.rows(own_filter(&filter).as_ref())
+        self.rows(internal_filter(&filter).as_ref())
     }
 
     /// Returns a sequence number, at least `seq`, after which no record has a cause up to `seq`.
@@ -431,8 +431,8 @@ impl Recorded {
         follow::why(seq, Until::Origin, |seq| {
             if !near.contains_key(&seq) {
                 near.clear();
-                let filter = format!("seq in {}..={seq}", seq.saturating_sub(NEAR));
-                for row in self.rows(own_filter(&filter).as_ref())? {
+                let filter = format!("seq in {}..={seq}", seq.saturating_sub(LOOKBEHIND));
+                for row in self.rows(internal_filter(&filter).as_ref())? {
                     let row = row?;
                     if row.seq == seq {
                         return Ok(Some(row));
@@ -457,7 +457,7 @@ fn span<'a>(operations: impl Iterator<Item = &'a OperationAt> + Clone) -> String
 }
 
 /// Parses a filter generated by this crate, which must be valid.
-pub(crate) fn own_filter(text: &str) -> Option<Filter> {
+pub(crate) fn internal_filter(text: &str) -> Option<Filter> {
     let filter = text.parse();
     debug_assert!(filter.is_ok(), "{text}");
     filter.ok()

@@ -11,7 +11,7 @@ use crate::chunk::Chunk;
 use crate::error::OpenError;
 use crate::files::{Existing, Files, remove_empty, remove_records};
 use crate::manifest::{Manifest, State};
-use crate::names::{EarlierRun, Renumbering};
+use crate::renumbering::{EarlierRun, Renumbering};
 use crate::shapes::Shapes;
 use crate::writer::{Message, Sink, Writer};
 

@@ -10,7 +10,7 @@ use peerglass_trace::filter::Look;
 use peerglass_trace::replay::{Builder, Replay, ReplayError, Selection, index};
 
 use crate::platform::HAS_THREADS;
-use crate::scan::{Reads, Scan};
+use crate::scan::{Projection, Scan};
 use crate::{Batch, ReadError, Recorded, Run};
 
 /// Number of batches decoded ahead of the builder.
@@ -57,7 +57,7 @@ impl Recorded {
         let (Recorded::Run(run), Ok(filter)) = (self, "kind == sent".parse()) else {
             return false;
         };
-        let batches = Scan::new(run.clone(), Some(filter), Reads::Number);
+        let batches = Scan::new(run.clone(), Some(filter), Projection::SeqOnly);
         let mut sent = 0;
         batches.map_while(Result::ok).any(|batch| {
             sent += batch.num_rows() as u64;
@@ -67,15 +67,15 @@ impl Recorded {
 }
 
 impl Run {
-    /// Calls `see` for each record in `records` that matches `filter`, until it returns `false`.
+    /// Calls `visitor` for each record in `records` that matches `filter`, until it returns `false`.
     pub(crate) fn visit(
         &self,
         records: RangeInclusive<u64>,
         filter: Option<&Filter>,
-        see: &mut dyn FnMut(&dyn Look) -> bool,
+        visitor: &mut dyn FnMut(&dyn Look) -> bool,
     ) -> Result<(), ReadError> {
         let (first, last) = records.into_inner();
-        let scan = || Scan::new(self.clone(), filter.cloned(), Reads::All).around(first, last);
+        let scan = || Scan::new(self.clone(), filter.cloned(), Projection::All).around(first, last);
         thread::scope(|scope| {
             let (decoded, received) = mpsc::sync_channel(MAX_QUEUED);
             // The thread notices a dropped receiver only when it sends a batch. A selective filter
@@ -93,7 +93,7 @@ impl Run {
             for batch in batches {
                 let batch = Batch::new(&batch?);
                 let mut rows = batch.rows().skip_while(|row| row.seq() < first);
-                if !rows.all(|row| row.seq() <= last && see(&row)) {
+                if !rows.all(|row| row.seq() <= last && visitor(&row)) {
                     break;
                 }
             }

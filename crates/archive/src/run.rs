@@ -23,12 +23,12 @@ use peerglass_trace::{Capture, Filter, Row, RunHeader};
 use crate::batch::Batch;
 use crate::computed::{Computed, Start};
 use crate::error::{OpenError, ReadError};
-use crate::files::{OPERATIONS, RECORDS, list, number, whole};
+use crate::files::{OPERATIONS, RECORDS, final_path, list, number};
 use crate::groups::{self, Group};
 use crate::manifest::Manifest;
 use crate::operations::{self, OperationAt};
 use crate::platform::{Readable, readable};
-use crate::scan::{Reads, Scan};
+use crate::scan::{Projection, Scan};
 use crate::schema;
 
 /// A run opened for reading.
@@ -181,7 +181,7 @@ impl Run {
         &self,
         filter: Option<&Filter>,
     ) -> impl Iterator<Item = Result<RecordBatch, ReadError>> + use<> {
-        Scan::new(self.clone(), filter.cloned(), Reads::All)
+        Scan::new(self.clone(), filter.cloned(), Projection::All)
     }
 
     /// Returns the schema of [`Run::record_batches`].
@@ -195,7 +195,7 @@ impl Run {
         &self,
         filter: Option<&Filter>,
     ) -> impl Iterator<Item = Result<Batch, ReadError>> + use<> {
-        Scan::new(self.clone(), filter.cloned(), Reads::Columns).map(read)
+        Scan::new(self.clone(), filter.cloned(), Projection::WithoutContents).map(read)
     }
 
     /// Like `scan`, but yields one owned record at a time.
@@ -216,7 +216,7 @@ impl Run {
     /// When a file cannot be read.
     pub fn count(&self, filter: &Filter) -> Result<u64, ReadError> {
         let mut count = 0;
-        for batch in Scan::new(self.clone(), Some(filter.clone()), Reads::Number) {
+        for batch in Scan::new(self.clone(), Some(filter.clone()), Projection::SeqOnly) {
             count += batch?.num_rows() as u64;
         }
         Ok(count)
@@ -234,7 +234,7 @@ impl Run {
         peer: Option<Peer>,
         number: Option<u32>,
     ) -> Result<Vec<OperationAt>, ReadError> {
-        let wanted = operations::Wanted {
+        let wanted = operations::OperationQuery {
             protocol,
             peer,
             number,
@@ -244,7 +244,11 @@ impl Run {
         }
         let mut all = Vec::new();
         for number in self.numbers() {
-            operations::read(&whole(&self.dir, OPERATIONS, number), &wanted, &mut all)?;
+            operations::read(
+                &final_path(&self.dir, OPERATIONS, number),
+                &wanted,
+                &mut all,
+            )?;
         }
         Ok(OperationAt::merged(all))
     }
@@ -252,13 +256,13 @@ impl Run {
     /// Returns the records and files that are known to have been lost, if any.
     #[must_use]
     pub fn missing(&self) -> Option<Missing> {
-        let promised = self.manifest.rest.records.or(self.kept).unwrap_or_default();
+        let expected = self.manifest.rest.records.or(self.kept).unwrap_or_default();
         let numbers: BTreeSet<u32> = self.numbers().collect();
         let missing = Missing {
-            records: promised.saturating_sub(self.rows),
+            records: expected.saturating_sub(self.rows),
             files: (0..self.next_file())
                 .filter(|number| !numbers.contains(number))
-                .map(|number| whole(&self.dir, RECORDS, number))
+                .map(|number| final_path(&self.dir, RECORDS, number))
                 .collect(),
         };
         (missing.records > 0 || !missing.files.is_empty()).then_some(missing)
@@ -352,7 +356,7 @@ impl RecordFile {
         let metadata = ArrowReaderMetadata::load(&file, ArrowReaderOptions::new())
             .map_err(|error| damaged(error.to_string()))?;
         let groups = groups::of(&metadata)
-            .ok_or_else(|| damaged("it has not the columns of records".to_owned()))?;
+            .ok_or_else(|| damaged("it lacks the columns of records".to_owned()))?;
         Ok(Self {
             path,
             contents,

@@ -25,7 +25,7 @@ pub(crate) struct Scan {
     run: Run,
     filter: Option<Filter>,
     bounds: Bounds,
-    reads: Reads,
+    projection: Projection,
     /// The next file.
     next: usize,
     file: Option<(RecordFile, Readable)>,
@@ -33,32 +33,32 @@ pub(crate) struct Scan {
     /// on all its groups before it yields a batch.
     group: usize,
     reader: Option<ParquetRecordBatchReader>,
-    over: bool,
+    is_finished: bool,
 }
 
 /// The columns to read for a matching record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reads {
+pub(crate) enum Projection {
     /// All columns.
     All,
     /// All but the contents and the wire bytes, which are most of a file.
-    Columns,
+    WithoutContents,
     /// Only the sequence number.
-    Number,
+    SeqOnly,
 }
 
 impl Scan {
-    pub(crate) fn new(run: Run, filter: Option<Filter>, reads: Reads) -> Self {
+    pub(crate) fn new(run: Run, filter: Option<Filter>, projection: Projection) -> Self {
         Self {
             run,
             bounds: filter.as_ref().map_or_else(Bounds::all, Filter::bounds),
             filter,
-            reads,
+            projection,
             next: 0,
             file: None,
             group: 0,
             reader: None,
-            over: false,
+            is_finished: false,
         }
     }
 
@@ -101,10 +101,10 @@ impl Scan {
             ParquetRecordBatchReaderBuilder::new_with_metadata(contents, file.metadata.clone())
                 .with_row_groups(vec![group])
                 .with_batch_size(ROWS);
-        let columns = match self.reads {
-            Reads::All => 0..=at::WIRE,
-            Reads::Columns => 0..=at::FIELDS - 1,
-            Reads::Number => at::SEQ..=at::SEQ,
+        let columns = match self.projection {
+            Projection::All => 0..=at::WIRE,
+            Projection::WithoutContents => 0..=at::FIELDS - 1,
+            Projection::SeqOnly => at::SEQ..=at::SEQ,
         };
         let mask = ProjectionMask::leaves(builder.parquet_schema(), columns);
         builder = builder.with_projection(mask);
@@ -121,12 +121,12 @@ impl Iterator for Scan {
 
     /// Returns the next non-empty batch. Iteration ends after an error.
     fn next(&mut self) -> Option<Self::Item> {
-        while !self.over {
+        while !self.is_finished {
             match self.step().transpose() {
                 Some(Ok(batch)) if batch.num_rows() == 0 => {}
                 Some(Ok(batch)) => return Some(Ok(batch)),
                 last => {
-                    self.over = true;
+                    self.is_finished = true;
                     return last;
                 }
             }
@@ -138,7 +138,7 @@ impl Iterator for Scan {
 /// Decodes the next batch, catching the panics of the `parquet` crate on some damaged files.
 fn decode(reader: &mut ParquetRecordBatchReader) -> Option<Result<RecordBatch, ArrowError>> {
     let next = catch_unwind(AssertUnwindSafe(|| reader.next()));
-    let damaged = || ArrowError::ParquetError("what it says of its values cannot be".to_owned());
+    let damaged = || ArrowError::ParquetError("a page has invalid values".to_owned());
     next.unwrap_or_else(|_| Some(Err(damaged())))
 }
 

@@ -95,11 +95,11 @@ fn words(keys: DataType) -> DataType {
 /// for them. Contents are the bulk; the rest of a record packs to about twenty bytes.
 pub(crate) fn columns() -> Vec<Column> {
     let packing = |name: &str| match name {
-        "seq" | "t_ns" | "cause" => Packing::Differences,
-        "peer" | "other" | "operation" => Packing::Four,
-        "bytes" => Packing::Eight,
-        "kind" | "protocol" | "name" => Packing::Words,
-        _ => Packing::Texts,
+        "seq" | "t_ns" | "cause" => Packing::Delta,
+        "peer" | "other" | "operation" => Packing::Plain32,
+        "bytes" => Packing::Plain64,
+        "kind" | "protocol" | "name" => Packing::Dictionary,
+        _ => Packing::ByteArray,
     };
     records()
         .fields()

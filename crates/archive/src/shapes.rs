@@ -10,7 +10,7 @@ use peerglass_trace::Record;
 
 /// Field names, each with the end offset of its value, as
 /// [`Fields::names`](peerglass_core::Fields::names) returns them.
-type Named = [(&'static str, u32)];
+type FieldNames = [(&'static str, u32)];
 
 /// The kind, protocol, name and field names of a record.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,7 +37,13 @@ impl Shape {
     /// Returns whether the shape has these names. A literal may have two addresses; one shape then
     /// gets two numbers, which is harmless.
     #[inline]
-    fn is(&self, kind: i8, protocol: &'static str, name: &'static str, fields: &Named) -> bool {
+    fn is(
+        &self,
+        kind: i8,
+        protocol: &'static str,
+        name: &'static str,
+        fields: &FieldNames,
+    ) -> bool {
         let same = |one: Option<&'static str>, other: &'static str| {
             one.map_or(other.is_empty(), |one| std::ptr::eq(one, other))
         };
@@ -84,7 +90,7 @@ impl Shapes {
         record: &Record,
         protocol: &'static str,
         name: &'static str,
-        fields: &Named,
+        fields: &FieldNames,
     ) -> u32 {
         let kind = record.what.index() as i8;
         let mut slot = Self::slot(name, fields.len());

@@ -14,7 +14,7 @@ use parquet::schema::types::SchemaDescPtr;
 use peerglass_trace::RunHeader;
 
 use crate::encode::Encoder;
-use crate::files::in_io;
+use crate::files::to_io_error;
 use crate::schema;
 
 /// Size of the write buffer, in bytes. Larger pages bypass it.
@@ -100,7 +100,7 @@ impl<W: Write> Table<W> {
             .set_file_offset(start as i64)
             .set_ordinal(self.groups.len() as i16)
             .set_column_metadata(chunks);
-        self.groups.push(group.build().map_err(in_io)?);
+        self.groups.push(group.build().map_err(to_io_error)?);
         Ok(())
     }
 
@@ -121,7 +121,7 @@ impl<W: Write> Table<W> {
         let mut bytes = Vec::new();
         ParquetMetaDataWriter::new(&mut bytes, &footer)
             .finish()
-            .map_err(in_io)?;
+            .map_err(to_io_error)?;
         self.out.write_all(&bytes)?;
         self.out
             .into_inner()

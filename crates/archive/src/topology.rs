@@ -10,7 +10,7 @@ use peerglass_trace::internal::CORRECTIONS;
 use peerglass_trace::topology::draw::History;
 use peerglass_trace::topology::{Topology, is_index_block};
 
-use crate::recorded::own_filter;
+use crate::recorded::internal_filter;
 use crate::{Recorded, RecordedError};
 
 impl Recorded {
@@ -37,7 +37,7 @@ impl Recorded {
             "{rest} && kind in {{step, up, down, link_up, link_down, fault}} && !{CORRECTIONS}"
         );
         let index_blocks = self.index_blocks(&rest)?;
-        self.each(own_filter(&changes).as_ref(), |row| {
+        self.each(internal_filter(&changes).as_ref(), |row| {
             if !index_blocks.contains(&row.seq())
                 && let Some((change, history)) = topology.add(row).zip(history.as_mut())
             {
@@ -50,14 +50,14 @@ impl Recorded {
                 "time <= {}ns && (kind == sent || {CORRECTIONS})",
                 at.as_nanos()
             );
-            self.each(own_filter(&traffic).as_ref(), |row| {
+            self.each(internal_filter(&traffic).as_ref(), |row| {
                 topology.add(row);
                 Ok::<_, RecordedError>(())
             })?;
         }
         // Only these few records are read with their contents.
         let roles = format!("{rest} && {}", Topology::ROLES);
-        for row in self.rows(own_filter(&roles).as_ref())? {
+        for row in self.rows(internal_filter(&roles).as_ref())? {
             topology.add(&row?);
         }
         Ok(topology)
@@ -73,7 +73,7 @@ impl Recorded {
     pub fn index_blocks(&self, condition: &str) -> Result<BTreeSet<u64>, RecordedError> {
         let blocks = format!("{condition} && kind == step && type == block");
         let mut found = BTreeSet::new();
-        for row in self.rows(own_filter(&blocks).as_ref())? {
+        for row in self.rows(internal_filter(&blocks).as_ref())? {
             let row = row?;
             found.extend(is_index_block(&row).then_some(row.seq));
         }

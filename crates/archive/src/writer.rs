@@ -7,8 +7,8 @@ use std::{fmt, io};
 
 use crate::chunk::Chunk;
 use crate::files::Files;
-use crate::names::Renumbering;
 use crate::platform::HAS_THREADS;
+use crate::renumbering::Renumbering;
 
 /// Maximum number of chunks queued for the thread; a faster driver blocks. They take about ten
 /// megabytes, enough to cover the thread's scheduling delays.

@@ -17,24 +17,24 @@ const WORDS_PER_STEP: usize = 32;
 
 impl Fingerprint {
     pub(crate) fn of(value: &impl Hash) -> Self {
-        let mut lanes = Lanes::default();
-        value.hash(&mut lanes);
+        let mut hasher = Hasher128::default();
+        value.hash(&mut hasher);
         Self {
-            hash: u128::from(lanes.high) << 64 | u128::from(lanes.low),
-            cost: 1 + lanes.words / WORDS_PER_STEP,
+            hash: u128::from(hasher.high) << 64 | u128::from(hasher.low),
+            cost: 1 + hasher.words / WORDS_PER_STEP,
         }
     }
 }
 
 /// A hasher with two 64-bit lanes, which also counts the words that it has hashed.
 #[derive(Default)]
-pub(crate) struct Lanes {
+pub(crate) struct Hasher128 {
     high: u64,
     low: u64,
     words: usize,
 }
 
-impl Hasher for Lanes {
+impl Hasher for Hasher128 {
     fn write(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {

@@ -44,7 +44,7 @@ pub(crate) fn linearizable<M: Machine>(
             violated => return violated,
         }
     }
-    take_turns(searches, budget)
+    round_robin(searches, budget)
 }
 
 pub(crate) fn sequential<M: Machine>(
@@ -66,17 +66,17 @@ pub(crate) fn sequential<M: Machine>(
     if keys.len() > 1 {
         part.0 += budget.0 / 3;
         budget.0 -= budget.0 / 3;
-        let verdict = take_turns(keys.into_iter().map(search).collect(), &mut part);
+        let verdict = round_robin(keys.into_iter().map(search).collect(), &mut part);
         if let Verdict::Violated(_) = verdict {
             return verdict;
         }
     }
     budget.0 += part.0;
-    take_turns([search(all)].into(), &mut budget)
+    round_robin([search(all)].into(), &mut budget)
 }
 
 /// Runs the searches until one fails, all succeed, or the budget is spent.
-fn take_turns<M: Machine>(mut searches: VecDeque<Search<'_, M>>, budget: &mut Budget) -> Verdict {
+fn round_robin<M: Machine>(mut searches: VecDeque<Search<'_, M>>, budget: &mut Budget) -> Verdict {
     while let Some(mut search) = searches.pop_front() {
         let granted = TURN.min(budget.0);
         let mut turn = Budget(granted);

@@ -18,7 +18,7 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use crate::checker::Budget;
-use crate::fingerprint::{Fingerprint, Lanes};
+use crate::fingerprint::{Fingerprint, Hasher128};
 use crate::history::Operation;
 pub(crate) use machine::Machine;
 use unplaced::Unplaced;
@@ -98,7 +98,7 @@ pub(crate) struct Search<'h, M: Machine> {
     /// The XOR of a hash for each placed operation and for each object's state.
     position: u128,
     /// The values of `position` that the search has reached.
-    visited: HashSet<u128, BuildHasherDefault<Lanes>>,
+    visited: HashSet<u128, BuildHasherDefault<Hasher128>>,
     pub(crate) dead_end: DeadEnd,
 }
 

@@ -65,17 +65,17 @@ impl Row {
     /// Formats the record's name and fields, except the fields named in `except`.
     #[must_use]
     pub fn words<'a>(&'a self, except: &'a [&'a str]) -> impl fmt::Display + 'a {
-        Words { row: self, except }
+        NameAndFields { row: self, except }
     }
 }
 
 /// Displays a record's name and fields, without the fields named in `except`.
-struct Words<'a> {
+struct NameAndFields<'a> {
     row: &'a Row,
     except: &'a [&'a str],
 }
 
-impl fmt::Display for Words<'_> {
+impl fmt::Display for NameAndFields<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

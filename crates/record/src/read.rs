@@ -382,7 +382,7 @@ impl<'de> Visitor<'de> for TypedVisitor {
             return Err(M::Error::custom("a value without a type"));
         };
         tagged(&tag, &content)
-            .ok_or_else(|| M::Error::custom(format!("`{tag}` does not hold what its name says")))
+            .ok_or_else(|| M::Error::custom(format!("invalid value for the type tag `{tag}`")))
     }
 }
 

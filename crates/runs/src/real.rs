@@ -213,7 +213,7 @@ impl Cluster {
             }
             Deed::Ask(command) => {
                 if let Some(hosted) = &member.hosted {
-                    ask(hosted, command).await?;
+                    send_command(hosted, command).await?;
                 }
             }
         }
@@ -245,7 +245,7 @@ async fn totals_of(members: &[RealPeer]) -> Result<Totals, BoxedError> {
     Ok(totals)
 }
 
-async fn ask(hosted: &Hosted, command: Box<dyn Any + Send>) -> Result<(), BoxedError> {
+async fn send_command(hosted: &Hosted, command: Box<dyn Any + Send>) -> Result<(), BoxedError> {
     Ok(hosted.command(command).await?)
 }
 

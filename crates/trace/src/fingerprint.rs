@@ -12,27 +12,27 @@ use crate::Row;
 
 /// The field with which a protocol matches responses to requests. A retransmitted request has a
 /// different value.
-const NUMBER: &str = "id";
+const ID_FIELD: &str = "id";
 
 /// The treatment of peers in a fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Peers {
+pub(crate) enum PeerHandles {
     /// Peers have the same handles (node-local numbers) wherever the message is seen.
-    Same,
+    Shared,
     /// The message is seen at two nodes, which have different handles for the same peers.
-    Apart,
-    /// Like `Apart`, and one node may know only as a key what the other knows as a peer.
-    ApartOrKeys,
+    NodeLocal,
+    /// Like `NodeLocal`, and one node may know only as a key what the other knows as a peer.
+    NodeLocalOrKeys,
 }
 
 /// Hashes the type and contents of `row`, except its id; `None` if contents were not recorded.
-pub(crate) fn contents(row: &Row, peers: Peers) -> Option<u64> {
+pub(crate) fn contents(row: &Row, peers: PeerHandles) -> Option<u64> {
     (!row.fields.is_empty()).then(|| content_hash(row, peers))
 }
 
 /// Returns the id that the protocol gave the message.
-pub(crate) fn number(row: &Row) -> Option<u64> {
-    if let Some(Value::Number(number)) = row.field(NUMBER) {
+pub(crate) fn request_id(row: &Row) -> Option<u64> {
+    if let Some(Value::Number(number)) = row.field(ID_FIELD) {
         Some(*number)
     } else {
         None
@@ -47,7 +47,7 @@ pub(crate) fn listed(row: &Row) -> impl Iterator<Item = u64> {
     });
     lists.flatten().map(|text| {
         let mut hash = Fnv::NEW;
-        put(&mut hash, text, Peers::Same);
+        put(&mut hash, text, PeerHandles::Shared);
         hash.0
     })
 }
@@ -74,22 +74,24 @@ pub(crate) fn type_of(row: &Row) -> u64 {
 }
 
 /// Hashes the type of `row` and any recorded contents, except its id.
-pub(crate) fn content_hash(row: &Row, peers: Peers) -> u64 {
+pub(crate) fn content_hash(row: &Row, peers: PeerHandles) -> u64 {
     let mut hash = Fnv(type_of(row));
-    for (name, value) in row.fields.iter().filter(|(name, _)| name != NUMBER) {
+    for (name, value) in row.fields.iter().filter(|(name, _)| name != ID_FIELD) {
         let _ = write!(hash, "\u{2}{name}");
         put(&mut hash, value, peers);
     }
     hash.0
 }
 
-fn put(hash: &mut Fnv, value: &Value, peers: Peers) {
+fn put(hash: &mut Fnv, value: &Value, peers: PeerHandles) {
     let _ = match (value, peers) {
-        (Value::Key(_), Peers::ApartOrKeys)
-        | (Value::Peer(_), Peers::Apart | Peers::ApartOrKeys) => hash.write_str("\u{1}peer"),
+        (Value::Key(_), PeerHandles::NodeLocalOrKeys)
+        | (Value::Peer(_), PeerHandles::NodeLocal | PeerHandles::NodeLocalOrKeys) => {
+            hash.write_str("\u{1}peer")
+        }
         // A node may have no handle for some of the peers that a message names, so lists of peers
         // differ in length too.
-        (Value::List(list), Peers::Apart | Peers::ApartOrKeys)
+        (Value::List(list), PeerHandles::NodeLocal | PeerHandles::NodeLocalOrKeys)
             if matches!(list.first(), None | Some(Value::Peer(_))) =>
         {
             hash.write_str("\u{1}peers")
@@ -124,7 +126,7 @@ mod tests {
     use crate::synthetic::SyntheticRun;
     use peerglass_core::{Key, Peer};
 
-    fn of(fields: &[(&str, Value)], peers: Peers) -> Option<u64> {
+    fn of(fields: &[(&str, Value)], peers: PeerHandles) -> Option<u64> {
         let mut synthetic = SyntheticRun::new();
         synthetic.sent(0, None, (1, 2), "FIND_NODE");
         let mut row = synthetic.rows.remove(0);
@@ -142,14 +144,14 @@ mod tests {
         let a = ("target", Value::Text("a".to_owned()));
         let b = ("target", Value::Text("b".to_owned()));
         assert_eq!(
-            of(&[one.clone(), a.clone()], Peers::Same),
-            of(&[two, a.clone()], Peers::Same)
+            of(&[one.clone(), a.clone()], PeerHandles::Shared),
+            of(&[two, a.clone()], PeerHandles::Shared)
         );
         assert_ne!(
-            of(&[one.clone(), a], Peers::Same),
-            of(&[one, b], Peers::Same)
+            of(&[one.clone(), a], PeerHandles::Shared),
+            of(&[one, b], PeerHandles::Shared)
         );
-        assert_eq!(of(&[], Peers::Same), None, "nothing was recorded");
+        assert_eq!(of(&[], PeerHandles::Shared), None, "nothing was recorded");
     }
 
     #[test]
@@ -166,22 +168,22 @@ mod tests {
             )
         };
         assert_eq!(
-            of(&[peers(&[1, 2])], Peers::Apart),
-            of(&[peers(&[7])], Peers::Apart)
+            of(&[peers(&[1, 2])], PeerHandles::NodeLocal),
+            of(&[peers(&[7])], PeerHandles::NodeLocal)
         );
         assert_ne!(
-            of(&[peers(&[1, 2])], Peers::Same),
-            of(&[peers(&[1, 3])], Peers::Same)
+            of(&[peers(&[1, 2])], PeerHandles::Shared),
+            of(&[peers(&[1, 3])], PeerHandles::Shared)
         );
         let peer = ("target", Value::Peer(Peer(1)));
         let key = ("target", Value::Key(Key::from_bytes([7; 32])));
         assert_ne!(
-            of(std::slice::from_ref(&peer), Peers::Apart),
-            of(std::slice::from_ref(&key), Peers::Apart)
+            of(std::slice::from_ref(&peer), PeerHandles::NodeLocal),
+            of(std::slice::from_ref(&key), PeerHandles::NodeLocal)
         );
         assert_eq!(
-            of(&[peer], Peers::ApartOrKeys),
-            of(&[key], Peers::ApartOrKeys)
+            of(&[peer], PeerHandles::NodeLocalOrKeys),
+            of(&[key], PeerHandles::NodeLocalOrKeys)
         );
     }
 }

@@ -70,22 +70,22 @@ impl Follow {
     /// Processes the next record and, if it is an effect or the first record itself, returns its
     /// distance in cause links. State records, which cause nothing, are skipped.
     pub fn add(&mut self, row: &Row) -> Option<u32> {
-        let away = if row.seq == self.first {
+        let distance = if row.seq == self.first {
             0
         } else if row.is_state() {
             return None;
         } else {
             self.members.get(&row.cause?)?.checked_add(1)?
         };
-        if away > self.depth {
+        if distance > self.depth {
             return None;
         }
         if self.members.len() >= self.at_most {
             self.is_cut = true;
             return None;
         }
-        self.members.insert(row.seq, away);
-        Some(away)
+        self.members.insert(row.seq, distance);
+        Some(distance)
     }
 
     /// Returns the number of records found so far.
@@ -218,7 +218,7 @@ mod tests {
         let found = synthetic
             .rows
             .iter()
-            .filter_map(|row| follow.add(row).map(|away| (row.seq, away)))
+            .filter_map(|row| follow.add(row).map(|distance| (row.seq, distance)))
             .collect();
         (found, follow.is_cut())
     }
@@ -312,8 +312,8 @@ mod tests {
             let (found, _) = after(&synthetic, Follow::everything_after(first));
             for seq in 0..causes.len() as u64 {
                 let (chain, _) = back(&synthetic, seq, Until::Origin);
-                let away = chain.iter().position(|link| *link == first).map(|at| (chain.len() - 1 - at) as u32);
-                prop_assert_eq!(found.iter().find(|(member, _)| *member == seq).map(|(_, away)| *away), away);
+                let distance = chain.iter().position(|link| *link == first).map(|at| (chain.len() - 1 - at) as u32);
+                prop_assert_eq!(found.iter().find(|(member, _)| *member == seq).map(|(_, distance)| *distance), distance);
             }
         }
     }

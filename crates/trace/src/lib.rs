@@ -57,9 +57,9 @@ pub mod pairs;
 #[doc(hidden)]
 pub mod partial;
 pub mod quantiles;
-mod question;
 mod released;
 pub mod replay;
+mod response_matcher;
 #[doc(hidden)]
 pub mod sentence;
 #[cfg(test)]

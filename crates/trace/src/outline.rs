@@ -21,7 +21,7 @@ use peerglass_record::line::Shortened;
 use crate::Row;
 
 /// Steps that end their operation.
-pub(crate) const LAST: [&str; 5] = ["done", "found", "not_found", "failed", "cancelled"];
+pub(crate) const FINAL_STEPS: [&str; 5] = ["done", "found", "not_found", "failed", "cancelled"];
 
 /// The maximum number of characters shown of a text.
 const SHOWN: usize = 13;
@@ -43,7 +43,7 @@ impl Outline {
     pub fn ends_with(step: &Row) -> bool {
         step.name
             .as_deref()
-            .is_some_and(|name| LAST.contains(&name))
+            .is_some_and(|name| FINAL_STEPS.contains(&name))
     }
 
     /// Returns the name of the step that means success, if the `first` step names one.

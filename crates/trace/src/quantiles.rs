@@ -16,7 +16,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 /// The binary logarithm of the number of buckets per doubling.
-const FINE: u32 = 6;
+const PRECISION_BITS: u32 = 6;
 
 /// A histogram of durations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,14 +85,14 @@ impl Quantiles {
 }
 
 fn bucket(ns: u64) -> u16 {
-    let shift = (u64::BITS - ns.leading_zeros()).saturating_sub(FINE + 1);
+    let shift = (u64::BITS - ns.leading_zeros()).saturating_sub(PRECISION_BITS + 1);
     // At most 57 << 6 | 127, which is below 2^16.
-    ((shift << FINE) as u16) + (ns >> shift) as u16
+    ((shift << PRECISION_BITS) as u16) + (ns >> shift) as u16
 }
 
 fn middle(bucket: u16) -> u64 {
-    let shift = (u32::from(bucket) >> FINE).saturating_sub(1);
-    let low = (u64::from(bucket) - (u64::from(shift) << FINE)) << shift;
+    let shift = (u32::from(bucket) >> PRECISION_BITS).saturating_sub(1);
+    let low = (u64::from(bucket) - (u64::from(shift) << PRECISION_BITS)) << shift;
     low + ((1u64 << shift) >> 1)
 }
 

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! Not every message sent back is the response: the other peer may send a request of its own
-//! (`question.rs`). Such a message counts only if the operation takes a step because of it.
+//! (`response_matcher.rs`). Such a message counts only if the operation takes a step because of it.
 //!
 //! `{walk}` formats it as the text that a student reads first (`walk/show.rs`).
 
@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Peer, Time, Value};
 
 use crate::causes::Causes;
-use crate::question::Question;
+use crate::response_matcher::ResponseMatcher;
 use crate::{Kind, Row};
 
 /// One operation, step by step.
@@ -42,7 +42,7 @@ pub struct Walk {
     /// The records that requests led to: the request's index in `moments`, and the record's role.
     requests: Causes<(usize, Role)>,
     /// The properties that identify each request's response, by the request's index in `moments`.
-    questions: BTreeMap<usize, Question>,
+    matchers: BTreeMap<usize, ResponseMatcher>,
     /// The last received messages that are not known to be responses, with their senders: one
     /// response may serve several requests.
     unmatched: Causes<Peer>,
@@ -108,7 +108,7 @@ impl Walk {
             moments: Vec::new(),
             announced: BTreeMap::new(),
             requests: Causes::default(),
-            questions: BTreeMap::new(),
+            matchers: BTreeMap::new(),
             unmatched: Causes::default(),
         }
     }
@@ -224,7 +224,7 @@ impl Walk {
         });
         if is_kept {
             self.requests.note(row, (at, Role::Request));
-            self.questions.insert(at, Question::new(row));
+            self.matchers.insert(at, ResponseMatcher::new(row));
         }
         is_kept
     }
@@ -240,8 +240,8 @@ impl Walk {
         if (row.which(), cause) == (Some(Kind::Sent), Role::Response) {
             return self.next_on_stream(at, row);
         }
-        let (Some(Moment::Request { fate, .. }), Some(question)) =
-            (self.moments.get_mut(at), self.questions.get_mut(&at))
+        let (Some(Moment::Request { fate, .. }), Some(matcher)) =
+            (self.moments.get_mut(at), self.matchers.get_mut(&at))
         else {
             return false;
         };
@@ -255,16 +255,16 @@ impl Walk {
             (Some(Kind::Received), Role::Request) => {
                 if matches!(fate, Fate::Unknown | Fate::Lost) {
                     *fate = Fate::Arrived;
-                    question.arrived(row);
+                    matcher.arrived(row);
                 }
                 self.requests.note(row, (at, Role::Arrival));
             }
             (Some(Kind::Sent), Role::Arrival) if row.other == Some(self.peer) => {
-                if !question.is_answered_by(row) {
+                if !matcher.is_answered_by(row) {
                     self.requests.note(row, (at, Role::Other));
                     return false;
                 }
-                question.answer(row);
+                matcher.answer(row);
                 self.requests.note(row, (at, Role::Response));
             }
             (Some(Kind::Dropped), Role::Request | Role::Response) => match (*fate, cause) {
@@ -280,14 +280,14 @@ impl Walk {
     /// Notes which request `sent` answers. It follows a response to the one at index `previous`:
     /// bulk data waits for room on its stream, so its cause is the response before it.
     fn next_on_stream(&mut self, previous: usize, sent: &Row) -> bool {
-        let Some(kind) = self.questions.get(&previous).map(|it| it.request_type) else {
+        let Some(kind) = self.matchers.get(&previous).map(|it| it.request_type) else {
             return false;
         };
         let is_here = |at: usize| matches!(&self.moments[at], Moment::Request { sent: request, .. } if request.other == Some(sent.peer));
-        let mut questions = self.questions.iter_mut();
-        let next = questions.find(|(at, it)| is_here(**at) && it.is_answered_next(kind, sent));
-        let at = next.map_or(previous, |(at, question)| {
-            question.answer(sent);
+        let mut matchers = self.matchers.iter_mut();
+        let next = matchers.find(|(at, it)| is_here(**at) && it.is_answered_next(kind, sent));
+        let at = next.map_or(previous, |(at, matcher)| {
+            matcher.answer(sent);
             *at
         });
         self.requests.note(sent, (at, Role::Response));

@@ -98,9 +98,9 @@ impl Look for InChunk<'_> {
         let place = self.names().fields.iter().position(|own| *own == name)?;
         Some(Cow::Owned(self.values().nth(place)?.1.to_value()))
     }
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.values()
-            .any(|(name, value)| see(name, &value.to_value()))
+            .any(|(name, value)| visitor(name, &value.to_value()))
     }
     fn operation_number(&self) -> Option<u32> {
         (self.row.kind == STEP).then_some(self.row.operation)

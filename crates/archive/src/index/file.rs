@@ -20,7 +20,7 @@ use peerglass_trace::replay::index::{Part, READABLE, VERSION};
 use super::Indexer;
 use crate::Run;
 use crate::chunk::Chunk;
-use crate::files::{OPERATIONS, RECORDS, number, whole};
+use crate::files::{OPERATIONS, RECORDS, final_path, number};
 
 const FOLDER: &str = "index";
 /// The key of the seal in the metadata of a file of operations.
@@ -94,13 +94,13 @@ pub(super) struct Stored {
     pub(super) version: u32,
     dir: PathBuf,
     /// `Part::COUNT` entries for each segment, in order.
-    parts: Vec<Place>,
+    parts: Vec<PartLocation>,
     /// The file that was read last, with its number.
     open: Cell<Option<(u32, File)>>,
 }
 
 /// The location of a part: the number of its index file, its byte range there, and its CRC-32.
-struct Place {
+struct PartLocation {
     file: u32,
     start: u64,
     length: u64,
@@ -120,13 +120,13 @@ impl Stored {
         let mut expected = 0;
         for file in 0..run.file_count() as u32 {
             let directory = footer(&path(dir, file), version.to_le_bytes())?;
-            expected = seal(expected, &directory, &whole(dir, RECORDS, file))?;
-            stored_seal(&whole(dir, OPERATIONS, file)).filter(|found| *found == expected)?;
+            expected = seal(expected, &directory, &final_path(dir, RECORDS, file))?;
+            stored_seal(&final_path(dir, OPERATIONS, file)).filter(|found| *found == expected)?;
             let mut start = 0;
             for entry in directory.as_chunks().0.as_chunks().0 {
                 let [length, checksum] = entry.map(u32::from_le_bytes);
                 let length = u64::from(length);
-                parts.push(Place {
+                parts.push(PartLocation {
                     file,
                     start,
                     length,
@@ -149,17 +149,17 @@ impl Stored {
 
     /// Appends a part to `out`. Returns `None` if it is unreadable or fails its checksum.
     pub(super) fn read(&self, segment: usize, part: Part, out: &mut Vec<u8>) -> Option<()> {
-        let place = self.parts.get(segment * Part::COUNT + part as usize)?;
+        let location = self.parts.get(segment * Part::COUNT + part as usize)?;
         let mut file = match self.open.take() {
-            Some((number, file)) if number == place.file => file,
-            _ => File::open(path(&self.dir, place.file)).ok()?,
+            Some((number, file)) if number == location.file => file,
+            _ => File::open(path(&self.dir, location.file)).ok()?,
         };
         let start = out.len();
-        out.try_reserve(place.length as usize).ok()?;
-        file.seek(SeekFrom::Start(place.start)).ok()?;
-        (&file).take(place.length).read_to_end(out).ok()?;
-        self.open.set(Some((place.file, file)));
-        (crc32fast::hash(&out[start..]) == place.checksum).then_some(())
+        out.try_reserve(location.length as usize).ok()?;
+        file.seek(SeekFrom::Start(location.start)).ok()?;
+        (&file).take(location.length).read_to_end(out).ok()?;
+        self.open.set(Some((location.file, file)));
+        (crc32fast::hash(&out[start..]) == location.checksum).then_some(())
     }
 }
 

@@ -29,8 +29,8 @@ pub(super) fn analyze<'h>(table: &Table<'h>, reads: &[Read<'h>], findings: &mut 
         let mut by_key = BTreeMap::<_, Vec<_>>::new();
         let mut writers = BTreeMap::new();
         for (at, read) in reads.iter().enumerate() {
-            let places = by_key.entry(read.key).or_default();
-            places.extend(read.is_external.then_some(at));
+            let positions = by_key.entry(read.key).or_default();
+            positions.extend(read.is_external.then_some(at));
             let version = table.version(read.value);
             let write = version.and_then(|version| table.write(read.key, version));
             if let Some(write) = write.filter(|write| write.txn != read.txn) {
@@ -39,10 +39,10 @@ pub(super) fn analyze<'h>(table: &Table<'h>, reads: &[Read<'h>], findings: &mut 
         }
         for (writer, first) in writers {
             let written = &versions.written[writer];
-            let places = common(&by_key, written).flat_map(|key| &by_key[&key]);
-            let places = places.filter(|at| class == Class::Fractured || **at > first);
+            let positions = common(&by_key, written).flat_map(|key| &by_key[&key]);
+            let positions = positions.filter(|at| class == Class::Fractured || **at > first);
             let is_missed = |read: &&Read<'h>| versions.is_missed(read, writer);
-            if let Some(read) = places.map(|at| &reads[*at]).find(is_missed) {
+            if let Some(read) = positions.map(|at| &reads[*at]).find(is_missed) {
                 let why = || {
                     let reader = table.label(read.txn);
                     let value = shown(written[&read.key]);
@@ -63,7 +63,7 @@ struct Versions<'a, 'h> {
     /// The transaction, the key and the value of each external read of a register.
     values: HashSet<(usize, usize, &'h Value)>,
     /// The position of each element in the lists of a key.
-    places: HashMap<(usize, &'h Value), usize>,
+    positions: HashMap<(usize, &'h Value), usize>,
 }
 
 impl<'a, 'h> Versions<'a, 'h> {
@@ -75,11 +75,11 @@ impl<'a, 'h> Versions<'a, 'h> {
             }
         }
         let mut values = HashSet::new();
-        let mut places = HashMap::new();
+        let mut positions = HashMap::new();
         for read in reads.iter().filter(|read| read.is_external) {
             if table.has_lists {
                 let list = elements(read.value).iter();
-                places.extend(list.zip(0..).map(|(it, at)| ((read.key, it), at)));
+                positions.extend(list.zip(0..).map(|(it, at)| ((read.key, it), at)));
             } else {
                 values.insert((read.txn, read.key, read.value));
             }
@@ -88,17 +88,17 @@ impl<'a, 'h> Versions<'a, 'h> {
             table,
             written,
             values,
-            places,
+            positions,
         }
     }
 
     /// Returns whether the read is certainly older than the writer's version of its key.
     fn is_missed(&self, read: &Read<'h>, writer: usize) -> bool {
         if self.table.has_lists {
-            let place = self
-                .places
+            let position = self
+                .positions
                 .get(&(read.key, self.written[writer][&read.key]));
-            return place.is_none_or(|place| *place >= elements(read.value).len());
+            return position.is_none_or(|position| *position >= elements(read.value).len());
         }
         let is_replaced = self.values.contains(&(writer, read.key, read.value));
         is_replaced || self.table.version(read.value).is_none()

@@ -58,7 +58,7 @@ pub struct Anomalies {
     is_partial: bool,
     pairs: Pairs,
     finished: Vec<Exchange>,
-    flights: Causes<Flight>,
+    messages: Causes<SentMessage>,
     /// The most recently sent message that has arrived, by sender, receiver and protocol (each
     /// protocol has its own streams).
     arrivals: BTreeMap<((Peer, Peer), u64), Arrival>,
@@ -77,7 +77,7 @@ pub struct Anomalies {
 
 /// A message that was sent.
 #[derive(Clone, Debug)]
-struct Flight {
+struct SentMessage {
     from: Peer,
     to: Peer,
     name: Option<String>,
@@ -120,7 +120,7 @@ impl Anomalies {
             is_partial: false,
             pairs: Pairs::new(horizon),
             finished: Vec::new(),
-            flights: Causes::default(),
+            messages: Causes::default(),
             arrivals: BTreeMap::new(),
             eviction_threshold: 1024,
             overtaken: BTreeMap::new(),
@@ -138,19 +138,19 @@ impl Anomalies {
         self.forget(row.time);
         match (row.which(), row.other) {
             (Some(RecordKind::Sent), Some(to)) => {
-                let flight = Flight {
+                let message = SentMessage {
                     from: row.peer,
                     to,
                     name: row.name.clone(),
                     received: None,
                     dropped: false,
                 };
-                self.flights.note(row, flight);
+                self.messages.note(row, message);
             }
             (Some(RecordKind::Received), Some(_)) => self.received(row),
             (Some(RecordKind::Dropped), Some(_)) => {
-                if let Some(flight) = self.flights.of_mut(row) {
-                    flight.dropped = true;
+                if let Some(message) = self.messages.of_mut(row) {
+                    message.dropped = true;
                 }
             }
             _ => {}
@@ -164,11 +164,11 @@ impl Anomalies {
     /// Ends the run and returns the anomalies found.
     #[must_use]
     pub fn finish(mut self) -> Report {
-        let flights = std::mem::take(&mut self.flights);
+        let messages = std::mem::take(&mut self.messages);
         let pairs = std::mem::take(&mut self.pairs);
-        flights
+        messages
             .into_rest()
-            .for_each(|(seq, flight)| self.report_evicted(seq, &flight, "when the records end"));
+            .for_each(|(seq, message)| self.report_evicted(seq, &message, "when the records end"));
         pairs
             .finish()
             .iter()
@@ -229,15 +229,15 @@ impl Anomalies {
 
     fn received(&mut self, row: &Row) {
         let Some(sent) = row.cause else { return };
-        let Some(flight) = self
-            .flights
+        let Some(message) = self
+            .messages
             .of_mut(row)
-            .filter(|flight| (flight.to, Some(flight.from)) == (row.peer, row.other))
+            .filter(|message| (message.to, Some(message.from)) == (row.peer, row.other))
         else {
             return;
         };
-        if let Some(first) = flight.received {
-            let Flight { from, to, .. } = *flight;
+        if let Some(first) = message.received {
+            let SentMessage { from, to, .. } = *message;
             let says = || {
                 format!(
                     "{to} received {} from {from} again (#{}), which it had received as #{first}",
@@ -252,8 +252,8 @@ impl Anomalies {
                 says,
             );
         }
-        flight.received = Some(row.seq);
-        let ends = (flight.from, flight.to);
+        message.received = Some(row.seq);
+        let ends = (message.from, message.to);
         let arrival = Arrival {
             sent,
             received: row.seq,
@@ -267,7 +267,7 @@ impl Anomalies {
             }
             Some(last) => *last = arrival,
             None => {
-                self.make_room(row.time);
+                self.evict_arrivals(row.time);
                 self.arrivals.insert(stream, arrival);
             }
         }
@@ -296,7 +296,7 @@ impl Anomalies {
 
     /// Evicts pairs whose last arrival is older than the horizon, and so cannot have overtaken a
     /// tracked message. Runs only when the map has doubled, which amortizes the cost.
-    fn make_room(&mut self, now: Time) {
+    fn evict_arrivals(&mut self, now: Time) {
         if self.arrivals.len() >= self.eviction_threshold {
             let horizon = self.horizon;
             self.arrivals
@@ -306,20 +306,20 @@ impl Anomalies {
     }
 
     fn forget(&mut self, now: Time) {
-        while let Some((seq, flight)) = self.flights.forget_older(now, self.horizon) {
+        while let Some((seq, message)) = self.messages.forget_older(now, self.horizon) {
             let when = format!("after {} s", self.horizon.as_secs_f64());
-            self.report_evicted(seq, &flight, &when);
+            self.report_evicted(seq, &message, &when);
         }
     }
 
     /// Reports an evicted message if it has no recorded outcome.
-    fn report_evicted(&mut self, seq: u64, flight: &Flight, when: &str) {
-        if flight.received.is_none() && !flight.dropped && self.source == Source::Sim {
-            let Flight { from, to, .. } = *flight;
+    fn report_evicted(&mut self, seq: u64, message: &SentMessage, when: &str) {
+        if message.received.is_none() && !message.dropped && self.source == Source::Sim {
+            let SentMessage { from, to, .. } = *message;
             let says = || {
                 format!(
                     "{} from {from} to {to} (#{seq}) is still under way {when}",
-                    named(flight.name.as_deref())
+                    named(message.name.as_deref())
                 )
             };
             self.report

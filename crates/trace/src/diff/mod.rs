@@ -244,7 +244,7 @@ struct Counts {
     counts: BTreeMap<Counter, u64>,
     pairs: Pairs,
     /// A reused buffer for the finished exchanges (requests with their outcomes).
-    over: Vec<Exchange>,
+    finished: Vec<Exchange>,
     summary: Summary,
 }
 
@@ -276,8 +276,8 @@ impl Counts {
             }
             _ => self.count(row.kind.clone(), Counted::Happened, 1),
         }
-        self.pairs.add(row, &mut self.over);
-        self.over
+        self.pairs.add(row, &mut self.finished);
+        self.finished
             .drain(..)
             .for_each(|exchange| self.summary.add(&exchange));
     }

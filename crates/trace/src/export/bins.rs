@@ -105,7 +105,7 @@ fn merged(counts: impl Iterator<Item = (u64, u64)>) -> BTreeMap<u64, u64> {
 #[derive(Debug, Default)]
 pub(crate) struct Latencies {
     /// The number of samples, by class index.
-    classes: BTreeMap<u32, u64>,
+    buckets: BTreeMap<u32, u64>,
     total: u64,
 }
 
@@ -115,8 +115,8 @@ const BITS: u32 = 5;
 impl Latencies {
     pub(crate) fn add(&mut self, ns: u64) {
         let magnitude = ns.checked_ilog2().unwrap_or(0).max(BITS);
-        let class = ((magnitude - BITS) << BITS) + (ns >> (magnitude - BITS)) as u32;
-        *self.classes.entry(class).or_default() += 1;
+        let bucket = ((magnitude - BITS) << BITS) + (ns >> (magnitude - BITS)) as u32;
+        *self.buckets.entry(bucket).or_default() += 1;
         self.total += 1;
     }
 
@@ -124,17 +124,17 @@ impl Latencies {
     /// exceed it.
     pub(crate) fn shares(&self) -> impl Iterator<Item = (u64, f64)> {
         let mut until = 0;
-        self.classes.iter().map(move |(class, count)| {
+        self.buckets.iter().map(move |(bucket, count)| {
             until += count;
-            (longest(*class), until as f64 / self.total as f64)
+            (upper_bound(*bucket), until as f64 / self.total as f64)
         })
     }
 }
 
 /// Returns the largest duration in a class. Below 64 ns, each duration has its own class.
-fn longest(class: u32) -> u64 {
-    let doublings = (class >> BITS).saturating_sub(1);
-    let step = u64::from(class - (doublings << BITS));
+fn upper_bound(bucket: u32) -> u64 {
+    let doublings = (bucket >> BITS).saturating_sub(1);
+    let step = u64::from(bucket - (doublings << BITS));
     ((step + 1) << doublings).wrapping_sub(1).max(1)
 }
 
@@ -216,10 +216,12 @@ mod tests {
         })) {
             let mut latencies = Latencies::default();
             latencies.add(ns);
-            let (longest, share) = latencies.shares().next().expect("there is one class");
+            let (upper_bound, share) = latencies.shares().next().expect("there is one class");
             assert!(
-                longest >= ns && longest - ns <= (ns / 32).max(1) && (share - 1.0).abs() < 1e-9,
-                "{ns} in the class of {longest}"
+                upper_bound >= ns
+                    && upper_bound - ns <= (ns / 32).max(1)
+                    && (share - 1.0).abs() < 1e-9,
+                "{ns} in the class of {upper_bound}"
             );
         }
     }

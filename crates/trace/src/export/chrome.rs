@@ -27,10 +27,10 @@ use std::io::Write;
 use peerglass_core::{Peer, Time, Value};
 use peerglass_record::columns::Contents;
 
-use super::about::Provenance;
 use super::error::ExportError;
 use super::messages::{Message, Messages, Seen, decimal};
 use super::operations::{Operation, Operations};
+use super::provenance::Provenance;
 use super::select::Rows;
 use crate::json::{BUFFER, EXACT, put_contents, put_key, put_number, put_text};
 use crate::{Kind, Row};
@@ -57,14 +57,14 @@ struct Timeline {
 }
 
 pub(crate) fn write(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
     let mut timeline = Timeline::default();
     let mut messages = Messages::default();
     let mut operations = Operations::new();
-    timeline.begin(about);
+    timeline.begin(provenance);
     for marked in rows {
         let (evicted, seen) = messages.observe(marked?);
         evicted.iter().for_each(|message| timeline.message(message));
@@ -92,11 +92,11 @@ pub(crate) fn write(
 }
 
 impl Timeline {
-    fn begin(&mut self, about: &Provenance<'_>) {
+    fn begin(&mut self, provenance: &Provenance<'_>) {
         self.bytes.extend_from_slice(
             b"{\"displayTimeUnit\":\"ms\",\"otherData\":{\"format\":\"peerglass\"",
         );
-        for (name, value) in about.pairs() {
+        for (name, value) in provenance.pairs() {
             put_key(&mut self.bytes, name);
             put_text(&mut self.bytes, &value);
         }
@@ -253,7 +253,7 @@ impl Timeline {
             return;
         }
         let thread = match operation {
-            Some(Operation { kept: lane, .. }) => {
+            Some(Operation { data: lane, .. }) => {
                 self.thread(row.peer, &lane.protocol, lane.number)
             }
             None => self.thread(row.peer, protocol(row), 0),
@@ -281,7 +281,7 @@ impl Timeline {
 
     /// Writes the slice of a finished operation, at least 1 ns long.
     fn end(&mut self, operation: &Operation<Lane>) {
-        let lane = &operation.kept;
+        let lane = &operation.data;
         let (first, start) = operation.first;
         let thread = self.thread(operation.peer, &lane.protocol, lane.number);
         let took = operation

@@ -58,18 +58,18 @@ impl Tables {
         let first = self.messages.len();
         let mut names = BTreeSet::new();
         let mut waiting = vec![("", format)];
-        while let Some((holder, format)) = waiting.pop() {
+        while let Some((parent, format)) = waiting.pop() {
             if self.number(first, format).is_some() {
                 continue;
             }
             let mut fields = BTreeMap::new();
             let mut inner = Vec::new();
             for field in format.0 {
-                let is_plain = holder.is_empty() || field.1 != "type";
+                let is_plain = parent.is_empty() || field.1 != "type";
                 let name = if is_plain && names.insert(field.1.to_owned()) {
                     field.1.to_owned()
                 } else {
-                    format!("{holder}_{}", field.1)
+                    format!("{parent}_{}", field.1)
                 };
                 if let Holds::Message(format) = field.2 {
                     inner.push((field.1, format));

@@ -33,9 +33,9 @@ use std::io::Write;
 
 use peerglass_core::Peer;
 
-use super::about::Provenance;
 use super::error::ExportError;
 use super::messages::{Message, Messages, Seen, format_duration, is_unsafe_to_print, seconds};
+use super::provenance::Provenance;
 use super::select::Rows;
 use crate::{Kind, Row};
 
@@ -79,7 +79,7 @@ struct Entries {
 
 /// Writes one chart, or a page of several.
 pub(crate) fn write(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     steps: bool,
     parts: bool,
     rows: Rows<'_>,
@@ -88,8 +88,8 @@ pub(crate) fn write(
     let max_characters = MAX_CHARACTERS * if parts { MAX_PARTS } else { 1 };
     let [detailed, brief] = gather(steps, max_characters, rows)?;
     let text = detailed
-        .text(about, parts)
-        .or_else(|_| brief.text(about, parts))?;
+        .text(provenance, parts)
+        .or_else(|_| brief.text(provenance, parts))?;
     out.write_all(text.as_bytes()).map_err(ExportError::Write)
 }
 
@@ -144,19 +144,19 @@ fn gather(steps: bool, max_characters: usize, rows: Rows<'_>) -> Result<[Entries
 }
 
 impl Entries {
-    fn text(&self, about: &Provenance<'_>, parts: bool) -> Result<String, ExportError> {
+    fn text(&self, provenance: &Provenance<'_>, parts: bool) -> Result<String, ExportError> {
         if self.is_full() {
             return Err(self.refuse(self.characters, parts));
         }
-        let charts = split(about, self, parts);
+        let charts = split(provenance, self, parts);
         if charts.len() > MAX_PARTS {
             return Err(self.refuse((charts.len() * MAX_CHARACTERS) as u64, parts));
         }
         if parts {
-            return Ok(page(about, &charts));
+            return Ok(page(provenance, &charts));
         }
         let mut text = if self.is_brief { BRIEF } else { "" }.to_owned();
-        text.extend(charts.iter().map(|chart| chart.text(about, None)));
+        text.extend(charts.iter().map(|chart| chart.text(provenance, None)));
         match length(&text) {
             ..=MAX_CHARACTERS => Ok(text),
             characters => Err(self.refuse(characters as u64, parts)),
@@ -338,8 +338,8 @@ impl Chart {
     }
 
     /// Returns the chart's source.
-    fn text(&self, about: &Provenance<'_>, part: Option<(usize, usize)>) -> String {
-        let mut text = frame(about, part);
+    fn text(&self, provenance: &Provenance<'_>, part: Option<(usize, usize)>) -> String {
+        let mut text = preamble(provenance, part);
         if self.peers.is_empty() {
             // A chart without participants is a syntax error.
             text.push_str("participant nobody\n");
@@ -353,10 +353,10 @@ impl Chart {
 }
 
 /// Returns one chart with all lines or, if `parts` is set, as many charts as needed.
-fn split(about: &Provenance<'_>, entries: &Entries, parts: bool) -> Vec<Chart> {
+fn split(provenance: &Provenance<'_>, entries: &Entries, parts: bool) -> Vec<Chart> {
     // The largest part numbers give the longest frame.
     let room = if parts {
-        MAX_CHARACTERS - length(&frame(about, Some((MAX_PARTS, MAX_PARTS))))
+        MAX_CHARACTERS - length(&preamble(provenance, Some((MAX_PARTS, MAX_PARTS))))
     } else {
         usize::MAX
     };
@@ -377,27 +377,30 @@ fn participant(peer: Peer) -> String {
 }
 
 /// Returns the text before the participants: at most a fifth of the limit.
-fn frame(about: &Provenance<'_>, part: Option<(usize, usize)>) -> String {
+fn preamble(provenance: &Provenance<'_>, part: Option<(usize, usize)>) -> String {
     let mut text = String::from("%% peerglass sequence chart\n");
-    for (name, value) in about.pairs() {
+    for (name, value) in provenance.pairs() {
         text.push_str(&format!("%% {name}: {}\n", escape(&value, MAX_COMMENT)));
     }
     let part = part
         .map(|(part, of)| format!(", part {part} of {of}"))
         .unwrap_or_default();
-    text.push_str(&format!("sequenceDiagram\ntitle {}{part}\n", title(about)));
+    text.push_str(&format!(
+        "sequenceDiagram\ntitle {}{part}\n",
+        title(provenance)
+    ));
     text
 }
 
-fn title(about: &Provenance<'_>) -> String {
-    let name = Some(about.header.scenario.as_str()).filter(|name| !name.trim().is_empty());
+fn title(provenance: &Provenance<'_>) -> String {
+    let name = Some(provenance.header.scenario.as_str()).filter(|name| !name.trim().is_empty());
     escape(name.unwrap_or("peerglass"), MAX_LABEL)
 }
 
 /// Returns a Markdown page with one block per chart.
-fn page(about: &Provenance<'_>, charts: &[Chart]) -> String {
+fn page(provenance: &Provenance<'_>, charts: &[Chart]) -> String {
     // Markdown entities need a leading `&`, and Markdown has its own special characters.
-    let title = title(about)
+    let title = title(provenance)
         .replace('#', "&#")
         .replace(['*', '_', '[', ']', '<', '>'], " ");
     let mut text = format!("# {title}\n");
@@ -406,7 +409,7 @@ fn page(about: &Provenance<'_>, charts: &[Chart]) -> String {
         let of = charts.len();
         text.push_str(&format!(
             "\n## Part {part} of {of}\n\n```mermaid\n{}```\n",
-            chart.text(about, Some((part, of)))
+            chart.text(provenance, Some((part, of)))
         ));
     }
     text

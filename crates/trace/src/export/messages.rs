@@ -27,7 +27,7 @@ pub(crate) struct Message {
     /// The outcome: the `received` or `dropped` record.
     pub(crate) end: Option<Row>,
     /// Whether the message was evicted before its outcome was known.
-    forgotten: bool,
+    is_evicted: bool,
     /// Whether this is a duplicate of a message that already had an outcome.
     pub(crate) copy: bool,
     /// Whether one of its records is selected.
@@ -64,7 +64,7 @@ impl Message {
                 .why
                 .as_ref()
                 .map_or_else(|| row.kind.clone(), |why| format!("{} ({why})", row.kind)),
-            None if self.forgotten => "fate unknown".to_owned(),
+            None if self.is_evicted => "fate unknown".to_owned(),
             None => "under way".to_owned(),
         }
     }
@@ -101,9 +101,9 @@ impl Ended {
         self.sent.note(sent, (sent.time, kept));
     }
 
-    /// Returns the send time of the message that `fate` duplicates, and whether it is selected.
-    pub(crate) fn of(&self, fate: &Row) -> Option<(Time, bool)> {
-        self.sent.of(fate).copied()
+    /// Returns the send time of the message that `outcome` duplicates, and whether it is selected.
+    pub(crate) fn of(&self, outcome: &Row) -> Option<(Time, bool)> {
+        self.sent.of(outcome).copied()
     }
 }
 
@@ -127,14 +127,14 @@ impl Messages {
         }
     }
 
-    fn end(&mut self, fate: MarkedRow) -> Message {
-        let sent = self.open.take(&fate.row);
+    fn end(&mut self, outcome: MarkedRow) -> Message {
+        let sent = self.open.take(&outcome.row);
         let before = if sent.is_none() {
-            self.ended.of(&fate.row)
+            self.ended.of(&outcome.row)
         } else {
             None
         };
-        let kept = fate.kept
+        let kept = outcome.kept
             || sent.as_ref().is_some_and(|sent| sent.kept)
             || before.is_some_and(|(_, kept)| kept);
         if let Some(sent) = &sent {
@@ -147,8 +147,8 @@ impl Messages {
         Message {
             since,
             sent: sent.map(|sent| sent.row),
-            end: Some(fate.row),
-            forgotten: false,
+            end: Some(outcome.row),
+            is_evicted: false,
             copy: before.is_some(),
             kept,
         }
@@ -170,12 +170,12 @@ impl Messages {
     }
 }
 
-fn without_outcome(marked: MarkedRow, forgotten: bool) -> Message {
+fn without_outcome(marked: MarkedRow, is_evicted: bool) -> Message {
     Message {
         since: Some(marked.row.time),
         sent: Some(marked.row),
         end: None,
-        forgotten,
+        is_evicted,
         copy: false,
         kept: marked.kept,
     }

@@ -43,7 +43,6 @@
 //!   silently.
 //! - Text may come from hostile peers, and is always escaped.
 
-mod about;
 mod bins;
 mod chrome;
 mod dissector;
@@ -54,6 +53,7 @@ mod messages;
 mod operations;
 mod otlp;
 mod pcapng;
+mod provenance;
 mod select;
 mod shiviz;
 mod span;
@@ -72,8 +72,8 @@ pub use error::ExportError;
 pub use format::{Format, Plot, UnknownFormat};
 pub use stream::OtlpStream;
 
-use about::Provenance;
 pub(crate) use dissector::SCRIPT;
+use provenance::Provenance;
 use select::MarkedRows;
 
 /// The options of an export.
@@ -105,23 +105,23 @@ where
     let is_left_out = |row: &Row| format.looks_around() && row.is_state();
     let rows = rows.filter(|row| !row.as_ref().is_ok_and(is_left_out));
     let mut rows = rows.map(|row| row.map_err(|why| ExportError::Read(why.into())));
-    let about = Provenance {
+    let provenance = Provenance {
         header,
         filter,
         limit: options.limit,
     };
     let mut rows = MarkedRows::new(&mut rows, filter, options.limit, format.looks_around());
     match format {
-        Format::JsonLines => tables::json_lines(&about, &mut rows, out),
-        Format::Json => tables::json(&about, &mut rows, out),
+        Format::JsonLines => tables::json_lines(&provenance, &mut rows, out),
+        Format::Json => tables::json(&provenance, &mut rows, out),
         Format::Csv => tables::csv(&mut rows, out),
-        Format::Mermaid => mermaid::write(&about, options.steps, false, &mut rows, out),
-        Format::MermaidParts => mermaid::write(&about, options.steps, true, &mut rows, out),
-        Format::Pcapng => pcapng::write(&about, &mut rows, out),
-        Format::Chrome => chrome::write(&about, &mut rows, out),
-        Format::Otlp => otlp::write(&about, &mut rows, out),
-        Format::Vega(plot) => vega::write(plot, &about, &mut rows, out),
-        Format::Shiviz => shiviz::write(&about, &mut rows, out),
+        Format::Mermaid => mermaid::write(&provenance, options.steps, false, &mut rows, out),
+        Format::MermaidParts => mermaid::write(&provenance, options.steps, true, &mut rows, out),
+        Format::Pcapng => pcapng::write(&provenance, &mut rows, out),
+        Format::Chrome => chrome::write(&provenance, &mut rows, out),
+        Format::Otlp => otlp::write(&provenance, &mut rows, out),
+        Format::Vega(plot) => vega::write(plot, &provenance, &mut rows, out),
+        Format::Shiviz => shiviz::write(&provenance, &mut rows, out),
     }?;
     out.flush().map_err(ExportError::Write)?;
     Ok(rows.kept())

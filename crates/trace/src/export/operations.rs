@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Peer, Time};
 
-use crate::outline::LAST;
+use crate::outline::FINAL_STEPS;
 use crate::{Kind, Row};
 
 /// The maximum number of open operations. Beyond it, the one with the lowest peer and name is
@@ -29,7 +29,7 @@ pub(crate) struct Operation<T> {
     /// The outcome: the name of the last step, `down`, or `open` if the operation did not end.
     pub(crate) end: String,
     /// The export format's own data about the operation.
-    pub(crate) kept: T,
+    pub(crate) data: T,
 }
 
 /// Open operations, by peer and name.
@@ -60,7 +60,7 @@ impl<T> Operations<T> {
                 steps: 0,
                 last: row.time,
                 end: "open".to_owned(),
-                kept: make()?,
+                data: make()?,
             };
             self.open.insert(place.clone(), new);
         }
@@ -90,7 +90,7 @@ impl<T> Operations<T> {
                     ..open
                 })
                 .collect()
-        } else if LAST.contains(&last) {
+        } else if FINAL_STEPS.contains(&last) {
             key(row)
                 .and_then(|place| self.open.remove(&place))
                 .map(|operation| Operation {

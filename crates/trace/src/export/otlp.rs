@@ -19,7 +19,7 @@
 //!
 //! A record that is not selected gets no span; its effects become children of the nearest ancestor
 //! span. Spans are written in batches of a few thousand, each grouped by peer. Trace positions are
-//! remembered for the latest [`MEMORY`] records, and the latest [`ROOTS`] roots can still be
+//! remembered for the latest [`MAX_CONTEXTS`] records, and the latest [`MAX_ROOTS`] roots can still be
 //! extended. A record with an older cause begins its own trace.
 
 use std::collections::BTreeMap;
@@ -27,26 +27,26 @@ use std::io::Write;
 
 use peerglass_core::{Peer, Time, Value};
 
-use super::about::Provenance;
 use super::error::ExportError;
 use super::messages::{Message, Messages, Seen};
 use super::operations::{Operation, Operations};
+use super::provenance::Provenance;
 use super::select::{MarkedRow, Rows};
-use super::span::{Ids, PRODUCER, Place, Span, attribute};
+use super::span::{Ids, PRODUCER, Span, TraceContext, attribute};
 use crate::json::put_text;
 use crate::{Kind, Row};
 
 /// The maximum number of records remembered as possible causes.
-const MEMORY: usize = 1 << 20;
+const MAX_CONTEXTS: usize = 1 << 20;
 
 /// The maximum number of roots that can still be extended.
-const ROOTS: usize = 1 << 17;
+const MAX_ROOTS: usize = 1 << 17;
 
 /// The number of spans that triggers writing a batch.
 const BATCH: usize = 4_096;
 
 /// The maximum length of a provenance value, such as the filter, in each peer's resource.
-const MAX_ABOUT: usize = 2_000;
+const MAX_PROVENANCE: usize = 2_000;
 
 /// The text before and after the resources of an `ExportTraceServiceRequest`.
 pub(crate) const OPEN: &[u8] = b"{\"resourceSpans\":[";
@@ -56,12 +56,12 @@ pub(crate) const CLOSE: &[u8] = b"\n]}\n";
 #[derive(Debug)]
 pub(crate) struct Traces {
     /// The run's provenance, as attributes.
-    about: Vec<(&'static str, String)>,
+    provenance: Vec<(&'static str, String)>,
     engine: String,
     epoch_unix_ns: u64,
     ids: Ids,
     /// The trace and the parent span of each recent record, by sequence number.
-    places: BTreeMap<u64, Place>,
+    contexts: BTreeMap<u64, TraceContext>,
     roots: BTreeMap<u64, Span>,
     messages: Messages,
     operations: Operations<Span>,
@@ -69,11 +69,11 @@ pub(crate) struct Traces {
 }
 
 pub(crate) fn write(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
-    let mut traces = Traces::new(about);
+    let mut traces = Traces::new(provenance);
     let mut bytes = Vec::from(OPEN);
     let mut put = |traces: &mut Traces| {
         if traces.take(&mut bytes) {
@@ -98,13 +98,13 @@ pub(crate) fn write(
 }
 
 impl Traces {
-    pub(crate) fn new(about: &Provenance<'_>) -> Self {
+    pub(crate) fn new(provenance: &Provenance<'_>) -> Self {
         Self {
-            about: about.pairs(),
-            engine: about.header.engine.clone(),
-            epoch_unix_ns: about.header.epoch_unix_ns.unwrap_or_default(),
-            ids: Ids::of(&about.header.to_json()),
-            places: BTreeMap::new(),
+            provenance: provenance.pairs(),
+            engine: provenance.header.engine.clone(),
+            epoch_unix_ns: provenance.header.epoch_unix_ns.unwrap_or_default(),
+            ids: Ids::of(&provenance.header.to_json()),
+            contexts: BTreeMap::new(),
             roots: BTreeMap::new(),
             messages: Messages::default(),
             operations: Operations::new(),
@@ -114,7 +114,7 @@ impl Traces {
 
     /// Processes the next record.
     pub(crate) fn observe(&mut self, marked: MarkedRow) {
-        self.place(&marked.row);
+        self.assign_context(&marked.row);
         let (evicted, seen) = self.messages.observe(marked);
         evicted.iter().for_each(|message| self.message(message));
         match seen {
@@ -162,7 +162,7 @@ impl Traces {
     }
 
     /// Assigns a record to a trace and a parent span, by its cause.
-    fn place(&mut self, row: &Row) {
+    fn assign_context(&mut self, row: &Row) {
         let is_root = matches!(
             row.which(),
             Some(Kind::Command | Kind::Timer | Kind::Up | Kind::Fault)
@@ -170,37 +170,37 @@ impl Traces {
         let inherited = row
             .cause
             .filter(|_| !is_root)
-            .and_then(|cause| self.places.get(&cause))
+            .and_then(|cause| self.contexts.get(&cause))
             .copied();
-        if self.places.len() >= MEMORY {
-            self.places.pop_first();
+        if self.contexts.len() >= MAX_CONTEXTS {
+            self.contexts.pop_first();
         }
-        self.places.insert(
+        self.contexts.insert(
             row.seq,
-            inherited.unwrap_or(Place {
+            inherited.unwrap_or(TraceContext {
                 root: row.seq,
                 parent: None,
             }),
         );
     }
 
-    fn place_of(&self, seq: u64) -> Place {
-        self.places.get(&seq).copied().unwrap_or(Place {
+    fn context_of(&self, seq: u64) -> TraceContext {
+        self.contexts.get(&seq).copied().unwrap_or(TraceContext {
             root: seq,
             parent: None,
         })
     }
 
     /// Makes `span` the parent of the effects of `seq`.
-    fn adopt(&mut self, seq: u64, span: u64) {
-        if let Some(place) = self.places.get_mut(&seq) {
-            place.parent = Some(span);
+    fn set_parent(&mut self, seq: u64, span: u64) {
+        if let Some(context) = self.contexts.get_mut(&seq) {
+            context.parent = Some(span);
         }
     }
 
     /// Adds a finished span, and extends its root to cover it.
     fn add(&mut self, span: Span) {
-        if let Some(root) = self.roots.get_mut(&span.place.root) {
+        if let Some(root) = self.roots.get_mut(&span.context.root) {
             root.end = root.end.max(span.end);
         }
         self.batch.push(span);
@@ -211,14 +211,14 @@ impl Traces {
             return;
         };
         let name = row.name.clone().unwrap_or_else(|| "message".to_owned());
-        let mut span = Span::new(row, self.place_of(row.seq), name, self.unix_ns(row.time));
+        let mut span = Span::new(row, self.context_of(row.seq), name, self.unix_ns(row.time));
         span.kind = PRODUCER;
         span.add_attribute("fate", &message.outcome_text());
         if let Some(end) = &message.end {
             span.end = self.unix_ns(end.time);
             span.add_attribute("end_seq", &end.seq.to_string());
             span.error = Some(message.outcome_text()).filter(|_| end.is(Kind::Dropped));
-            self.adopt(end.seq, span.seq);
+            self.set_parent(end.seq, span.seq);
         }
         self.add(span);
     }
@@ -227,13 +227,13 @@ impl Traces {
         let MarkedRow { row, kept } = marked;
         let time = self.unix_ns(row.time);
         if row.is(Kind::Step) && row.operation.is_some() {
-            let place = self.place_of(row.seq);
-            let begin = || kept.then(|| begin(row, place, time));
+            let context = self.context_of(row.seq);
+            let begin = || kept.then(|| begin(row, context, time));
             if let Some(operation) = self.operations.of(row, begin).filter(|_| *kept) {
-                operation.kept.event(row, time);
+                operation.data.event(row, time);
             }
         } else if *kept {
-            self.moment(row, time);
+            self.instant(row, time);
         }
         self.operations
             .ended_by(row)
@@ -242,7 +242,7 @@ impl Traces {
     }
 
     fn operation(&mut self, operation: Operation<Span>) {
-        let mut span = operation.kept;
+        let mut span = operation.data;
         span.end = self.unix_ns(operation.last);
         span.add_attribute("end", &operation.end);
         span.add_attribute("steps", &operation.steps.to_string());
@@ -251,18 +251,18 @@ impl Traces {
     }
 
     /// Adds the span of an instantaneous record. A root lasts until its last effect.
-    fn moment(&mut self, row: &Row, time: u64) {
+    fn instant(&mut self, row: &Row, time: u64) {
         let name = row
             .name
             .as_ref()
             .map_or_else(|| row.kind.clone(), |name| format!("{} {name}", row.kind));
-        let place = self.place_of(row.seq);
-        let span = Span::new(row, place, name, time);
-        self.adopt(row.seq, row.seq);
-        if place.root != row.seq {
+        let context = self.context_of(row.seq);
+        let span = Span::new(row, context, name, time);
+        self.set_parent(row.seq, row.seq);
+        if context.root != row.seq {
             return self.add(span);
         }
-        if self.roots.len() >= ROOTS {
+        if self.roots.len() >= MAX_ROOTS {
             self.batch
                 .extend(self.roots.pop_first().map(|(_, root)| root));
         }
@@ -292,8 +292,8 @@ impl Traces {
     fn put_resource(&self, out: &mut Vec<u8>, peer: Peer) {
         let mut attributes = Vec::new();
         attribute(&mut attributes, "service.name", &peer.to_string());
-        for (name, value) in &self.about {
-            let value: String = value.chars().take(MAX_ABOUT).collect();
+        for (name, value) in &self.provenance {
+            let value: String = value.chars().take(MAX_PROVENANCE).collect();
             attribute(&mut attributes, &format!("peerglass.{name}"), &value);
         }
         out.extend_from_slice(b"{\"resource\":{\"attributes\":[");
@@ -306,11 +306,11 @@ impl Traces {
     }
 }
 
-fn begin(row: &Row, place: Place, time: u64) -> Span {
+fn begin(row: &Row, context: TraceContext, time: u64) -> Span {
     let operation = row.operation.as_deref().unwrap_or_default();
     let name = match row.field("job") {
         Some(Value::Text(job)) => format!("{operation} {job}"),
         _ => operation.to_owned(),
     };
-    Span::new(row, place, name, time)
+    Span::new(row, context, name, time)
 }

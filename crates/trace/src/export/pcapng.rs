@@ -42,9 +42,9 @@ use std::io::Write;
 use peerglass_core::{Peer, Time};
 use peerglass_record::columns::Contents;
 
-use super::about::Provenance;
 use super::error::ExportError;
 use super::messages::{Ended, format_duration, is_unsafe_to_print};
+use super::provenance::Provenance;
 use super::select::{MarkedRow, Rows};
 use super::tables::spill;
 use crate::json::put_contents;
@@ -72,12 +72,12 @@ const IPV4_DESTINATION: u16 = 21;
 struct Slot {
     row: Row,
     kept: bool,
-    fate: Fate,
+    outcome: Outcome,
 }
 
 /// The outcome of a message, as far as it is known when the packet is written.
 #[derive(Clone, Default)]
-struct Fate {
+struct Outcome {
     /// `received` or `dropped`, once it is known.
     name: Option<&'static str>,
     record: Option<u64>,
@@ -95,14 +95,14 @@ struct Capture<'a> {
 
 /// Packets whose outcome is pending, and the packets queued behind them.
 #[derive(Default)]
-struct Held {
+struct PacketQueue {
     slots: VecDeque<Slot>,
     /// The recent messages that had an outcome, of which duplicates may still arrive.
     ended: Ended,
 }
 
 pub(crate) fn write(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
@@ -111,22 +111,24 @@ pub(crate) fn write(
         bytes: Vec::new(),
         interfaces: BTreeMap::new(),
     };
-    capture.section(about);
-    let mut held = Held::default();
-    for shown in rows {
-        held.take(shown?);
-        while held.slots.len() > WINDOW
-            || held
+    capture.section(provenance);
+    let mut queue = PacketQueue::default();
+    for marked in rows {
+        queue.take(marked?);
+        while queue.slots.len() > WINDOW
+            || queue
                 .slots
                 .front()
-                .is_some_and(|slot| slot.fate.name.is_some())
+                .is_some_and(|slot| slot.outcome.name.is_some())
         {
-            held.slots
+            queue
+                .slots
                 .pop_front()
                 .map_or(Ok(()), |slot| capture.packet(&slot, "unknown"))?;
         }
     }
-    held.slots
+    queue
+        .slots
         .iter()
         .try_for_each(|slot| capture.packet(slot, "under way"))?;
     capture
@@ -135,24 +137,24 @@ pub(crate) fn write(
         .map_err(ExportError::Write)
 }
 
-impl Held {
+impl PacketQueue {
     /// Queues a sent or received message as a packet, and attaches an outcome to its sender's
     /// packet.
-    fn take(&mut self, shown: MarkedRow) {
-        match shown.row.which() {
+    fn take(&mut self, marked: MarkedRow) {
+        match marked.row.which() {
             Some(Kind::Sent) => self.slots.push_back(Slot {
-                row: shown.row,
-                kept: shown.kept,
-                fate: Fate::default(),
+                row: marked.row,
+                kept: marked.kept,
+                outcome: Outcome::default(),
             }),
-            Some(Kind::Received) => self.end("received", shown),
-            Some(Kind::Dropped) => self.end("dropped", shown),
+            Some(Kind::Received) => self.end("received", marked),
+            Some(Kind::Dropped) => self.end("dropped", marked),
             _ => {}
         }
     }
 
     fn end(&mut self, name: &'static str, MarkedRow { mut row, mut kept }: MarkedRow) {
-        let mut fate = Fate {
+        let mut outcome = Outcome {
             name: Some(name),
             record: Some(row.seq),
             why: row.why.clone(),
@@ -168,34 +170,34 @@ impl Held {
                 .ok()
         });
         if let Some(sent) = place.and_then(|at| self.slots.get_mut(at)) {
-            fate.latency_ns = latency(sent.row.time);
+            outcome.latency_ns = latency(sent.row.time);
             (sent.kept, kept) = (sent.kept || kept, sent.kept || kept);
-            if sent.fate.name.is_none() {
-                sent.fate = fate.clone();
+            if sent.outcome.name.is_none() {
+                sent.outcome = outcome.clone();
                 self.ended.add(&sent.row, kept);
             }
             if row.fields.is_empty() {
                 row.fields.clone_from(&sent.row.fields);
             }
             row.wire = row.wire.or_else(|| sent.row.wire.clone());
-        } else if let Some((since, shown)) = self.ended.of(&row) {
-            fate.latency_ns = latency(since);
-            kept |= shown;
+        } else if let Some((since, was_kept)) = self.ended.of(&row) {
+            outcome.latency_ns = latency(since);
+            kept |= was_kept;
         }
         if name == "received" {
-            self.slots.push_back(Slot { row, kept, fate });
+            self.slots.push_back(Slot { row, kept, outcome });
         }
     }
 }
 
 impl Capture<'_> {
-    fn section(&mut self, about: &Provenance<'_>) {
+    fn section(&mut self, provenance: &Provenance<'_>) {
         let mut body = Vec::new();
         body.extend_from_slice(&0x1a2b_3c4d_u32.to_le_bytes());
         body.extend_from_slice(&[1, 0, 0, 0]);
         // The length of the section is not known while it is written.
         body.extend_from_slice(&(-1i64).to_le_bytes());
-        let comment: Vec<String> = about
+        let comment: Vec<String> = provenance
             .pairs()
             .iter()
             .map(|(name, value)| format!("{name}: {value}"))
@@ -208,7 +210,7 @@ impl Capture<'_> {
         option(
             &mut body,
             4,
-            format!("peerglass {}", about.header.engine).as_bytes(),
+            format!("peerglass {}", provenance.header.engine).as_bytes(),
         );
         self.block(SECTION, body);
     }
@@ -243,8 +245,8 @@ impl Capture<'_> {
         } else {
             (row.cause, 1u32)
         };
-        let fate = slot.fate.name.unwrap_or(otherwise);
-        let data = pdu(slot, message, fate);
+        let outcome = slot.outcome.name.unwrap_or(otherwise);
+        let data = pdu(slot, message, outcome);
         let captured = &data[..data.len().min(MAX_CAPTURED)];
         let time = row.time.as_nanos();
         let mut body = Vec::with_capacity(captured.len() + 200);
@@ -259,7 +261,7 @@ impl Capture<'_> {
         }
         body.extend_from_slice(captured);
         pad(&mut body);
-        option(&mut body, COMMENT, comment(slot, fate).as_bytes());
+        option(&mut body, COMMENT, comment(slot, outcome).as_bytes());
         option(&mut body, 2, &flags.to_le_bytes());
         if let Some(message) = message {
             option(&mut body, 5, &message.to_le_bytes());
@@ -293,32 +295,32 @@ fn pad(body: &mut Vec<u8>) {
 }
 
 /// Returns the human-readable comment of a packet.
-fn comment(slot: &Slot, fate: &str) -> String {
+fn comment(slot: &Slot, outcome: &str) -> String {
     let mut text = format!("record {}", slot.row.seq);
     slot.row
         .cause
         .iter()
         .for_each(|cause| text.push_str(&format!(", cause {cause}")));
-    text.push_str(&format!(", {fate}"));
-    slot.fate
+    text.push_str(&format!(", {outcome}"));
+    slot.outcome
         .record
         .iter()
         .filter(|record| **record != slot.row.seq)
         .for_each(|record| text.push_str(&format!(" as record {record}")));
-    slot.fate
+    slot.outcome
         .latency_ns
         .iter()
         .for_each(|latency| text.push_str(&format!(" after {}", format_duration(*latency))));
-    slot.fate
+    slot.outcome
         .why
         .iter()
-        .filter(|_| fate == "dropped")
+        .filter(|_| outcome == "dropped")
         .for_each(|why| text.push_str(&format!(" ({why})")));
     text.replace(is_unsafe_to_print, "\u{fffd}")
 }
 
 /// Returns the data of a packet: tags for Wireshark, then the items.
-fn pdu(slot: &Slot, message: Option<u64>, fate: &str) -> Vec<u8> {
+fn pdu(slot: &Slot, message: Option<u64>, outcome: &str) -> Vec<u8> {
     let row = &slot.row;
     let mut data = Vec::new();
     tag(&mut data, DISSECTOR_NAME, b"peerglass");
@@ -347,10 +349,10 @@ fn pdu(slot: &Slot, message: Option<u64>, fate: &str) -> Vec<u8> {
         text(row.protocol.as_deref()),
         text(row.name.as_deref()),
         row.bytes.and_then(number),
-        text(Some(fate)),
-        slot.fate.record.and_then(number),
-        text(slot.fate.why.as_deref()),
-        slot.fate.latency_ns.and_then(number),
+        text(Some(outcome)),
+        slot.outcome.record.and_then(number),
+        text(slot.outcome.why.as_deref()),
+        slot.outcome.latency_ns.and_then(number),
         Some(fields).filter(|_| !row.fields.is_empty()),
         row.wire.clone(),
     ];

@@ -24,7 +24,7 @@ pub(crate) struct MarkedRows<'a> {
     /// Whether rows that are not selected are yielded too.
     all: bool,
     /// Whether an error has ended the iteration.
-    over: bool,
+    has_failed: bool,
 }
 
 impl<'a> MarkedRows<'a> {
@@ -41,7 +41,7 @@ impl<'a> MarkedRows<'a> {
             kept: 0,
             last: None,
             all,
-            over: false,
+            has_failed: false,
         }
     }
 
@@ -69,9 +69,9 @@ impl Iterator for MarkedRows<'_> {
 
     /// Returns the next row. The iterator ends after an error.
     fn next(&mut self) -> Option<Self::Item> {
-        while !self.over && (self.all || self.kept < self.limit) {
+        while !self.has_failed && (self.all || self.kept < self.limit) {
             let marked = self.rows.next()?.and_then(|row| self.mark(row));
-            self.over = marked.is_err();
+            self.has_failed = marked.is_err();
             if self.all || marked.as_ref().map_or(true, |marked| marked.kept) {
                 return Some(marked);
             }

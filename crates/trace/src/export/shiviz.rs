@@ -36,9 +36,9 @@ use std::rc::Rc;
 
 use peerglass_core::Peer;
 
-use super::about::Provenance;
 use super::error::ExportError;
 use super::messages::{is_unsafe_to_print, seconds};
+use super::provenance::Provenance;
 use super::select::{MarkedRow, Rows};
 use super::tables::spill;
 use crate::causes::Causes;
@@ -73,7 +73,7 @@ struct Clocks {
 }
 
 pub(crate) fn write(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
@@ -101,7 +101,7 @@ pub(crate) fn write(
             });
         }
     }
-    put(about, &events, out)
+    put(provenance, &events, out)
 }
 
 impl Clocks {
@@ -155,9 +155,13 @@ fn tick(clock: &mut Clock, peer: Peer) {
     }
 }
 
-fn put(about: &Provenance<'_>, events: &[Event], out: &mut dyn Write) -> Result<(), ExportError> {
+fn put(
+    provenance: &Provenance<'_>,
+    events: &[Event],
+    out: &mut dyn Write,
+) -> Result<(), ExportError> {
     let mut bytes = b"(?<event>.*)\\n(?<host>p\\d+) (?<clock>{.*})\n\n".to_vec();
-    for (name, value) in about.pairs() {
+    for (name, value) in provenance.pairs() {
         bytes.extend_from_slice(format!("# {name}: {}\n", sanitized(&value)).as_bytes());
     }
     for event in events {

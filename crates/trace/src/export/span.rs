@@ -51,7 +51,7 @@ fn mix(number: u64) -> u64 {
 
 /// A record's position: the root record of its trace, and the record of its parent span.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct TraceContext {
     pub(crate) root: u64,
     pub(crate) parent: Option<u64>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct Span {
     /// The sequence number of the span's record, which identifies it.
     pub(crate) seq: u64,
     pub(crate) peer: Peer,
-    pub(crate) place: Place,
+    pub(crate) context: TraceContext,
     pub(crate) name: String,
     /// The OpenTelemetry span kind: `INTERNAL` or `PRODUCER`.
     pub(crate) kind: u8,
@@ -80,11 +80,11 @@ pub(crate) struct Span {
 
 impl Span {
     /// Creates a span for `row`, initially of zero duration.
-    pub(crate) fn new(row: &Row, place: Place, name: String, start: u64) -> Self {
+    pub(crate) fn new(row: &Row, context: TraceContext, name: String, start: u64) -> Self {
         let mut span = Span {
             seq: row.seq,
             peer: row.peer,
-            place,
+            context,
             name,
             kind: INTERNAL,
             start,
@@ -157,12 +157,12 @@ impl Span {
         out.extend_from_slice(
             format!(
                 "{{\"traceId\":\"{}\",\"spanId\":\"{}\"",
-                ids.trace(self.place.root),
+                ids.trace(self.context.root),
                 ids.span(self.seq)
             )
             .as_bytes(),
         );
-        if let Some(parent) = self.place.parent {
+        if let Some(parent) = self.context.parent {
             out.extend_from_slice(format!(",\"parentSpanId\":\"{}\"", ids.span(parent)).as_bytes());
         }
         put_key(out, "name");

@@ -3,8 +3,8 @@
 
 use peerglass_core::Time;
 
-use super::about::Provenance;
 use super::otlp::{self, Traces};
+use super::provenance::Provenance;
 use super::select::MarkedRow;
 use crate::{Row, RunHeader};
 

@@ -17,17 +17,17 @@ use std::io::Write;
 use peerglass_record::columns::Columns;
 
 use super::ExportError;
-use super::about::Provenance;
+use super::provenance::Provenance;
 use super::select::Rows;
 use crate::csv;
 use crate::json::{BUFFER, put_row};
 
 pub(crate) fn json_lines(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
-    let mut bytes = about.to_json().into_bytes();
+    let mut bytes = provenance.to_json().into_bytes();
     bytes.push(b'\n');
     for marked in rows {
         put_row(&mut bytes, &marked?.row);
@@ -38,11 +38,11 @@ pub(crate) fn json_lines(
 }
 
 pub(crate) fn json(
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
-    let mut bytes = format!("{{\"header\":{},\n\"records\":[", about.to_json()).into_bytes();
+    let mut bytes = format!("{{\"header\":{},\n\"records\":[", provenance.to_json()).into_bytes();
     for (i, marked) in rows.enumerate() {
         bytes.extend_from_slice(if i > 0 { b",\n" } else { b"\n" });
         put_row(&mut bytes, &marked?.row);

@@ -18,11 +18,11 @@ use std::io::Write;
 
 use peerglass_core::{Peer, Value};
 
-use super::about::Provenance;
 use super::bins::{Bins, Latencies, TimeSeries};
 use super::error::ExportError;
 use super::format::Plot;
 use super::messages::{Message, Messages, Seen, decimal, is_unsafe_to_print};
+use super::provenance::Provenance;
 use super::select::Rows;
 use crate::json::{put_key, put_text};
 use crate::{Kind, Row, Source};
@@ -35,17 +35,18 @@ const MAX_HOPS: u64 = 256;
 
 pub(crate) fn write(
     plot: Plot,
-    about: &Provenance<'_>,
+    provenance: &Provenance<'_>,
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
     let spec = match plot {
-        Plot::Messages => messages(about, rows)?,
+        Plot::Messages => messages(provenance, rows)?,
         Plot::Hops => hops(rows)?,
         Plot::Latency => latency(rows)?,
-        Plot::Alive => alive(about, rows)?,
+        Plot::Alive => alive(provenance, rows)?,
     };
-    out.write_all(&spec.text(about)).map_err(ExportError::Write)
+    out.write_all(&spec.text(provenance))
+        .map_err(ExportError::Write)
 }
 
 /// A plot: its title, its mark and encoding, and its data rows, each a JSON object.
@@ -56,15 +57,15 @@ struct Spec {
 }
 
 impl Spec {
-    fn text(&self, about: &Provenance<'_>) -> Vec<u8> {
+    fn text(&self, provenance: &Provenance<'_>) -> Vec<u8> {
         let mut text = format!(
             "{{\"$schema\":\"{SCHEMA}\",\n\"title\":{{\"text\":\"{}\",\"subtitle\":",
             self.title
         )
         .into_bytes();
-        put_text(&mut text, &sanitized(&about.header.scenario));
+        put_text(&mut text, &sanitized(&provenance.header.scenario));
         text.extend_from_slice(b"},\n\"usermeta\":{\"peerglass\":{\"format\":\"vega-lite\"");
-        for (name, value) in about.pairs() {
+        for (name, value) in provenance.pairs() {
             put_key(&mut text, name);
             put_text(&mut text, &value);
         }
@@ -89,12 +90,13 @@ fn sanitized(text: &str) -> String {
 struct Origin(Option<u64>);
 
 impl Origin {
-    fn observe(&mut self, about: &Provenance<'_>, row: &Row) {
-        self.0.get_or_insert(if about.header.source == Source::Sim {
-            0
-        } else {
-            row.time.as_nanos()
-        });
+    fn observe(&mut self, provenance: &Provenance<'_>, row: &Row) {
+        self.0
+            .get_or_insert(if provenance.header.source == Source::Sim {
+                0
+            } else {
+                row.time.as_nanos()
+            });
     }
 
     fn seconds(&self, ns: u64) -> String {
@@ -102,27 +104,27 @@ impl Origin {
     }
 }
 
-/// Calls `see_row` for every row, and `see` once for every message, selected or not.
+/// Calls `visit_row` for every row, and `visitor` once for every message, selected or not.
 fn each_message(
     rows: Rows<'_>,
-    mut see_row: impl FnMut(&Row),
-    mut see: impl FnMut(&Message),
+    mut visit_row: impl FnMut(&Row),
+    mut visitor: impl FnMut(&Message),
 ) -> Result<(), ExportError> {
     let mut messages = Messages::default();
-    for shown in rows {
-        let shown = shown?;
-        see_row(&shown.row);
-        let (evicted, seen) = messages.observe(shown);
-        evicted.iter().for_each(&mut see);
+    for marked in rows {
+        let marked = marked?;
+        visit_row(&marked.row);
+        let (evicted, seen) = messages.observe(marked);
+        evicted.iter().for_each(&mut visitor);
         if let Seen::Message(message) = seen {
-            see(&message);
+            visitor(&message);
         }
     }
-    messages.rest().for_each(|message| see(&message));
+    messages.rest().for_each(|message| visitor(&message));
     Ok(())
 }
 
-fn messages(about: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError> {
+fn messages(provenance: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError> {
     let mut bins = Bins::default();
     let mut origin = Origin::default();
     let count = |message: &Message| {
@@ -133,7 +135,7 @@ fn messages(about: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError>
             );
         }
     };
-    each_message(rows, |row| origin.observe(about, row), count)?;
+    each_message(rows, |row| origin.observe(provenance, row), count)?;
     let value = |(name, bin, count): (&str, u64, u64)| {
         let mut quoted = Vec::new();
         put_text(&mut quoted, &sanitized(name));
@@ -158,14 +160,14 @@ fn messages(about: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError>
 fn hops(rows: Rows<'_>) -> Result<Spec, ExportError> {
     let mut of_steps = BTreeMap::new();
     let mut of_events = BTreeMap::new();
-    for shown in rows {
-        let shown = shown?;
-        let counts = match shown.row.which() {
-            Some(Kind::Step) if shown.row.name.as_deref() == Some("done") => &mut of_steps,
+    for marked in rows {
+        let marked = marked?;
+        let counts = match marked.row.which() {
+            Some(Kind::Step) if marked.row.name.as_deref() == Some("done") => &mut of_steps,
             Some(Kind::Event) => &mut of_events,
             _ => continue,
         };
-        if let (true, Some(Value::Number(hops))) = (shown.kept, shown.row.field("hops")) {
+        if let (true, Some(Value::Number(hops))) = (marked.kept, marked.row.field("hops")) {
             *counts.entry((*hops).min(MAX_HOPS)).or_insert(0u64) += 1;
         }
     }
@@ -211,22 +213,22 @@ fn latency(rows: Rows<'_>) -> Result<Spec, ExportError> {
     })
 }
 
-fn alive(about: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError> {
+fn alive(provenance: &Provenance<'_>, rows: Rows<'_>) -> Result<Spec, ExportError> {
     let mut origin = Origin::default();
     let mut time_series = TimeSeries::default();
     let mut up = BTreeSet::<Peer>::new();
     let mut end = None;
-    for shown in rows {
-        let shown = shown?;
-        let row = &shown.row;
-        let time = shown.row.time.as_nanos();
-        origin.observe(about, row);
+    for marked in rows {
+        let marked = marked?;
+        let row = &marked.row;
+        let time = marked.row.time.as_nanos();
+        origin.observe(provenance, row);
         match row.which() {
             Some(Kind::Up) => _ = up.insert(row.peer),
             Some(Kind::Down) => _ = up.remove(&row.peer),
             _ => {}
         }
-        if shown.kept {
+        if marked.kept {
             time_series.add(time, up.len() as u64);
             end = Some((time, up.len() as u64));
         }

@@ -14,7 +14,7 @@ use super::tree::{Check, Column, Comparison, Expr, Literal, Member, Place, Value
 use crate::What;
 
 /// Operators of other languages, and their equivalents here.
-const FOREIGN_NAMES: [(&str, &str); 10] = [
+const ALIASES: [(&str, &str); 10] = [
     ("eq", "`==`"),
     ("is", "`==`"),
     ("equals", "`==`"),
@@ -62,7 +62,7 @@ impl Parser<'_> {
         let word = self.word();
         if matches!(
             self.current().lexeme,
-            Lexeme::End | Lexeme::Sign("&&" | "||" | ")")
+            Lexeme::End | Lexeme::Symbol("&&" | "||" | ")")
         ) || matches!(word, Some("and" | "or"))
         {
             return Ok(Expr::Has(place));
@@ -77,11 +77,11 @@ impl Parser<'_> {
                 ),
             }));
         }
-        let meant = FOREIGN_NAMES
+        let suggestion = ALIASES
             .iter()
             .find(|(name, _)| Some(*name) == word)
             .map(|(_, current)| *current);
-        Err(self.expected(meant.unwrap_or(
+        Err(self.expected(suggestion.unwrap_or(
             "an operator (==, !=, <, <=, >, >=, in, contains, ^=, ~), `&&`, `||` or the end",
         )))
     }
@@ -118,7 +118,7 @@ impl Parser<'_> {
             },
             _ => Problem::Column {
                 name: excerpt(word),
-                instead: meant(word),
+                instead: suggestion(word),
             },
         };
         self.accept(Column::called(word).map(Place::Column).ok_or_else(problem))
@@ -214,7 +214,7 @@ impl Parser<'_> {
             return Err(self.no_order(place, dots));
         }
         let (to, last) = self.value(place)?;
-        let (from, to) = alike(from, to);
+        let (from, to) = coerce(from, to);
         let order = match (&from, &to) {
             (Literal::Real(from), Literal::Real(to)) => from.partial_cmp(to),
             _ if core::mem::discriminant(&from) == core::mem::discriminant(&to) => {
@@ -270,7 +270,7 @@ impl Parser<'_> {
 }
 
 /// Converts both ends of a range to reals if one is a real.
-fn alike(from: Literal, to: Literal) -> (Literal, Literal) {
+fn coerce(from: Literal, to: Literal) -> (Literal, Literal) {
     match (from, to) {
         (Literal::Number(from), to @ Literal::Real(_)) => (Literal::Real(from as f64), to),
         (from @ Literal::Real(_), Literal::Number(to)) => (from, Literal::Real(to as f64)),
@@ -307,7 +307,7 @@ fn operator_problem(place: &Place, because: &'static str, instead: &str) -> Prob
 }
 
 /// Suggests a replacement for the unknown column name `word`.
-fn meant(word: &str) -> Option<String> {
+fn suggestion(word: &str) -> Option<String> {
     if What::NAMES.contains(&word) {
         return Some(format!("kind == {word}"));
     }

@@ -15,7 +15,7 @@ use super::tree::Column;
 use super::{MAX_DEPTH, MAX_LENGTH};
 
 /// The number of characters of a long line shown on each side of the error.
-const AROUND: usize = 60;
+const CONTEXT: usize = 60;
 
 /// An error in a filter's text. It is displayed as the line, a marker below the error, and the
 /// problem.
@@ -49,7 +49,7 @@ pub enum Problem {
     )]
     TooDeep,
     /// A character that cannot begin a token.
-    #[error("unexpected character `{}`{}", .0.escape_debug(), sign_hint(*.0))]
+    #[error("unexpected character `{}`{}", .0.escape_debug(), symbol_hint(*.0))]
     Character(char),
     /// A quoted string is not closed.
     #[error("the quote that opens here is not closed")]
@@ -69,7 +69,7 @@ pub enum Problem {
         found: String,
     },
     /// A word that names no column.
-    #[error("there is no column `{name}`{} Columns: {}, and fields.NAME for the contents", question(.instead.as_deref()), columns())]
+    #[error("there is no column `{name}`{} Columns: {}, and fields.NAME for the contents", did_you_mean(.instead.as_deref()), columns())]
     Column {
         /// The word.
         name: String,
@@ -176,15 +176,15 @@ impl FilterError {
             return self.problem.to_string();
         }
         let mut line = String::new();
-        let left = before.len().saturating_sub(AROUND);
+        let left = before.len().saturating_sub(CONTEXT);
         line.push_str(if left > 0 { "…" } else { "" });
         line.extend(before[left..].iter().copied().map(printable));
         let column = line.chars().count();
-        line.extend(marked.iter().take(AROUND).copied().map(printable));
-        line.push_str(if marked.len() > AROUND { "…" } else { "" });
-        line.extend(after.iter().take(AROUND).copied().map(printable));
-        line.push_str(if after.len() > AROUND { "…" } else { "" });
-        let mark = "^".repeat(marked.len().clamp(1, AROUND));
+        line.extend(marked.iter().take(CONTEXT).copied().map(printable));
+        line.push_str(if marked.len() > CONTEXT { "…" } else { "" });
+        line.extend(after.iter().take(CONTEXT).copied().map(printable));
+        line.push_str(if after.len() > CONTEXT { "…" } else { "" });
+        let mark = "^".repeat(marked.len().clamp(1, CONTEXT));
         let problem: String = self.problem.to_string().chars().map(printable).collect();
         format!(
             "{}\n{}{mark} {problem}",
@@ -196,7 +196,7 @@ impl FilterError {
 
 /// Truncates `text` for quoting in an error message.
 pub(super) fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(AROUND) {
+    match text.char_indices().nth(CONTEXT) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text.to_owned(),
     }
@@ -211,14 +211,14 @@ fn columns() -> String {
     Column::ALL.map(Column::name).join(", ")
 }
 
-fn question(instead: Option<&str>) -> String {
+fn did_you_mean(instead: Option<&str>) -> String {
     instead.map_or_else(
         || ".".to_owned(),
         |instead| format!(": did you mean `{instead}`?"),
     )
 }
 
-fn sign_hint(char: char) -> &'static str {
+fn symbol_hint(char: char) -> &'static str {
     match char {
         '=' => ": did you mean `==`?",
         '&' => ": did you mean `&&`?",

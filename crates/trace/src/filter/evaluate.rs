@@ -100,14 +100,14 @@ fn search<L: Look + ?Sized>(needle: &str, row: &L) -> bool {
         .any(|column| text(column, row).is_some_and(|text| contains(&text, needle)))
         || peer(row.peer())
         || row.other().is_some_and(peer)
-        || row.fields(&mut |name, value| contains(name, needle) || shows(value, needle))
+        || row.fields(&mut |name, value| contains(name, needle) || value_contains(value, needle))
 }
 
 /// Returns whether the displayed form of `value`, or of any element of a list, contains `needle`.
-fn shows(value: &Value, needle: &str) -> bool {
+fn value_contains(value: &Value, needle: &str) -> bool {
     match value {
         Value::Text(text) => contains(text, needle),
-        Value::List(list) => list.iter().any(|element| shows(element, needle)),
+        Value::List(list) => list.iter().any(|element| value_contains(element, needle)),
         other => contains(&other.to_string(), needle),
     }
 }
@@ -133,7 +133,7 @@ impl Check {
             Check::Compare(comparison, literal) => {
                 of(literal).is_some_and(|order| comparison.holds(order))
             }
-            Check::In(members) => members.iter().any(|member| member.takes(of)),
+            Check::In(members) => members.iter().any(|member| member.includes(of)),
             Check::Contains(_) | Check::StartsWith(_) | Check::Like(_) => false,
         }
     }
@@ -150,7 +150,7 @@ impl Check {
             Check::Compare(comparison, literal) => {
                 of(literal).is_some_and(|order| comparison.holds(order))
             }
-            Check::In(members) => members.iter().any(|member| member.takes(of)),
+            Check::In(members) => members.iter().any(|member| member.includes(of)),
             Check::Contains(Literal::Text(part)) => text.contains(&**part),
             Check::Contains(_) => false,
             Check::StartsWith(beginning) => text.starts_with(&**beginning),
@@ -164,7 +164,7 @@ impl Check {
             (Check::Compare(comparison, literal), _) => {
                 of(literal).is_some_and(|order| comparison.holds(order))
             }
-            (Check::In(members), _) => members.iter().any(|member| member.takes(of)),
+            (Check::In(members), _) => members.iter().any(|member| member.includes(of)),
             (Check::Contains(literal), Value::List(list)) => list
                 .iter()
                 .any(|element| order(element, literal) == Some(Ordering::Equal)),
@@ -174,7 +174,7 @@ impl Check {
             (Check::StartsWith(beginning), Value::Bytes(bytes)) => {
                 hex(bytes).take(beginning.len()).eq(lower(beginning))
             }
-            (Check::Like(needle), value) => shows(value, needle),
+            (Check::Like(needle), value) => value_contains(value, needle),
             (check, Value::Text(text)) => check.passes_text(text),
             (Check::Contains(_) | Check::StartsWith(_), _) => false,
         }
@@ -196,7 +196,7 @@ impl Comparison {
 
 impl Member {
     /// Returns whether this member contains a value. `of` compares the value with a literal.
-    fn takes(&self, of: impl Fn(&Literal) -> Option<Ordering>) -> bool {
+    fn includes(&self, of: impl Fn(&Literal) -> Option<Ordering>) -> bool {
         match self {
             Member::One(literal) => of(literal).is_some_and(Ordering::is_eq),
             Member::Range { from, to } => {

@@ -23,14 +23,14 @@ pub(super) enum Lexeme {
     Word,
     /// A quoted string, without the quotes.
     Quoted(String),
-    /// One of [`SIGNS`].
-    Sign(&'static str),
+    /// One of [`SYMBOLS`].
+    Symbol(&'static str),
     /// The end of the text.
     End,
 }
 
 /// All symbols. Where one is a prefix of another, the longer comes first.
-const SIGNS: [&str; 18] = [
+const SYMBOLS: [&str; 18] = [
     "==", "!=", "<=", ">=", "&&", "||", "^=", "..=", "..", "<", ">", "~", "!", "(", ")", "{", "}",
     ",",
 ];
@@ -71,8 +71,8 @@ fn next(text: &str, at: usize, first: char) -> Result<(Lexeme, usize), FilterErr
             word + unit_length(&rest[..word], &rest[word..]),
         ));
     }
-    match SIGNS.iter().find(|sign| rest.starts_with(**sign)) {
-        Some(sign) => Ok((Lexeme::Sign(sign), sign.len())),
+    match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
+        Some(symbol) => Ok((Lexeme::Symbol(symbol), symbol.len())),
         None => Err(FilterError::new(
             text,
             at..at + first.len_utf8(),
@@ -100,7 +100,7 @@ pub(super) fn word_length(text: &str) -> usize {
     let mut chars = text.char_indices().peekable();
     while let Some((at, char)) = chars.next() {
         let next = chars.peek().map(|(_, next)| *next);
-        let goes_on = match char {
+        let continues = match char {
             '_' => true,
             '#' | ':' | '/' => at > 0,
             // A minus begins a negative number.
@@ -108,7 +108,7 @@ pub(super) fn word_length(text: &str) -> usize {
             '.' => at > 0 && next.is_some_and(|next| next.is_alphanumeric() || next == '_'),
             other => other.is_alphanumeric(),
         };
-        if !goes_on {
+        if !continues {
             return at;
         }
     }

@@ -53,7 +53,7 @@ pub(super) fn read(place: &Place, text: &str, quoted: bool) -> Result<Literal, P
     match (place.value_type(), place) {
         (ValueType::Any, _) if quoted => Ok(Literal::Text(text.to_owned())),
         (ValueType::Any, _) => classify(text),
-        (ValueType::Number, _) => whole(text)
+        (ValueType::Number, _) => integer(text)
             .ok_or_else(|| {
                 wrong(
                     "number of a record",
@@ -69,7 +69,7 @@ pub(super) fn read(place: &Place, text: &str, quoted: bool) -> Result<Literal, P
             .map(Literal::Time),
         // A size without a unit is in bytes, the only likely meaning. A time without one could be
         // in seconds or nanoseconds.
-        (ValueType::Size, _) => whole(text)
+        (ValueType::Size, _) => integer(text)
             .or_else(|| size(text))
             .ok_or_else(|| wrong("size", quantity_hint(text, "KiB", &SIZES)))?
             .map(Literal::Size),
@@ -92,12 +92,12 @@ fn word(column: Column, text: &str, quoted: bool) -> Result<Literal, Problem> {
             "kind of record",
             choices_hint(nearest(text, What::NAMES), &What::NAMES),
         ),
-        Column::Proto if !quoted => match protocol::meant(text) {
-            Some(meant) => wrong(
+        Column::Proto if !quoted => match protocol::suggestion(text) {
+            Some(suggestion) => wrong(
                 "protocol",
                 format!(
-                    "did you mean `{meant}`? One of your own that is called so stands in quotes, \
-                     as in `proto == \"{}\"`",
+                    "did you mean `{suggestion}`? One of your own that is called so stands in \
+                     quotes, as in `proto == \"{}\"`",
                     excerpt(text)
                 ),
             ),
@@ -120,11 +120,11 @@ fn word(column: Column, text: &str, quoted: bool) -> Result<Literal, Problem> {
 }
 
 /// Formats a hint: the suggestion, if any, and all allowed values.
-fn choices_hint(meant: Option<&str>, all: &[&str]) -> String {
+fn choices_hint(suggestion: Option<&str>, all: &[&str]) -> String {
     let all = all.join(", ");
-    meant.map_or_else(
+    suggestion.map_or_else(
         || format!("there are {all}"),
-        |meant| format!("did you mean `{meant}`? There are {all}"),
+        |suggestion| format!("did you mean `{suggestion}`? There are {all}"),
     )
 }
 
@@ -137,7 +137,7 @@ fn classify(text: &str) -> Result<Literal, Problem> {
     if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return as_text();
     }
-    if let Some(number) = whole(text) {
+    if let Some(number) = integer(text) {
         return number.map(Literal::Number);
     }
     if let Some(peer) = text.starts_with('p').then(|| peer(text)).flatten() {
@@ -170,7 +170,7 @@ fn too_large(text: &str, what: &'static str) -> Problem {
     }
 }
 
-fn whole(text: &str) -> Option<Result<u64, Problem>> {
+fn integer(text: &str) -> Option<Result<u64, Problem>> {
     is_digits(text).then(|| {
         text.parse()
             .map_err(|_| too_large(text, "a number of 64 bits"))
@@ -194,8 +194,8 @@ fn real(text: &str) -> Option<Result<f64, Problem>> {
     let negative = unsigned.len() < text.len();
     let digits = unsigned
         .split_once('.')
-        .map_or(negative && is_digits(unsigned), |(whole, part)| {
-            is_digits(whole) && is_digits(part)
+        .map_or(negative && is_digits(unsigned), |(integer, part)| {
+            is_digits(integer) && is_digits(part)
         });
     let number = digits.then(|| text.parse::<f64>().ok()).flatten()?;
     Some(if number.is_finite() {
@@ -250,9 +250,9 @@ fn quantity_hint(text: &str, usual: &str, units: &[Unit]) -> String {
             choices_hint(None, &all)
         ),
         (number, unit) => {
-            let meant = nearest(unit, all.iter().copied())
-                .map(|meant| format!("{}{meant}", excerpt(number)));
-            choices_hint(meant.as_deref(), &all)
+            let suggestion = nearest(unit, all.iter().copied())
+                .map(|suggestion| format!("{}{suggestion}", excerpt(number)));
+            choices_hint(suggestion.as_deref(), &all)
         }
     }
 }

@@ -41,8 +41,8 @@ pub trait Look {
     fn operation(&self) -> Option<Cow<'_, str>>;
     /// Returns the value of the first field called `name`.
     fn field(&self, name: &str) -> Option<Cow<'_, Value>>;
-    /// Calls `see` for each field until it returns `true`, and returns whether it did.
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool;
+    /// Calls `visitor` for each field until it returns `true`, and returns whether it did.
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool;
     /// Returns the number in the operation's name.
     #[doc(hidden)]
     fn operation_number(&self) -> Option<u32> {
@@ -159,11 +159,11 @@ impl Look for View<'_> {
     fn field(&self, name: &str) -> Option<Cow<'_, Value>> {
         self.fields?.get(name).map(Cow::Owned)
     }
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.fields
             .into_iter()
             .flat_map(Fields::iter)
-            .any(|field| see(field.name, &field.value.to_value()))
+            .any(|field| visitor(field.name, &field.value.to_value()))
     }
 }
 
@@ -204,8 +204,8 @@ impl Look for Row {
     fn field(&self, name: &str) -> Option<Cow<'_, Value>> {
         Row::field(self, name).map(Cow::Borrowed)
     }
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
-        self.fields.iter().any(|(name, value)| see(name, value))
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
+        self.fields.iter().any(|(name, value)| visitor(name, value))
     }
     fn as_row(&self) -> Cow<'_, Row> {
         Cow::Borrowed(self)

@@ -28,9 +28,10 @@ mod tests {
     #[test]
     fn letters_left_out_added_changed_or_swapped_are_counted() {
         let known = ["sent", "type", "peer", "time"];
-        let meant = ["snt", "tpye", "peeer", "tine", "seqq", ""].map(|word| nearest(word, known));
-        assert_eq!(meant[..4], known.map(Some));
-        assert_eq!(meant[4..], [None, None]);
+        let suggestion =
+            ["snt", "tpye", "peeer", "tine", "seqq", ""].map(|word| nearest(word, known));
+        assert_eq!(suggestion[..4], known.map(Some));
+        assert_eq!(suggestion[4..], [None, None]);
     }
 
     #[test]

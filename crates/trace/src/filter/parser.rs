@@ -117,9 +117,9 @@ impl<'a> Parser<'a> {
         (self.current().lexeme == Lexeme::Word).then(|| &self.text[self.current().span.clone()])
     }
 
-    /// Consumes the current token if it is `sign`, and returns whether it was.
-    pub(super) fn eat(&mut self, sign: &str) -> bool {
-        let found = matches!(self.current().lexeme, Lexeme::Sign(current) if current == sign);
+    /// Consumes the current token if it is `symbol`, and returns whether it was.
+    pub(super) fn eat(&mut self, symbol: &str) -> bool {
+        let found = matches!(self.current().lexeme, Lexeme::Symbol(current) if current == symbol);
         self.at += usize::from(found);
         found
     }

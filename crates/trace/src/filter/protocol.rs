@@ -42,16 +42,15 @@ const KNOWN: [Protocol; 2] = [
 ];
 
 /// Common alternative names of these protocols.
-const FOREIGN_NAMES: [(&str, &str); 3] =
-    [("bitswap", "transfer"), ("dht", "kad"), ("kademlia", "kad")];
+const ALIASES: [(&str, &str); 3] = [("bitswap", "transfer"), ("dht", "kad"), ("kademlia", "kad")];
 
 /// Returns the known protocol of which `word` is an alternative name or a typo.
-pub(super) fn meant(word: &str) -> Option<&'static str> {
+pub(super) fn suggestion(word: &str) -> Option<&'static str> {
     if is_known(word) {
         return None;
     }
     let lower = word.to_lowercase();
-    let elsewhere = FOREIGN_NAMES.iter().find(|(name, _)| *name == lower);
+    let elsewhere = ALIASES.iter().find(|(name, _)| *name == lower);
     elsewhere
         .map(|(_, ours)| *ours)
         .or_else(|| nearest(word, names()))

@@ -290,7 +290,7 @@ impl Check {
     /// rejected as a typo.
     fn put(&self, f: &mut fmt::Formatter<'_>, of_protocol: bool) -> fmt::Result {
         let put = |f: &mut fmt::Formatter<'_>, literal: &Literal| match literal {
-            Literal::Text(name) if of_protocol && protocol::meant(name).is_some() => {
+            Literal::Text(name) if of_protocol && protocol::suggestion(name).is_some() => {
                 put_quoted(f, name)
             }
             literal => write!(f, "{literal}"),

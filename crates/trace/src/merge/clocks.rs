@@ -39,7 +39,7 @@ use super::matching::Match;
 /// The largest drift considered. Quartz oscillators are accurate to a tenth of this.
 const MAX_DRIFT: f64 = 1e-3;
 /// The number of iterations of the ternary search for the slope.
-const STEPS: usize = 120;
+const SEARCH_ITERATIONS: usize = 120;
 
 /// The relation of a node's clock to the reference clock.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -273,7 +273,7 @@ impl Delays {
     /// Returns the slope at which the strip is widest, and that strip.
     fn widest(&self) -> (f64, (f64, f64)) {
         let (mut low, mut high) = (-MAX_DRIFT, MAX_DRIFT);
-        for _ in 0..STEPS {
+        for _ in 0..SEARCH_ITERATIONS {
             let third = (high - low) / 3.0;
             if width(self.strip(low + third)) < width(self.strip(high - third)) {
                 low += third

@@ -18,7 +18,7 @@ use peerglass_core::{Peer, Value};
 use crate::{Kind, Row};
 
 /// The maximum length of an accepted id. A peer id has about fifty characters.
-const LONGEST: usize = 128;
+const MAX_ID_LENGTH: usize = 128;
 
 /// The peer ids of a run's handles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl Identities {
 
     /// Sets the id of `peer`.
     pub fn tell(&mut self, peer: Peer, id: &str) {
-        if id.len() <= LONGEST {
+        if id.len() <= MAX_ID_LENGTH {
             self.ids.insert(peer, id.to_owned());
         }
     }

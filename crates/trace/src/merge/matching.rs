@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Peer, Time};
 
 use super::Clock;
-use crate::fingerprint::{self, Peers};
+use crate::fingerprint::{self, PeerHandles};
 use crate::{Kind, Row};
 
 /// A message known at both ends.
@@ -51,7 +51,7 @@ pub(super) struct Match {
 
 /// A message at one end.
 #[derive(Clone, Copy, Debug)]
-struct End {
+struct MessageRecord {
     seq: u64,
     time: Time,
     other: Peer,
@@ -65,16 +65,16 @@ struct End {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Messages {
     /// The sent messages that were not dropped, in sequence order.
-    sent: Vec<End>,
-    received: Vec<End>,
+    sent: Vec<MessageRecord>,
+    received: Vec<MessageRecord>,
 }
 
 impl Messages {
     pub(super) fn add(&mut self, row: &Row) {
         let Some(other) = row.other else { return };
-        let [content_hash, loose] =
-            [Peers::Apart, Peers::ApartOrKeys].map(|peers| fingerprint::content_hash(row, peers));
-        let end = End {
+        let [content_hash, loose] = [PeerHandles::NodeLocal, PeerHandles::NodeLocalOrKeys]
+            .map(|peers| fingerprint::content_hash(row, peers));
+        let end = MessageRecord {
             seq: row.seq,
             time: row.time,
             other,
@@ -113,7 +113,7 @@ pub(super) struct Group {
 type Key = ((usize, usize), u64, u64);
 
 /// A message at one end, with its sender and receiver identified.
-type Known = ((usize, usize), End);
+type IdentifiedRecord = ((usize, usize), MessageRecord);
 
 /// Groups the messages that may match, and counts the receipts from nodes that have a run.
 /// `node_of` maps a run's handle to the index of that peer's run.
@@ -121,10 +121,10 @@ pub(super) fn group(
     messages: &[Messages],
     node_of: impl Fn(usize, Peer) -> Option<usize>,
 ) -> (Vec<Group>, usize) {
-    let mut sent = Vec::<Known>::new();
-    let mut received = Vec::<Known>::new();
+    let mut sent = Vec::<IdentifiedRecord>::new();
+    let mut received = Vec::<IdentifiedRecord>::new();
     for (node, messages) in messages.iter().enumerate() {
-        let known = |end: &End| node_of(node, end.other).map(|other| (other, *end));
+        let known = |end: &MessageRecord| node_of(node, end.other).map(|other| (other, *end));
         sent.extend(
             messages
                 .sent
@@ -149,11 +149,11 @@ pub(super) fn group(
 /// Groups messages by `content_hash`. Also returns the sent and received messages that
 /// remain ungrouped.
 fn group_by_fingerprint(
-    sent: Vec<Known>,
-    received: Vec<Known>,
-    content_hash: impl Fn(&End) -> u64,
-) -> (Vec<Group>, Vec<Known>, Vec<Known>) {
-    let mut groups = BTreeMap::<Key, (Vec<Known>, Vec<Known>)>::new();
+    sent: Vec<IdentifiedRecord>,
+    received: Vec<IdentifiedRecord>,
+    content_hash: impl Fn(&MessageRecord) -> u64,
+) -> (Vec<Group>, Vec<IdentifiedRecord>, Vec<IdentifiedRecord>) {
+    let mut groups = BTreeMap::<Key, (Vec<IdentifiedRecord>, Vec<IdentifiedRecord>)>::new();
     for (ends, end) in sent {
         groups
             .entry((ends, content_hash(&end), end.bytes))
@@ -174,8 +174,9 @@ fn group_by_fingerprint(
         if received.is_empty() {
             left_sent.extend(sent);
         } else {
-            let moments =
-                |of: Vec<Known>| of.into_iter().map(|(_, end)| (end.seq, end.time)).collect();
+            let moments = |of: Vec<IdentifiedRecord>| {
+                of.into_iter().map(|(_, end)| (end.seq, end.time)).collect()
+            };
             found.push(Group {
                 sender,
                 receiver,

@@ -24,7 +24,7 @@ pub struct Woven<'a, I> {
     /// The number of receipts that were moved to their send time.
     clamped: u64,
     /// The number of receipts that were emitted before their sent record, to break a cycle.
-    untied: u64,
+    cycles_broken: u64,
 }
 
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl Plan {
             seq: 0,
             last: Time::ZERO,
             clamped: 0,
-            untied: 0,
+            cycles_broken: 0,
         }
     }
 }
@@ -84,7 +84,7 @@ impl<I> Woven<'_, I> {
     /// from their own run.
     #[must_use]
     pub fn untied(&self) -> u64 {
-        self.untied
+        self.cycles_broken
     }
 
     /// Returns the merged run's peers so far, by number: each one's id, or `run#handle` if no
@@ -147,7 +147,7 @@ impl<I> Woven<'_, I> {
             .sending(run, row.seq)
             .filter(|_| row.is(Kind::Received) && !waits);
         let cause = sending.and_then(|of| self.runs.get(of.sender)?.number(of.sent));
-        self.untied += u64::from(waits);
+        self.cycles_broken += u64::from(waits);
         if let Some((of, sender)) =
             sending.and_then(|of| Some((of, self.plan.clocks.get(of.sender)?)))
             && sender.correct(of.sent_at) > time

@@ -54,8 +54,8 @@ pub use exchange::{Answer, Exchange, Fate};
 pub use summary::{Summary, TypeSummary};
 
 use crate::causes::Causes;
-use crate::fingerprint::{self, Peers};
-use crate::question::Question;
+use crate::fingerprint::{self, PeerHandles};
+use crate::response_matcher::ResponseMatcher;
 use crate::{Kind, Row};
 
 /// The default time after which a request expires.
@@ -75,11 +75,11 @@ struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     /// The request was sent.
-    Question,
+    Request,
     /// The request arrived.
     Arrival,
     /// A response was sent, to a request whose type has this hash.
-    Answer(u64),
+    Response(u64),
 }
 
 /// A request's sender, receiver and content hash.
@@ -87,41 +87,41 @@ type RequestKey = (Peer, Peer, u64);
 
 /// An exchange within the horizon.
 #[derive(Clone, Debug)]
-struct Open {
+struct OpenExchange {
     /// `None` once the exchange has been emitted.
     exchange: Option<Exchange>,
     ends: (Peer, Peer),
     /// The request's arrival time.
     arrived: Option<Time>,
     /// Whether the responder is a real node.
-    is_served: bool,
+    is_inbound: bool,
     key: Option<RequestKey>,
-    question: Question,
+    matcher: ResponseMatcher,
 }
 
-impl Open {
+impl OpenExchange {
     fn new(row: &Row, ends: (Peer, Peer), fate: Fate) -> Self {
         Self {
             exchange: Some(Exchange::begun(row, ends, fate)),
             ends,
             arrived: None,
-            is_served: false,
+            is_inbound: false,
             key: None,
-            question: Question::new(row),
+            matcher: ResponseMatcher::new(row),
         }
     }
 
     fn answer(&mut self, row: &Row) {
         let arrived = self.arrived;
-        let is_served = self.is_served;
-        if !self.question.answer(row) {
+        let is_inbound = self.is_inbound;
+        if !self.matcher.answer(row) {
             return;
         }
         if let Some(exchange) = &mut self.exchange {
             exchange.answer = Some(Answer::of(row));
             exchange.service = arrived.map(|arrived| row.time.since(arrived));
             // A real node does not record the delivery of its responses.
-            exchange.fate = if is_served {
+            exchange.fate = if is_inbound {
                 Fate::Answered
             } else {
                 Fate::UnderWay
@@ -135,7 +135,7 @@ impl Open {
 pub struct Pairs {
     horizon: Duration,
     /// The exchanges within the horizon, by their first record.
-    open: BTreeMap<u64, Open>,
+    open: BTreeMap<u64, OpenExchange>,
     /// Records that others may name as their cause.
     roles: Causes<Member>,
     /// The requests that have arrived and have no response: their endpoints and first record.
@@ -166,13 +166,13 @@ impl Pairs {
         }
     }
 
-    /// Processes the next record, and appends the exchanges that are now final to `over`.
-    pub fn add(&mut self, row: &Row, over: &mut Vec<Exchange>) {
-        self.forget(row.time, over);
+    /// Processes the next record, and appends the exchanges that are now final to `finished`.
+    pub fn add(&mut self, row: &Row, finished: &mut Vec<Exchange>) {
+        self.expire(row.time, finished);
         let known = self.roles.of(row).copied();
         match (row.which(), row.other, known) {
             (Some(Kind::Sent), Some(other), _) => self.sent(row, other, known),
-            (Some(Kind::Received), Some(other), _) => self.received(row, other, known, over),
+            (Some(Kind::Received), Some(other), _) => self.received(row, other, known, finished),
             (Some(Kind::Dropped), Some(_), Some(known)) => self.dropped(row, known),
             // The responder consults its application.
             (
@@ -211,14 +211,15 @@ impl Pairs {
         // response.
         let back = known.filter(|known| known.other == other);
         let is_answered =
-            |id| (self.open.get(&id)).is_some_and(|it| it.question.is_answered_by(row));
+            |id| (self.open.get(&id)).is_some_and(|it| it.matcher.is_answered_by(row));
         match back.map(|known| (known.id, known.role)) {
             Some((id, Role::Arrival)) if is_answered(id) => self.answer(row, other, id),
-            Some((id, Role::Answer(previous))) => match self.next_on_stream(row, other, previous) {
+            Some((id, Role::Response(previous))) => match self.next_on_stream(row, other, previous)
+            {
                 Some(next) => self.answer(row, other, next),
-                None => self.note(row, other, id, Role::Answer(previous)),
+                None => self.note(row, other, id, Role::Response(previous)),
             },
-            _ => self.ask(row, other),
+            _ => self.begin_outbound(row, other),
         }
     }
 
@@ -232,14 +233,14 @@ impl Pairs {
             .waiting
             .range((ends, 0)..=(ends, u64::MAX))
             .map(|(_, id)| *id);
-        waiting.find(|id| self.open[id].question.is_answered_next(previous, row))
+        waiting.find(|id| self.open[id].matcher.is_answered_next(previous, row))
     }
 
     fn answer(&mut self, row: &Row, asker: Peer, id: u64) {
         if let Some(open) = self.open.get_mut(&id) {
             open.answer(row);
             self.waiting.remove(&(open.ends, id));
-            let role = Role::Answer(open.question.request_type);
+            let role = Role::Response(open.matcher.request_type);
             self.note(row, asker, id, role);
         }
     }
@@ -249,11 +250,11 @@ impl Pairs {
         row: &Row,
         other: Peer,
         known: Option<Member>,
-        over: &mut Vec<Exchange>,
+        finished: &mut Vec<Exchange>,
     ) {
         let Some(Member { id, role, .. }) = known else {
             if row.cause.is_none() {
-                self.asked(row, other);
+                self.begin_inbound(row, other);
             }
             return;
         };
@@ -261,18 +262,18 @@ impl Pairs {
             return;
         };
         let (asker, asked) = open.ends;
-        if role == Role::Question && (row.peer, other) == (asked, asker) {
+        if role == Role::Request && (row.peer, other) == (asked, asker) {
             // Only the first copy of a duplicated request counts.
             if let (None, Some(exchange)) = (open.arrived, &mut open.exchange) {
                 open.arrived = Some(row.time);
-                open.question.arrived(row);
+                open.matcher.arrived(row);
                 self.waiting.insert((open.ends, id));
                 exchange.fate = Fate::Unanswered;
                 exchange.why = None;
             }
             self.note(row, other, id, Role::Arrival);
         } else if role != Role::Arrival && (row.peer, other) == (asker, asked) {
-            over.extend(self.answered(row, id));
+            finished.extend(self.answered(row, id));
         }
     }
 
@@ -302,10 +303,10 @@ impl Pairs {
             return;
         };
         exchange.fate = match role {
-            Role::Question if exchange.fate == Fate::UnderWay && exchange.answer.is_none() => {
+            Role::Request if exchange.fate == Fate::UnderWay && exchange.answer.is_none() => {
                 Fate::Lost
             }
-            Role::Answer(_)
+            Role::Response(_)
                 if exchange
                     .answer
                     .as_ref()
@@ -319,23 +320,24 @@ impl Pairs {
     }
 
     /// Begins an exchange with a request that was sent.
-    fn ask(&mut self, row: &Row, to: Peer) {
-        let mut open = Open::new(row, (row.peer, to), Fate::UnderWay);
-        open.key = fingerprint::contents(row, Peers::Same).map(|contents| (row.peer, to, contents));
+    fn begin_outbound(&mut self, row: &Row, to: Peer) {
+        let mut open = OpenExchange::new(row, (row.peer, to), Fate::UnderWay);
+        open.key = fingerprint::contents(row, PeerHandles::Shared)
+            .map(|contents| (row.peer, to, contents));
         if let (Some(key), Some(exchange)) = (open.key, &mut open.exchange) {
             self.unanswered_by_age.push_back((row.time, row.seq, key));
             exchange.repeats = self.unanswered.insert(key, row.seq);
         }
         self.open.insert(row.seq, open);
-        self.note(row, to, row.seq, Role::Question);
+        self.note(row, to, row.seq, Role::Request);
     }
 
     /// Begins an exchange with a request that arrived at a real node.
-    fn asked(&mut self, row: &Row, from: Peer) {
-        let open = Open {
+    fn begin_inbound(&mut self, row: &Row, from: Peer) {
+        let open = OpenExchange {
             arrived: Some(row.time),
-            is_served: true,
-            ..Open::new(row, (from, row.peer), Fate::Unanswered)
+            is_inbound: true,
+            ..OpenExchange::new(row, (from, row.peer), Fate::Unanswered)
         };
         self.waiting.insert((open.ends, row.seq));
         self.open.insert(row.seq, open);
@@ -346,13 +348,13 @@ impl Pairs {
         self.roles.note(row, Member { id, role, other });
     }
 
-    fn forget(&mut self, now: Time, over: &mut Vec<Exchange>) {
+    fn expire(&mut self, now: Time, finished: &mut Vec<Exchange>) {
         while let Some((seq, _)) = self.roles.forget_older(now, self.horizon) {
             let Some(open) = self.open.remove(&seq) else {
                 continue;
             };
             self.waiting.remove(&(open.ends, seq));
-            over.extend(open.exchange.map(|exchange| Exchange {
+            finished.extend(open.exchange.map(|exchange| Exchange {
                 given_up: true,
                 ..exchange
             }));

@@ -82,7 +82,7 @@ impl Replay {
     /// Returns the error of `out`.
     pub fn write_html(&self, out: &mut dyn Write) -> io::Result<()> {
         let title = escape::markup(&self.title);
-        let document = inert(&self.to_json());
+        let document = escape_for_script(&self.to_json());
         let player = player_source();
         write!(
             out,
@@ -113,7 +113,7 @@ globalThis.player = Peerglass.mount(document.body, JSON.parse(replay), {{ fragme
 /// as a classic script or as part of a module.
 #[must_use]
 pub fn player_source() -> String {
-    let style = inert(&serde_json::Value::from(STYLE).to_string());
+    let style = escape_for_script(&serde_json::Value::from(STYLE).to_string());
     // In a block of strict code, two modules that declare the same name are a syntax error.
     let mut source = format!("(() => {{ \"use strict\"; {{\nconst STYLE = {style};\n");
     let lines = MODULES.iter().flat_map(|module| module.lines());
@@ -125,7 +125,7 @@ pub fn player_source() -> String {
 }
 
 /// Escapes the characters with which a string in `json` could end a script element or a line.
-pub(super) fn inert(json: &str) -> String {
+pub(super) fn escape_for_script(json: &str) -> String {
     json.replace('<', "\\u003c")
         .replace('\u{2028}', "\\u2028")
         .replace('\u{2029}', "\\u2029")

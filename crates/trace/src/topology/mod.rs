@@ -251,21 +251,21 @@ impl Topology {
             .map(|((from, to), transfer)| (*from, *to, *transfer))
     }
 
-    /// Calls `see` for every link of a kind, including those with an end that is down. A connection
+    /// Calls `visitor` for every link of a kind, including those with an end that is down. A connection
     /// is bidirectional and is visited once.
-    pub(crate) fn each_link(&self, kind: Link, mut see: impl FnMut(Peer, Peer)) {
+    pub(crate) fn each_link(&self, kind: Link, mut visitor: impl FnMut(Peer, Peer)) {
         match kind {
             Link::Contact => {
                 for (peer, node) in (0..).map(Peer).zip(&self.peers) {
                     node.contacts
                         .iter()
-                        .for_each(|contact| see(peer, contact.peer));
+                        .for_each(|contact| visitor(peer, contact.peer));
                 }
             }
             Link::Connection => self
                 .connections()
-                .for_each(|(one, other, _)| see(one, other)),
-            Link::Transfer => self.transfers().for_each(|(from, to, _)| see(from, to)),
+                .for_each(|(one, other, _)| visitor(one, other)),
+            Link::Transfer => self.transfers().for_each(|(from, to, _)| visitor(from, to)),
         }
     }
 
@@ -327,14 +327,14 @@ impl Topology {
         match row.which() {
             Some(Kind::Step) if row.is_state() => {
                 if row.name() == Some("role") {
-                    self.see_role(peer, row.field("field")?.to_string(), &*row.field("value")?);
+                    self.observe_role(peer, row.field("field")?.to_string(), &*row.field("value")?);
                 }
                 None
             }
             Some(Kind::Step) => {
                 let name = row.name()?;
                 let is_elsewhere = matches!(name, "admit" | "replace" | "evict" | "resume")
-                    && !self.is_of(row.protocol().unwrap_or_default(), name);
+                    && !self.is_tracked(row.protocol().unwrap_or_default(), name);
                 if is_elsewhere || (name == "block" && is_index_block(row)) {
                     None
                 } else {
@@ -383,7 +383,7 @@ impl Topology {
         }
     }
 
-    fn see_role(&mut self, peer: Peer, field: String, role: &Value) {
+    fn observe_role(&mut self, peer: Peer, field: String, role: &Value) {
         let node = self.node(peer);
         if *node.role_field.get_or_insert_with(|| field.clone()) == field {
             node.role = Some(role.to_string());
@@ -391,7 +391,7 @@ impl Topology {
     }
 
     /// Returns whether a step of `protocol` concerns the tracked contacts.
-    fn is_of(&mut self, protocol: &str, step: &str) -> bool {
+    fn is_tracked(&mut self, protocol: &str, step: &str) -> bool {
         let has_contacts = matches!(step, "admit" | "replace");
         match &self.overlay {
             Some(overlay) if overlay == protocol => true,

@@ -26,8 +26,8 @@ pub struct Partitions(Vec<(Ranges, Ranges)>);
 impl Partitions {
     /// Applies the detail of a `cut` record. One that does not name its peers, as in earlier
     /// releases, is ignored.
-    pub(super) fn observe(&mut self, says: &str) {
-        let rule = LinkText::parse(says);
+    pub(super) fn observe(&mut self, detail: &str) {
+        let rule = LinkText::parse(detail);
         let sides = rule.sides.map(|sides| sides.map(str::parse::<Ranges>));
         let ("cut", Some([Ok(from), Ok(to)])) = (rule.effect, sides) else {
             return;

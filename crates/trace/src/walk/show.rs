@@ -27,7 +27,7 @@ use super::{Cost, Moment, Walk};
 use crate::{Row, sentence};
 
 /// The legend for an operation with a shortlist.
-const KEY: &str = "
+const LEGEND: &str = "
 key: the shortlist holds the closest known peers, in order of distance
   unasked  known, but not queried yet
   waiting  queried, and has not answered yet
@@ -78,7 +78,7 @@ impl fmt::Display for Walk {
             )?;
         }
         if !shown.candidates.is_empty() {
-            return f.write_str(KEY);
+            return f.write_str(LEGEND);
         }
         // A lookup names each peer that it asks; a flood or a campaign does not.
         write!(

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use peerglass_core::Peer;
 use rustc_hash::FxHashMap;
 
-use super::name::Name;
+use super::operation_id::OperationId;
 use crate::Kind;
 use crate::filter::Look;
 
@@ -24,7 +24,7 @@ const MESSAGES_REAL: usize = 100_000;
 /// The operation to which a message or a handler is attributed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tag {
-    pub(super) name: Name,
+    pub(super) name: OperationId,
     /// Whether its peer's steps decide which of that peer's messages belong to the operation.
     pub(super) is_owned: bool,
 }
@@ -87,7 +87,7 @@ impl Attribution {
     }
 
     /// Returns the operation of a sent record.
-    pub(super) fn sent(&mut self, record: &(impl Look + ?Sized)) -> Option<Name> {
+    pub(super) fn sent(&mut self, record: &(impl Look + ?Sized)) -> Option<OperationId> {
         let tag = self.handler_of(record.cause()).and_then(|handler| {
             let is_foreign = |tag: &Tag| !tag.is_owned || tag.name.peer != Some(record.peer());
             let mut announced = handler.announced.iter();
@@ -117,15 +117,15 @@ impl Attribution {
         found.is_some()
     }
 
-    /// Returns the operation of a step, command, event or fault, given the one that it `names`.
+    /// Returns the operation of a step, command, event or fault, given the one that it names.
     pub(super) fn other(
         &mut self,
         record: &(impl Look + ?Sized),
         kind: Kind,
-        names: Option<Name>,
-    ) -> Option<Name> {
+        own: Option<OperationId>,
+    ) -> Option<OperationId> {
         let is_owned = kind == Kind::Step;
-        let tag = names.map(|name| Tag { name, is_owned });
+        let tag = own.map(|name| Tag { name, is_owned });
         if is_owned {
             return self.step(record, tag);
         }
@@ -138,7 +138,7 @@ impl Attribution {
         Some(tag.name)
     }
 
-    fn step(&mut self, step: &(impl Look + ?Sized), tag: Option<Tag>) -> Option<Name> {
+    fn step(&mut self, step: &(impl Look + ?Sized), tag: Option<Tag>) -> Option<OperationId> {
         let Some(tag) = tag else {
             let inherited = self.handler_of(step.cause())?.inherited?;
             return (!inherited.is_owned).then_some(inherited.name);

@@ -24,8 +24,8 @@ use super::store::Store;
 use crate::replay::tables::{Cursor, Direction, Fault, Row};
 use crate::{Kind, Ranges, sentence};
 
-const OF_PEERS: [&str; 5] = ["byzantine", "slow", "clock", "access", "disk"];
-pub(super) const OF_LINKS: [&str; 4] = ["loss", "delay", "duplicate", "corrupt"];
+const PEER_FAULTS: [&str; 5] = ["byzantine", "slow", "clock", "access", "disk"];
+pub(super) const LINK_FAULTS: [&str; 4] = ["loss", "delay", "duplicate", "corrupt"];
 
 /// Peers with higher numbers are not listed in a side.
 const LAST_PEER: u32 = 1 << 21;
@@ -75,10 +75,10 @@ impl Faults {
             }
             Some(Kind::Fault) if name == "cut" => self.rule("partition", detail, now, peers, store),
             Some(Kind::Fault) => {
-                if let Some(kind) = OF_LINKS.into_iter().find(|kind| *kind == name) {
+                if let Some(kind) = LINK_FAULTS.into_iter().find(|kind| *kind == name) {
                     self.rule(kind, detail, now, peers, store);
                 }
-                match OF_PEERS.into_iter().find(|kind| *kind == name) {
+                match PEER_FAULTS.into_iter().find(|kind| *kind == name) {
                     Some(kind) if is_recovery(detail) => self.end(record.peer, kind, now, store),
                     // A torn write is over at once.
                     Some(_) if PeerText::parse(detail) == Some(PeerText::LostWrite) => {}
@@ -164,7 +164,7 @@ impl Faults {
         let is_over = std::mem::take(&mut text.is_over);
         let rule = &text.to_string();
         if is_over {
-            return self.lift(rule, now, store);
+            return self.end_rule(rule, now, store);
         }
         // The side `all` lists only peers that have started: a partial run has every `up` record,
         // but may lack earlier records that name the peer.
@@ -197,7 +197,7 @@ impl Faults {
     }
 
     /// Ends `rule`, and its row if that has no other rule.
-    fn lift(&mut self, rule: &str, now: Cursor, store: &mut Store) {
+    fn end_rule(&mut self, rule: &str, now: Cursor, store: &mut Store) {
         let found =
             self.of_links.iter().enumerate().find_map(|(at, fault)| {
                 Some((at, fault.rules.iter().position(|own| own == rule)?))

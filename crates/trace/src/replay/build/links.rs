@@ -76,7 +76,7 @@ impl Links {
 
     /// Processes a bucket's state record. If it holds the contact just added, the table `states`
     /// already has the contacts, so `links` omits them from now on.
-    pub(super) fn shown(&mut self, bucket: &dyn Look, now: Cursor, store: &mut Store) {
+    pub(super) fn observe_bucket(&mut self, bucket: &dyn Look, now: Cursor, store: &mut Store) {
         let is_in_bucket = |(by, contact, time): &mut (Peer, Peer, f64)| {
             *time == now.time && holds_contact(bucket, *by, *contact)
         };
@@ -88,7 +88,7 @@ impl Links {
 
     /// Takes a message that has ended. Blocks between two peers arrive one after the other, so each
     /// flows from its sending, or from the arrival of the previous one.
-    pub(super) fn carried(
+    pub(super) fn add_transfer(
         &mut self,
         outcome: &dyn Look,
         message: &Row<Message>,

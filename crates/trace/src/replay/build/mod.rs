@@ -26,8 +26,8 @@ pub mod index;
 mod links;
 mod lookup;
 mod messages;
-mod name;
 mod notes;
+mod operation_id;
 mod operations;
 mod peers;
 mod selection;
@@ -46,8 +46,8 @@ use self::drawings::Drawings;
 use self::faults::Faults;
 use self::links::Links;
 use self::messages::Messages;
-use self::name::{Name, Names};
-use self::notes::{Narration, Notes};
+use self::notes::{NoteClassifier, Notes};
+use self::operation_id::{OperationId, OperationIds};
 use self::operations::{Operations, Step};
 use self::peers::Peers;
 use self::selection::Problem;
@@ -97,9 +97,9 @@ pub struct Builder {
     has_ended: bool,
     seen: Seen,
     peers: Peers,
-    names: Names,
+    operation_ids: OperationIds,
     /// Decides which kind of note a record makes.
-    narration: Narration,
+    note_classifier: NoteClassifier,
     attribution: Attribution,
     messages: Messages,
     states: States,
@@ -144,8 +144,8 @@ impl Builder {
             has_ended: false,
             seen: Seen::default(),
             peers: Peers::new(header.seed),
-            names: Names::default(),
-            narration: Narration::default(),
+            operation_ids: OperationIds::default(),
+            note_classifier: NoteClassifier::default(),
             attribution: Attribution::new(is_real),
             messages: Messages::new(is_real),
             states: States::default(),
@@ -248,12 +248,12 @@ impl Builder {
     }
 
     /// Returns whether `record`, which belongs to `operation`, is selected.
-    fn wants(&self, record: &dyn Look, operation: Option<Name>) -> bool {
-        self.selection.is_of(operation, &self.names) && self.selection.passes(record)
+    fn wants(&self, record: &dyn Look, operation: Option<OperationId>) -> bool {
+        self.selection.is_of(operation, &self.operation_ids) && self.selection.passes(record)
     }
 
     fn sent(&mut self, record: &dyn Look) {
-        self.see_message(record);
+        self.observe_message(record);
         if self.store.is_after(self.now.time) {
             return;
         }
@@ -261,9 +261,9 @@ impl Builder {
         self.message(record, operation);
     }
 
-    fn message(&mut self, record: &dyn Look, operation: Option<Name>) {
+    fn message(&mut self, record: &dyn Look, operation: Option<OperationId>) {
         if self.wants(record, operation) {
-            let operation = operation.map(|name| self.names.text(name));
+            let operation = operation.map(|name| self.operation_ids.text(name));
             let store = &mut self.store;
             self.messages.sent(record, self.now, operation, store);
         }
@@ -276,7 +276,7 @@ impl Builder {
         if record.cause().is_some() {
             let store = &mut self.store;
             if let Some(message) = self.messages.arrived(record, self.now, store) {
-                self.links.carried(record, message, store);
+                self.links.add_transfer(record, message, store);
             }
             return;
         }
@@ -284,10 +284,10 @@ impl Builder {
             self.messages
                 .arrived_unsent(record, self.now, &mut self.store);
         }
-        self.see_message(record);
+        self.observe_message(record);
     }
 
-    fn see_message(&mut self, record: &dyn Look) {
+    fn observe_message(&mut self, record: &dyn Look) {
         /// The maximum number of protocols named. More would not fit a heading.
         const NAMED: usize = 4;
         let seen = &mut self.seen;
@@ -341,7 +341,7 @@ impl Builder {
         }
         let value = self.states.add(record, self.now, &mut self.store);
         if let Some(StateValue::Buckets { .. }) = value {
-            self.links.shown(record, self.now, &mut self.store);
+            self.links.observe_bucket(record, self.now, &mut self.store);
         }
     }
 
@@ -349,23 +349,23 @@ impl Builder {
     fn other(&mut self, kind: Kind, record: &dyn Look) {
         let is_restart = kind == Kind::Up && self.faults.is_down(record.peer());
         self.apply_lasting_effects(kind, record);
-        let name = self.names.of(record, kind, self.store.is_real());
+        let name = self.operation_ids.of(record, kind, self.store.is_real());
         if self.store.is_after(self.now.time) {
             return self.step(record, name, false);
         }
         let operation = self.attribution.other(record, kind, name);
         let is_wanted = self.wants(record, operation);
         self.step(record, name, is_wanted);
-        let says = self.narration.observe(kind, record);
+        let says = self.note_classifier.observe(kind, record);
         if kind == Kind::Step && !is_wanted {
             return;
         }
         let is_single_operation = self.selection.operation.is_some();
         let note = self
-            .narration
+            .note_classifier
             .kind(record, says, is_restart, is_single_operation);
         if let Some(note) = note.filter(|note| is_wanted || note.is_always_shown()) {
-            let operation = || operation.map(|name| self.names.text(name));
+            let operation = || operation.map(|name| self.operation_ids.text(name));
             self.notes
                 .add(record, note, operation, self.now, &mut self.store);
         }
@@ -410,7 +410,7 @@ impl Builder {
     }
 
     /// Passes `record` to the operation that it names.
-    fn step(&mut self, record: &dyn Look, name: Option<Name>, is_wanted: bool) {
+    fn step(&mut self, record: &dyn Look, name: Option<OperationId>, is_wanted: bool) {
         let now = self.now;
         let store = &mut self.store;
         let is_single_operation = self.selection.operation.is_some();
@@ -421,7 +421,7 @@ impl Builder {
             record,
             name,
             now,
-            names: &self.names,
+            operation_ids: &self.operation_ids,
             peers: &self.peers,
         };
         if self.operations.add(&step, is_wanted, store) && is_single_operation {

@@ -106,14 +106,14 @@ impl NoteKind {
 
 /// The state on which the kind of a note depends, apart from its record.
 #[derive(Debug, Default)]
-pub(super) struct Narration {
+pub(super) struct NoteClassifier {
     /// Whether a step of the protocol `transfer` has been seen.
     has_downloads: bool,
     /// The input whose handler last took a step with `says`. Its events repeat that sentence.
     pub(super) narrated: Option<u64>,
 }
 
-impl Narration {
+impl NoteClassifier {
     /// Takes a record, and returns whether it is a step with its own sentence (the field `says`).
     pub(super) fn observe(&mut self, kind: Kind, record: &dyn Look) -> bool {
         let protocol = record.protocol();
@@ -216,5 +216,5 @@ fn action(record: &crate::Row) -> Option<&'static str> {
 /// Returns whether a note has a peer. Every record has one, but that of a link fault is arbitrary.
 fn has_peer(record: &crate::Row, kind: NoteKind) -> bool {
     let name = record.name.as_deref().unwrap_or_default();
-    kind != NoteKind::Fault || !(name == "cut" || super::faults::OF_LINKS.contains(&name))
+    kind != NoteKind::Fault || !(name == "cut" || super::faults::LINK_FAULTS.contains(&name))
 }

@@ -11,11 +11,11 @@ use rustc_hash::FxHashMap;
 
 use super::fields::{line_except, number, text};
 use super::lookup::Lookup;
-use super::name::{Name, Names};
+use super::operation_id::{OperationId, OperationIds};
 use super::peers::Peers;
 use super::store::Store;
 use crate::filter::Look;
-use crate::outline::LAST;
+use crate::outline::FINAL_STEPS;
 use crate::replay::tables::{Cursor, Job, Operation, Row};
 use crate::{Kind, Outline, sentence};
 
@@ -28,9 +28,9 @@ const SWEEP: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Operations {
-    tracked: FxHashMap<Name, Box<Tracked>>,
+    tracked: FxHashMap<OperationId, Box<Tracked>>,
     /// The keys of `tracked`, in which those of one peer are adjacent.
-    names: BTreeSet<Name>,
+    operation_ids: BTreeSet<OperationId>,
     /// The number of operations begun so far, which times the sweeps.
     begun: usize,
 }
@@ -53,8 +53,8 @@ struct Tracked {
 pub(super) struct Step<'a> {
     pub(super) record: &'a dyn Look,
     /// The operation that it names.
-    pub(super) name: Option<Name>,
-    pub(super) names: &'a Names,
+    pub(super) name: Option<OperationId>,
+    pub(super) operation_ids: &'a OperationIds,
     pub(super) now: Cursor,
     pub(super) peers: &'a Peers,
 }
@@ -85,16 +85,16 @@ impl Operations {
             return false;
         }
         self.sweep(step.now, store);
-        let mut tracked = Tracked::new(step.names.text(name), step);
+        let mut tracked = Tracked::new(step.operation_ids.text(name), step);
         store.show(&tracked.row);
         let ends = tracked.advance(step, store);
         self.tracked.insert(name, Box::new(tracked));
-        self.names.insert(name);
+        self.operation_ids.insert(name);
         ends
     }
 
     /// Remembers that an operation has not been idle until `now`.
-    pub(super) fn touch(&mut self, name: Name, now: Cursor) {
+    pub(super) fn touch(&mut self, name: OperationId, now: Cursor) {
         self.tracked
             .entry(name)
             .and_modify(|tracked| tracked.last = now);
@@ -107,17 +107,17 @@ impl Operations {
             .for_each(|tracked| tracked.keep(store));
     }
 
-    fn remove(&mut self, name: Name) -> Option<Box<Tracked>> {
-        self.names.remove(&name);
+    fn remove(&mut self, name: OperationId) -> Option<Box<Tracked>> {
+        self.operation_ids.remove(&name);
         self.tracked.remove(&name)
     }
 
     /// Ends the operations of a peer that went down: it may use their numbers again.
     fn abandon(&mut self, peer: Peer, now: Cursor, store: &mut Store) -> bool {
-        let own = self.names.range(
-            Name {
+        let own = self.operation_ids.range(
+            OperationId {
                 peer: Some(peer),
-                ..Name::default()
+                ..OperationId::default()
             }..,
         );
         let own = own.take_while(|key| key.peer == Some(peer));
@@ -137,7 +137,7 @@ impl Operations {
             let is_real = store.is_real();
             #[allow(clippy::disallowed_methods, reason = "the store sorts its rows")]
             for (name, tracked) in self.tracked.extract_if(|_, it| it.is_over(now, is_real)) {
-                self.names.remove(&name);
+                self.operation_ids.remove(&name);
                 tracked.keep(store);
             }
         }
@@ -219,7 +219,10 @@ impl Tracked {
             lookup.advance(&self.row.name, step, store);
         }
         let has_aim = self.aim.is_some() && record.name() == self.aim.as_deref();
-        self.is_done = has_aim || record.name().is_some_and(|name| LAST.contains(&name));
+        self.is_done = has_aim
+            || record
+                .name()
+                .is_some_and(|name| FINAL_STEPS.contains(&name));
         if self.is_done {
             self.row.hops = number(record, "hops");
             self.row.failure = text(record, "why").filter(|_| record.name() == Some("failed"));

@@ -6,7 +6,7 @@ use peerglass_core::Peer;
 use peerglass_record::line::Shortened;
 use thiserror::Error;
 
-use super::name::{Name, Names};
+use super::operation_id::{OperationId, OperationIds};
 use crate::Filter;
 use crate::filter::{Look, Ranges};
 use crate::replay::model::FEW_PEERS;
@@ -82,14 +82,18 @@ impl Selection {
 
     /// Returns whether `operation` is the selected one, or none is selected.
     #[inline]
-    pub(super) fn is_of(&self, operation: Option<Name>, names: &Names) -> bool {
+    pub(super) fn is_of(
+        &self,
+        operation: Option<OperationId>,
+        operation_ids: &OperationIds,
+    ) -> bool {
         let Some(selected) = &self.operation else {
             return true;
         };
         operation.is_some_and(|name| {
             name.peer == self.owner
                 && Some(name.number) == self.number
-                && names.text(name) == *selected
+                && operation_ids.text(name) == *selected
         })
     }
 

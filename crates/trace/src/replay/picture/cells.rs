@@ -34,7 +34,7 @@ struct Grid<'a> {
 }
 
 pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
-    let states = scene.peers.values().flat_map(|figure| &figure.states);
+    let states = scene.peers.values().flat_map(|view| &view.states);
     let fields = states.filter(|state| matches!(state.value, StateValue::Cells { .. }));
     for field in distinct(fields.map(|state| state.field.as_str()))
         .into_iter()
@@ -69,9 +69,9 @@ pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
 impl<'a> Grid<'a> {
     fn of(scene: &Scene<'a>, field: &str) -> Self {
         let states = || {
-            scene.peers.values().filter_map(|figure| {
-                let state = figure.states.iter().find(|state| state.field == field)?;
-                Some((figure.label, *state))
+            scene.peers.values().filter_map(|view| {
+                let state = view.states.iter().find(|state| state.field == field)?;
+                Some((view.label, *state))
             })
         };
         let rows = states().map(|(peer, state)| (peer, cells(state)));

@@ -73,7 +73,7 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         &replay.moment(scene.now()),
         font.end(),
     );
-    // Without an author's caption, use a swarm's peer counts (`census`), or else a generated
+    // Without an author's caption, use a swarm's peer counts (`role_counts`), or else a generated
     // caption (`story`).
     let story = replay.story();
     let alone = replay.operations.len() == 1;
@@ -82,9 +82,9 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         .rfind(|it| it.operation.is_none() || alone)
         .map(|it| &it.text);
     let caption = scene.frame.captions.last().map(|it| &it.text);
-    let census = scene.frame.census();
+    let role_counts = scene.frame.role_counts();
     caption
-        .or(census.as_ref())
+        .or(role_counts.as_ref())
         .or(sentence)
         .map_or(TOP, |caption| {
             let font = Font::new(17.0).within(WIDTH - 80.0);

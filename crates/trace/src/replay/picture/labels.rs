@@ -9,7 +9,7 @@ use crate::colours::MUTED;
 pub(super) const SYMBOLS: [&str; 12] = ["■", "▲", "◆", "★", "▼", "●", "□", "△", "◇", "☆", "▽", "○"];
 
 /// An entry of a legend: a colour, if it has one, and its meaning.
-pub(super) type Key = (Option<&'static str>, String);
+pub(super) type LegendEntry = (Option<&'static str>, String);
 
 /// The free space of a picture.
 pub(super) struct Space {
@@ -116,7 +116,7 @@ impl Svg {
     }
 
     /// Writes a legend from the baseline `y`, or below all text, and returns its lower edge.
-    pub(super) fn legend(&mut self, mut keys: Vec<Key>, y: f64) -> f64 {
+    pub(super) fn legend(&mut self, mut keys: Vec<LegendEntry>, y: f64) -> f64 {
         if let count @ 1.. = std::mem::take(&mut self.space.left_out) {
             keys.push((None, format!("no room for {}", counted(count, "label"))));
         }
@@ -139,7 +139,7 @@ impl Svg {
 }
 
 /// Returns a legend entry, without a colour, for each text whose condition holds.
-pub(super) fn keys(entries: &[(bool, &str)]) -> Vec<Key> {
+pub(super) fn keys(entries: &[(bool, &str)]) -> Vec<LegendEntry> {
     let drawn = entries.iter().filter(|(is_drawn, _)| *is_drawn);
     drawn.map(|(_, text)| (None, (*text).to_owned())).collect()
 }

@@ -49,7 +49,7 @@ pub(super) fn draw(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f64 {
     };
     let mut y = TOP + 16.0;
     let padding = if is_main { 22.0 } else { 14.0 };
-    for (id, figure) in &scene.peers {
+    for (id, view) in &scene.peers {
         let mut own = Vec::from_iter(bars.iter().filter(|bar| bar.peer == *id));
         own.sort_by_key(|bar| bar.start);
         let Some(height) = own
@@ -60,7 +60,7 @@ pub(super) fn draw(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f64 {
             continue;
         };
         let middle = y + height / 2.0;
-        svg.paragraph((LEFT / 2.0, middle), figure.label, font.bold());
+        svg.paragraph((LEFT / 2.0, middle), view.label, font.bold());
         svg.line(
             &[(LEFT, middle), (LEFT + LENGTH, middle)],
             Pen::new(FAINT, 1.0),

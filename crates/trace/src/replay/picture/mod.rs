@@ -1,6 +1,6 @@
 //! Still pictures of a [`Replay`], and an animation for Vega. They read only its tables.
 //!
-//! A *frame* shows one moment of the replay, the *cursor*. Its `Scene` has a `Figure` for each
+//! A *frame* shows one moment of the replay, the *cursor*. Its `Scene` has a `PeerView` for each
 //! peer, with the peer's position, state and faults, and its *panel* is the text beside the
 //! pictures. The *main* picture is drawn first and largest. *Drawings* are shapes that a protocol
 //! or an author has declared. *Notes* are sentences about records, and *decisions* are the notes of

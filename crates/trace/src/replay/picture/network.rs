@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use super::labels::Key;
-use super::scene::{BUSY, FEW, Figure, Scene};
+use super::labels::LegendEntry;
+use super::scene::{BUSY, FEW, PeerView, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
 use super::{counted, distinct, overlay};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
@@ -24,7 +24,7 @@ const MAX_SHORT_LINES: usize = 6000;
 const MAX_TRANSFERS: usize = 60;
 
 /// The smallest radius of a disc that holds a role and a value.
-const ROOMY: f64 = 30.0;
+const LARGE_RADIUS: f64 = 30.0;
 
 /// Draws the network, and returns its lower edge.
 pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
@@ -53,26 +53,26 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         links(scene, svg, &mut legend);
     }
     let is_swarm = scene.replay.transfers().next().is_some();
-    for figure in scene.peers.values() {
-        disc(scene, figure, svg);
-        if let Some(held) = figure.held().filter(|_| is_swarm && !figure.is("down")) {
-            svg.sector(figure.at, scene.radius, held, scene.palette.role("seeder"));
+    for view in scene.peers.values() {
+        disc(scene, view, svg);
+        if let Some(held) = view.held().filter(|_| is_swarm && !view.is("down")) {
+            svg.sector(view.at, scene.radius, held, scene.palette.role("seeder"));
         }
     }
     if is_swarm && scene.peers.values().any(|it| it.held().is_some()) {
         legend.push((None, "green sector: the blocks that a peer has".to_owned()));
     }
     for message in sample(&scene.messages, MAX_LINES) {
-        flight(scene, message, svg, &mut labels);
+        draw_message(scene, message, svg, &mut labels);
     }
     side_numbers(scene, svg);
     captions(scene, svg, &mut legend);
     if let Some(lookup) = &scene.lookup {
         lookup.draw_marks(scene, svg);
     }
-    for figure in scene.peers.values().filter(|_| scene.peers.len() <= FEW) {
+    for view in scene.peers.values().filter(|_| scene.peers.len() <= FEW) {
         svg.space
-            .take(figure.at, (1.6 * scene.radius, 1.6 * scene.radius));
+            .take(view.at, (1.6 * scene.radius, 1.6 * scene.radius));
     }
     for (text, place, goal, font) in labels {
         svg.label_near(&text, place, goal, font);
@@ -106,7 +106,7 @@ fn each_side<'a>(scene: &'a Scene<'_>) -> impl Iterator<Item = (usize, Vec<Point
     sides.flatten().take(8).map(places).enumerate()
 }
 
-fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     for (index, mut places) in each_side(scene) {
         let fill = colours::side(index);
         let count = places.len();
@@ -118,7 +118,7 @@ fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
                 counted(count, "peer")
             ),
         ));
-        if scene.radius < ROOMY || count == 1 {
+        if scene.radius < LARGE_RADIUS || count == 1 {
             for place in &places {
                 let rim = if count == 1 { 13.0 } else { 6.0 };
                 svg.circle(*place, scene.radius + rim, fill, Pen::NONE);
@@ -154,7 +154,7 @@ fn side_numbers(scene: &Scene<'_>, svg: &mut Svg) {
 
 /// Draws the transfers and the links that have carried blocks or, before any transfer, the contacts
 /// and connections.
-fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     let cursor = scene.frame.cursor;
     let past = scene.replay.transfers().filter(|it| it.begins() <= cursor);
     let pairs = Vec::from_iter(past.map(|it| (it.from.min(it.to), it.from.max(it.to))));
@@ -165,13 +165,13 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         return transfers(scene, svg, legend);
     }
     let mut pairs = Vec::from_iter(scene.frame.links.iter().map(|link| (link.from, link.to)));
-    for (id, figure) in scene.peers.iter().filter(|it| !it.1.is("down")) {
-        pairs.extend(figure.contacts().map(|to| (*id, to)));
+    for (id, view) in scene.peers.iter().filter(|it| !it.1.is("down")) {
+        pairs.extend(view.contacts().map(|to| (*id, to)));
     }
     lines(scene, pairs, "", svg, legend);
 }
 
-fn transfers(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+fn transfers(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     let all = scene.frame.links.iter();
     let all = Vec::from_iter(all.filter_map(|link| Some((link.from, link.to, link.rate?))));
     let Some(fastest) = all.iter().map(|it| it.2).reduce(f64::max) else {
@@ -196,7 +196,7 @@ fn lines(
     mut pairs: Vec<(u32, u32)>,
     which: &str,
     svg: &mut Svg,
-    legend: &mut Vec<Key>,
+    legend: &mut Vec<LegendEntry>,
 ) {
     let mut max = MAX_LINES;
     let mut pen = Pen::new(FAINT, 0.6).faded(0.6);
@@ -243,7 +243,7 @@ fn route(scene: &Scene<'_>, from: u32, to: u32) -> Option<(Point, Point)> {
 }
 
 /// Draws a message that is in flight or was just lost.
-fn flight(
+fn draw_message(
     scene: &Scene<'_>,
     message: &Row<Message>,
     svg: &mut Svg,
@@ -295,13 +295,13 @@ fn flight(
 }
 
 /// A peer that is down is hollow, a paused one is in a square, and a Byzantine one in a diamond.
-fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
-    let (x, y) = figure.at;
+fn disc(scene: &Scene<'_>, view: &PeerView<'_>, svg: &mut Svg) {
+    let (x, y) = view.at;
     let radius = scene.radius;
-    if figure.is("byzantine") {
-        diamond(figure.at, radius, svg);
+    if view.is("byzantine") {
+        diamond(view.at, radius, svg);
     }
-    if figure.is("paused") {
+    if view.is("paused") {
         let half = radius + 2.0;
         svg.rect(
             (x - half, y - half),
@@ -310,36 +310,29 @@ fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
             Pen::new(INK, 1.5),
         );
     }
-    if figure.is("unstarted") {
-        return svg.circle(figure.at, radius, "white", Pen::new(FAINT, 1.0));
+    if view.is("unstarted") {
+        return svg.circle(view.at, radius, "white", Pen::new(FAINT, 1.0));
     }
-    if figure.is("down") {
-        svg.circle(
-            figure.at,
-            radius,
-            "white",
-            Pen::new(FAINT, 1.2).dashed(true),
-        );
-        let colour = if figure.is_absent_as_planned {
+    if view.is("down") {
+        svg.circle(view.at, radius, "white", Pen::new(FAINT, 1.2).dashed(true));
+        let colour = if view.is_absent_as_planned {
             MUTED
         } else {
             BAD
         };
         let pen = Pen::new(colour, 1.4).faded(if radius < 12.0 { 1.0 } else { 0.3 });
-        return svg.cross(figure.at, 0.7 * radius + 0.5, pen);
+        return svg.cross(view.at, 0.7 * radius + 0.5, pen);
     }
-    let fill = figure
-        .role()
-        .map_or(NEUTRAL, |role| scene.palette.role(role));
+    let fill = view.role().map_or(NEUTRAL, |role| scene.palette.role(role));
     match fill {
         // Outlines of dots would merge into a smear.
-        NEUTRAL if radius < 3.0 => svg.circle(figure.at, radius, FAINT, Pen::NONE),
-        _ => svg.circle(figure.at, radius, fill, Pen::new(MUTED, 0.5)),
+        NEUTRAL if radius < 3.0 => svg.circle(view.at, radius, FAINT, Pen::NONE),
+        _ => svg.circle(view.at, radius, fill, Pen::new(MUTED, 0.5)),
     }
     if radius >= 12.0
-        && let Some((_, left)) = time_left(figure, scene.frame.cursor.time)
+        && let Some((_, left)) = time_left(view, scene.frame.cursor.time)
     {
-        svg.arc(figure.at, radius + 2.0, (0.0, left), Pen::new(MUTED, 3.5));
+        svg.arc(view.at, radius + 2.0, (0.0, left), Pen::new(MUTED, 3.5));
     }
 }
 
@@ -354,8 +347,8 @@ fn diamond(at: Point, radius: f64, svg: &mut Svg) {
 }
 
 /// Returns a peer's first running countdown, and the fraction of it that is left.
-fn time_left<'a>(figure: &Figure<'a>, now: f64) -> Option<(&'a str, f64)> {
-    figure.states.iter().find_map(|state| match state.value {
+fn time_left<'a>(view: &PeerView<'a>, now: f64) -> Option<(&'a str, f64)> {
+    view.states.iter().find_map(|state| match state.value {
         StateValue::Countdown { set, due } if due > now && due > set => {
             Some((state.field.as_str(), (due - now) / (due - set)))
         }
@@ -365,25 +358,25 @@ fn time_left<'a>(figure: &Figure<'a>, now: f64) -> Option<(&'a str, f64)> {
 
 /// Writes names, roles and conditions: inside large discs, and beside the few small ones that
 /// differ from the rest.
-fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for figure in scene.peers.values() {
-        status(figure).for_each(|word| *counts.entry(word).or_default() += 1);
+    for view in scene.peers.values() {
+        status(view).for_each(|word| *counts.entry(word).or_default() += 1);
     }
-    for figure in scene.peers.values() {
-        if scene.radius >= ROOMY {
-            inscribe(figure, scene.radius, svg);
+    for view in scene.peers.values() {
+        if scene.radius >= LARGE_RADIUS {
+            label_disc(view, scene.radius, svg);
             continue;
         }
         let is_rare = |word: &&str| counts[word] <= 8 && 2 * counts[word] < scene.peers.len();
-        let mut words: Vec<&str> = status(figure).filter(is_rare).collect();
-        let (x, y) = figure.at;
+        let mut words: Vec<&str> = status(view).filter(is_rare).collect();
+        let (x, y) = view.at;
         let font = Font::new(10.0).middle();
         if scene.radius >= 12.0 {
             let lift = if words.is_empty() { 0.0 } else { 5.0 };
-            svg.text((x, y + 3.5 - lift), figure.label, font);
+            svg.text((x, y + 3.5 - lift), view.label, font);
         } else if !words.is_empty() || scene.peers.len() <= 40 {
-            words.insert(0, figure.label);
+            words.insert(0, view.label);
         }
         let text = words.join(" ");
         let font = font.halo().within(110.0);
@@ -393,12 +386,12 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
             // Peers with close keys take turns outside and inside the ring.
             radius => {
                 let places = [-radius - 14.0, radius + 14.0, -radius - 28.0, radius + 28.0];
-                let places = places.map(|inward| towards(figure.at, scene.centre, inward));
+                let places = places.map(|inward| towards(view.at, scene.centre, inward));
                 svg.label(&text, &places.map(|(x, y)| ((x, y + 4.0), font)));
             }
         }
     }
-    if scene.radius < ROOMY {
+    if scene.radius < LARGE_RADIUS {
         legend.push((None, format!("{} peers", scene.peers.len())));
         legend.extend(counts.into_iter().take(10).map(|(word, count)| match word {
             "not started" => (None, format!("○ not started: {count}")),
@@ -408,8 +401,8 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
             role => (Some(scene.palette.role(role)), format!("{role}: {count}")),
         }));
     }
-    let running = scene.peers.values().filter(|figure| !figure.is("down"));
-    let mut timers = running.filter_map(|figure| time_left(figure, scene.frame.cursor.time));
+    let running = scene.peers.values().filter(|view| !view.is("down"));
+    let mut timers = running.filter_map(|view| time_left(view, scene.frame.cursor.time));
     if scene.radius >= 12.0
         && let Some((field, _)) = timers.next()
     {
@@ -418,31 +411,31 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
 }
 
 /// Returns the role of a peer that is up, and its conditions.
-fn status<'a>(figure: &Figure<'a>) -> impl Iterator<Item = &'a str> {
-    let role = figure.role().filter(|_| !figure.is("down"));
+fn status<'a>(view: &PeerView<'a>) -> impl Iterator<Item = &'a str> {
+    let role = view.role().filter(|_| !view.is("down"));
     role.into_iter()
-        .chain(figure.conditions().map(|word| -> &'a str { word }))
+        .chain(view.conditions().map(|word| -> &'a str { word }))
 }
 
 /// Writes a peer's name, role and values inside its disc, and its conditions below it.
-fn inscribe(figure: &Figure<'_>, radius: f64, svg: &mut Svg) {
-    let (x, y) = figure.at;
-    let colour = if figure.is("down") { MUTED } else { INK };
+fn label_disc(view: &PeerView<'_>, radius: f64, svg: &mut Svg) {
+    let (x, y) = view.at;
+    let colour = if view.is("down") { MUTED } else { INK };
     let font = Font::new(11.0)
         .colour(colour)
         .middle()
         .within(2.0 * radius - 4.0);
     // A value that is cut short says nothing, and the panel has it in full.
-    let lines = figure
+    let lines = view
         .role()
         .map(str::to_owned)
         .into_iter()
-        .chain(figure.values().take(2).filter(|value| font.fits(value)));
+        .chain(view.values().take(2).filter(|value| font.fits(value)));
     let lines: Vec<String> = lines.take(2).collect();
     let top = y + 5.0 - 7.0 * lines.len() as f64;
     svg.text(
         (x, top),
-        figure.label,
+        view.label,
         Font::new(14.0).colour(colour).bold().middle(),
     );
     for (line, row) in lines.iter().zip(1..) {
@@ -453,11 +446,11 @@ fn inscribe(figure: &Figure<'_>, radius: f64, svg: &mut Svg) {
             font.within(4.0 * radius),
         );
     }
-    let conditions: Vec<&str> = figure.conditions().collect();
+    let conditions: Vec<&str> = view.conditions().collect();
     if !conditions.is_empty() {
-        let colour = if figure.is("byzantine") {
+        let colour = if view.is("byzantine") {
             BYZANTINE
-        } else if figure.is_absent_as_planned {
+        } else if view.is_absent_as_planned {
             MUTED
         } else {
             BAD

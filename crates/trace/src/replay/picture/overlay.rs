@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::counted;
-use super::labels::{Key, SYMBOLS, keys};
+use super::labels::{LegendEntry, SYMBOLS, keys};
 use super::network::{MAX_LINES, sample};
 use super::scene::{FEW, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, distance, on_circle, on_curve, towards};
@@ -21,7 +21,11 @@ const TEXT: Font = Font::new(12.0);
 /// A label that waits for the peers to be drawn: the arguments of [`Svg::label_near`].
 pub(super) type Label = (String, (Point, f64), Point, Font);
 
-pub(super) fn groups(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> Vec<Label> {
+pub(super) fn groups(
+    scene: &Scene<'_>,
+    svg: &mut Svg,
+    legend: &mut Vec<LegendEntry>,
+) -> Vec<Label> {
     let mut groups = BTreeMap::<&str, BTreeSet<u32>>::new();
     let mut labels = Vec::new();
     for row in &scene.frame.drawings {
@@ -45,7 +49,7 @@ pub(super) fn groups(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) ->
         let pen = Pen::new(colour, 2.0).dashed(index % 2 == 1);
         // The name is placed where the outline is farthest from the other peers.
         let others = scene.peers.iter().filter(|(id, _)| !members.contains(id));
-        let others: Vec<Point> = others.map(|(_, figure)| figure.at).collect();
+        let others: Vec<Point> = others.map(|(_, view)| view.at).collect();
         let room = |at: &&Point| {
             others
                 .iter()
@@ -98,14 +102,14 @@ fn encloses(hull: &[Point], (x, y): Point) -> bool {
 }
 
 /// Draws the edges, and returns whether there are any.
-pub(super) fn edges(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> bool {
+pub(super) fn edges(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) -> bool {
     let mut kinds = BTreeMap::<(bool, &str), Vec<(u32, u32)>>::new();
     for row in &scene.frame.drawings {
         if let Shape::Edges { peers, dashed } = &row.value
             && scene
                 .peers
                 .get(&row.peer)
-                .is_some_and(|figure| !figure.is("down"))
+                .is_some_and(|view| !view.is("down"))
         {
             for to in peers.iter().filter(|to| scene.peers.contains_key(to)) {
                 kinds
@@ -190,8 +194,8 @@ fn detour(scene: &Scene<'_>, from: Point, to: Point) -> f64 {
     let length = distance(from, to).max(1.0);
     let (dx, dy) = ((to.0 - from.0) / length, (to.1 - from.1) / length);
     let mut discs = scene.peers.values().take_while(|_| scene.radius >= 12.0);
-    let blocking = discs.find_map(|figure| {
-        let (x, y) = (figure.at.0 - from.0, figure.at.1 - from.1);
+    let blocking = discs.find_map(|view| {
+        let (x, y) = (view.at.0 - from.0, view.at.1 - from.1);
         let ahead = x * dx + y * dy;
         let right = y * dx - x * dy;
         ((0.0..length).contains(&ahead) && right.abs() < scene.radius + 4.0).then_some(right)
@@ -199,7 +203,7 @@ fn detour(scene: &Scene<'_>, from: Point, to: Point) -> f64 {
     blocking.map_or(0.0, |right| right - (1.4 * scene.radius).copysign(right))
 }
 
-pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> Vec<Label> {
+pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) -> Vec<Label> {
     let at = |turn: f64, out: f64| scene.on_ring(turn, out);
     let mut arcs = Vec::new();
     let mut marks = BTreeMap::new();
@@ -260,7 +264,7 @@ pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> V
         let is_hidden = scene
             .peers
             .values()
-            .any(|figure| distance(figure.at, point) < scene.radius + 14.0);
+            .any(|view| distance(view.at, point) < scene.radius + 14.0);
         let (x, y) = at(turn, if is_hidden { scene.radius + 14.0 } else { 0.0 });
         let colour = owner.map_or(INK, |peer| colours::strong(peer as usize));
         match owner {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::frame::{self, TOP};
-use super::scene::{Figure, Scene};
+use super::scene::{PeerView, Scene};
 use super::svg::{Font, Svg};
 use super::{cells, requests};
 use crate::colours::{BAD, INK, MUTED};
@@ -104,17 +104,17 @@ fn states(scene: &Scene<'_>, panel: &mut Panel<'_>) {
         return;
     }
     panel.heading("state");
-    for figure in scene.peers.values() {
-        let font = TEXT.colour(if figure.is("down") { MUTED } else { INK });
-        panel.entry(figure.label, 44.0, &summary(figure), font);
+    for view in scene.peers.values() {
+        let font = TEXT.colour(if view.is("down") { MUTED } else { INK });
+        panel.entry(view.label, 44.0, &summary(view), font);
     }
 }
 
 /// Returns a peer's fields in one line, except those that are drawn.
-fn summary(figure: &Figure<'_>) -> String {
+fn summary(view: &PeerView<'_>) -> String {
     let mut parts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    let mut words: Vec<String> = figure.conditions().map(str::to_owned).collect();
-    for state in &figure.states {
+    let mut words: Vec<String> = view.conditions().map(str::to_owned).collect();
+    for state in &view.states {
         let items = parts.entry(&state.field).or_default();
         match &state.value {
             StateValue::Role(role) => words.push(role.clone()),
@@ -127,7 +127,7 @@ fn summary(figure: &Figure<'_>) -> String {
             _ => {}
         }
     }
-    words.extend(figure.values());
+    words.extend(view.values());
     parts.retain(|_, items| !items.is_empty());
     words.extend(
         parts

@@ -42,7 +42,7 @@ pub(super) struct Scene<'a> {
     pub(super) replay: &'a Replay,
     pub(super) frame: Frame<'a>,
     pub(super) palette: Palette<'a>,
-    pub(super) peers: BTreeMap<u32, Figure<'a>>,
+    pub(super) peers: BTreeMap<u32, PeerView<'a>>,
     pub(super) layout: Layout,
     pub(super) places: Vec<Place>,
     pub(super) centre: Point,
@@ -59,7 +59,7 @@ pub(super) struct Scene<'a> {
 }
 
 /// One peer at the cursor.
-pub(super) struct Figure<'a> {
+pub(super) struct PeerView<'a> {
     pub(super) label: &'a str,
     pub(super) at: Point,
     /// The peer's fields, in the order in which the run first shows them.
@@ -85,7 +85,7 @@ impl<'a> Scene<'a> {
         } else if is_transferring && messages.len() > BUSY / 4 {
             messages.clear();
         }
-        let peers = figures(replay, &frame, centre, reach);
+        let peers = views(replay, &frame, centre, reach);
         let faults = replay
             .notes
             .iter()
@@ -139,7 +139,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-impl<'a> Figure<'a> {
+impl<'a> PeerView<'a> {
     pub(super) fn role(&self) -> Option<&'a str> {
         self.role
     }
@@ -204,17 +204,17 @@ fn just_lost(replay: &Replay, cursor: Cursor) -> impl Iterator<Item = &Row<Messa
     })
 }
 
-fn figures<'a>(
+fn views<'a>(
     replay: &'a Replay,
     frame: &Frame<'a>,
     centre: Point,
     reach: f64,
-) -> BTreeMap<u32, Figure<'a>> {
+) -> BTreeMap<u32, PeerView<'a>> {
     // These positions are final only in `Layout::Plane`, where peers report their own.
     // `scale_places` replaces them in other layouts.
     let scale = 2.0 * reach;
     let place = |(x, y): Point| (centre.0 + (x - 0.5) * scale, centre.1 + (y - 0.5) * scale);
-    let figure = |peer: &'a Peer| Figure {
+    let view = |peer: &'a Peer| PeerView {
         label: &peer.label,
         at: place((peer.x, peer.y)),
         states: Vec::new(),
@@ -222,10 +222,10 @@ fn figures<'a>(
         faults: Vec::new(),
         is_absent_as_planned: false,
     };
-    let mut figures: BTreeMap<_, _> = replay
+    let mut views: BTreeMap<_, _> = replay
         .peers
         .iter()
-        .map(|peer| (peer.id, figure(peer)))
+        .map(|peer| (peer.id, view(peer)))
         .collect();
     let mut order = BTreeMap::new();
     for (position, state) in replay.states.iter().enumerate() {
@@ -236,24 +236,24 @@ fn figures<'a>(
     // Byzantine one.
     states.sort_by_cached_key(|state| (state.field != "class", order.get(state.field.as_str())));
     for state in states {
-        if let Some(figure) = figures.get_mut(&state.peer) {
+        if let Some(view) = views.get_mut(&state.peer) {
             match &state.value {
-                StateValue::Position(position) => figure.at = place(position.at(frame.cursor.time)),
-                StateValue::Role(role) => figure.role = figure.role.or(Some(role)),
+                StateValue::Position(position) => view.at = place(position.at(frame.cursor.time)),
+                StateValue::Role(role) => view.role = view.role.or(Some(role)),
                 _ => {}
             }
-            figure.states.push(&state.data);
+            view.states.push(&state.data);
         }
     }
     for fault in &frame.faults {
         for peer in &fault.peers {
-            if let Some(figure) = figures.get_mut(peer) {
-                figure.faults.push(fault.kind);
-                figure.is_absent_as_planned |= fault.planned;
+            if let Some(view) = views.get_mut(peer) {
+                view.faults.push(fault.kind);
+                view.is_absent_as_planned |= fault.planned;
             }
         }
     }
-    figures
+    views
 }
 
 /// Scales the [places](crate::replay::staging::places) of the peers to the picture.
@@ -271,15 +271,15 @@ fn scale_places(scene: &mut Scene<'_>) {
         scene.centre.1 = TOP + 70.0 + scene.reach;
     }
     for place in &scene.places {
-        if let Some(figure) = scene.peers.get_mut(&place.peer) {
-            figure.at.0 = scene.centre.0 + (place.x - middle.0) * scale.0;
-            figure.at.1 = scene.centre.1 + (place.y - middle.1) * scale.1;
+        if let Some(view) = scene.peers.get_mut(&place.peer) {
+            view.at.0 = scene.centre.0 + (place.x - middle.0) * scale.0;
+            view.at.1 = scene.centre.1 + (place.y - middle.1) * scale.1;
         }
     }
 }
 
 /// Returns the largest radius at which few peers do not overlap; many become dots.
-fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
+fn radius(layout: Layout, peers: &BTreeMap<u32, PeerView<'_>>) -> f64 {
     if layout == Layout::Plane {
         // Moving peers come arbitrarily close, and the radius must not change between frames.
         return (50.0 / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::frame::{TOP, WIDTH};
 use super::network::{part_of, sample};
-use super::scene::{FEW, Figure, Scene};
+use super::scene::{FEW, PeerView, Scene};
 use super::svg::{Font, Pen, Point, Svg};
 use crate::colours::{self, DATA, FAINT, MUTED};
 use crate::replay::drawings::Picture;
@@ -70,7 +70,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     };
     let font = Font::new(11.0).colour(MUTED).end().within(INDENT);
     for (index, peer) in shown.iter().enumerate() {
-        let Some(figure) = scene.peers.get(peer) else {
+        let Some(view) = scene.peers.get(peer) else {
             continue;
         };
         let band = index / rows;
@@ -78,9 +78,9 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         let x = 10.0 + INDENT + width * band as f64;
         let y = TOP + 8.0 + pitch * row as f64;
         if row.is_multiple_of(named) {
-            svg.text((x - 4.0, y + size.1 / 2.0 + 4.0), figure.label, font);
+            svg.text((x - 4.0, y + size.1 / 2.0 + 4.0), view.label, font);
         }
-        strip(figure, (x, y), size, svg);
+        strip(view, (x, y), size, svg);
         if receivers.contains(peer) {
             svg.rect(
                 (x + size.0 + 2.0, y),
@@ -91,8 +91,8 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         }
     }
     let count = |fill: &str| {
-        let figures = members.iter().filter_map(|peer| scene.peers.get(peer));
-        figures.filter(|it| colour(it) == fill).count()
+        let views = members.iter().filter_map(|peer| scene.peers.get(peer));
+        views.filter(|it| colour(it) == fill).count()
     };
     let peers = part_of(members, MAX_ROWS, "peer");
     let legend = vec![
@@ -106,12 +106,12 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     svg.legend(legend, TOP + height + 32.0)
 }
 
-fn strip(figure: &Figure<'_>, (mut x, y): Point, size: Point, svg: &mut Svg) {
+fn strip(view: &PeerView<'_>, (mut x, y): Point, size: Point, svg: &mut Svg) {
     svg.rect((x, y), size, MISSING, Pen::NONE);
-    let Some((labels, solid)) = figure.states.iter().find_map(|it| blocks(it)) else {
+    let Some((labels, solid)) = view.states.iter().find_map(|it| blocks(it)) else {
         return;
     };
-    let held = colour(figure);
+    let held = colour(view);
     let fills = Vec::from_iter(labels.iter().zip(solid).map(|(label, is_solid)| {
         let fill = if *is_solid || held == FAINT {
             held
@@ -131,9 +131,9 @@ fn strip(figure: &Figure<'_>, (mut x, y): Point, size: Point, svg: &mut Svg) {
 }
 
 /// Returns the colour of the blocks that a peer holds.
-fn colour(figure: &Figure<'_>) -> &'static str {
-    match figure.held() {
-        _ if figure.is("down") => FAINT,
+fn colour(view: &PeerView<'_>) -> &'static str {
+    match view.held() {
+        _ if view.is("down") => FAINT,
         Some(1.0..) => COMPLETE,
         _ => DATA,
     }

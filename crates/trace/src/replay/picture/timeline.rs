@@ -21,7 +21,7 @@ pub(super) struct Timeline<'a> {
     /// The rows, by record number.
     pub(super) rows: BTreeMap<u64, Entry>,
     /// The first record that did not fit, if any.
-    pub(super) cut: Option<u64>,
+    pub(super) truncated_at: Option<u64>,
 }
 
 pub(super) struct Entry {
@@ -66,16 +66,18 @@ impl<'a> Timeline<'a> {
         timeline.add_timers(replay);
         timeline.add_states(replay);
         timeline.add_drawings(replay);
-        let cut = timeline.cut;
+        let truncated_at = timeline.truncated_at;
         timeline
             .rows
-            .retain(|record, _| cut.is_none_or(|cut| *record < cut));
+            .retain(|record, _| truncated_at.is_none_or(|truncated_at| *record < truncated_at));
         timeline.add_sendings(replay, palette);
         timeline.add_outcomes(replay, palette);
-        if let Some(cut) = timeline.rows.keys().nth(MAX_ROWS).copied() {
-            timeline.rows.split_off(&cut);
-            timeline.messages.retain(|message| message.record < cut);
-            timeline.cut = Some(cut);
+        if let Some(truncated_at) = timeline.rows.keys().nth(MAX_ROWS).copied() {
+            timeline.rows.split_off(&truncated_at);
+            timeline
+                .messages
+                .retain(|message| message.record < truncated_at);
+            timeline.truncated_at = Some(truncated_at);
         }
         let mut rows = Vec::from_iter(timeline.rows.values_mut());
         for handler in rows.chunk_by_mut(|before, row| row.continues(before)) {
@@ -126,11 +128,11 @@ impl<'a> Timeline<'a> {
                 .take(if is_small { MAX_PEERS } else { 0 });
         let mut peers = BTreeSet::from_iter(all);
         let mut messages = Vec::new();
-        let mut cut = None;
+        let mut truncated_at = None;
         for message in &replay.messages {
             let ends = BTreeSet::from([message.from, message.to]);
             if messages.len() == MAX_MESSAGES || peers.union(&ends).count() > MAX_PEERS {
-                cut = Some(message.record);
+                truncated_at = Some(message.record);
                 break;
             }
             peers.extend(ends);
@@ -140,7 +142,7 @@ impl<'a> Timeline<'a> {
             peers,
             messages,
             rows: BTreeMap::new(),
-            cut,
+            truncated_at,
         }
     }
 

@@ -54,7 +54,7 @@ pub(super) fn specification(replay: &Replay) -> String {
     spec["signals"][4]["bind"]["min"] = replay.start.into();
     spec["signals"][4]["bind"]["max"] = end.into();
     // The specification is often pasted into a `<script>`.
-    html::inert(&spec.to_string()) + "\n"
+    html::escape_for_script(&spec.to_string()) + "\n"
 }
 
 /// Collects one row more than fits, each with its interval.

@@ -269,7 +269,7 @@ impl Replay {
 
 impl Frame<'_> {
     /// Counts the peers of a swarm by role, while some have departed and others still download.
-    pub(crate) fn census(&self) -> Option<String> {
+    pub(crate) fn role_counts(&self) -> Option<String> {
         let departed = self.faults.iter().filter(|it| it.is_departure()).count();
         let downtimes = self.faults.iter().filter(|it| it.kind == "down");
         let down = BTreeSet::from_iter(downtimes.flat_map(|it| &it.peers));

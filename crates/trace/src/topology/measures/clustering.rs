@@ -39,7 +39,7 @@ impl Clustering {
 
     /// Notes that two nodes are no longer neighbours, and returns their number of common
     /// neighbours.
-    pub(super) fn part(&mut self, links: &Links, one: usize, other: usize) -> u64 {
+    pub(super) fn separate(&mut self, links: &Links, one: usize, other: usize) -> u64 {
         self.change(links, one, other, -1)
     }
 
@@ -67,17 +67,17 @@ impl Clustering {
             self.marks[other] = by > 0;
         } else {
             links
-                .around(self.marked)
+                .neighbours(self.marked)
                 .iter()
                 .for_each(|neighbour| self.marks[neighbour.node()] = false);
             links
-                .around(marked)
+                .neighbours(marked)
                 .iter()
                 .for_each(|neighbour| self.marks[neighbour.node()] = true);
             self.marked = marked;
         }
         let mut shared = 0;
-        for neighbour in links.around(other) {
+        for neighbour in links.neighbours(other) {
             let node = neighbour.node();
             if self.marks[node] {
                 shared += 1;

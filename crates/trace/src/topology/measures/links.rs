@@ -31,23 +31,23 @@ impl Neighbour {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
     /// The neighbours of each node.
-    around: Vec<Vec<Neighbour>>,
+    neighbours: Vec<Vec<Neighbour>>,
 }
 
 impl Links {
-    pub(super) fn make_room(&mut self, nodes: usize) {
-        self.around
-            .resize_with(nodes.max(self.around.len()), Vec::new);
+    pub(super) fn grow(&mut self, nodes: usize) {
+        self.neighbours
+            .resize_with(nodes.max(self.neighbours.len()), Vec::new);
     }
 
     /// Returns the number of nodes, including those that are down.
     pub(super) fn len(&self) -> usize {
-        self.around.len()
+        self.neighbours.len()
     }
 
     /// Returns the neighbours of a node, each once.
-    pub(super) fn around(&self, node: usize) -> &[Neighbour] {
-        &self.around[node]
+    pub(super) fn neighbours(&self, node: usize) -> &[Neighbour] {
+        &self.neighbours[node]
     }
 
     /// Returns the links that begin or end at a peer.
@@ -59,7 +59,7 @@ impl Links {
                 neighbour.is_incoming().then_some((other, peer)),
             ]
         };
-        self.around[peer.index()]
+        self.neighbours[peer.index()]
             .iter()
             .flat_map(both)
             .flatten()
@@ -70,10 +70,10 @@ impl Links {
     pub(super) fn add(&mut self, from: usize, to: usize) -> bool {
         let new = !self.joined(from, to);
         for (node, other, direction) in [(from, to, OUTGOING), (to, from, INCOMING)] {
-            let around = &mut self.around[node];
+            let neighbours = &mut self.neighbours[node];
             if new {
-                around.push(Neighbour(other as u32 | direction));
-            } else if let Some(neighbour) = around
+                neighbours.push(Neighbour(other as u32 | direction));
+            } else if let Some(neighbour) = neighbours
                 .iter_mut()
                 .find(|neighbour| neighbour.node() == other)
             {
@@ -87,15 +87,15 @@ impl Links {
     pub(super) fn remove(&mut self, from: usize, to: usize) -> bool {
         let mut is_unlinked = false;
         for (node, other, direction) in [(from, to, OUTGOING), (to, from, INCOMING)] {
-            let around = &mut self.around[node];
-            if let Some(at) = around
+            let neighbours = &mut self.neighbours[node];
+            if let Some(at) = neighbours
                 .iter()
                 .position(|neighbour| neighbour.node() == other)
             {
-                around[at].0 &= !direction;
-                is_unlinked = around[at].0 & (OUTGOING | INCOMING) == 0;
+                neighbours[at].0 &= !direction;
+                is_unlinked = neighbours[at].0 & (OUTGOING | INCOMING) == 0;
                 if is_unlinked {
-                    around.swap_remove(at);
+                    neighbours.swap_remove(at);
                 }
             }
         }
@@ -105,12 +105,12 @@ impl Links {
     /// Returns whether the nodes are linked in either direction.
     fn joined(&self, one: usize, other: usize) -> bool {
         // Searches the shorter list: a bootstrap peer is known by thousands.
-        let (one, other) = if self.around[one].len() <= self.around[other].len() {
+        let (one, other) = if self.neighbours[one].len() <= self.neighbours[other].len() {
             (one, other)
         } else {
             (other, one)
         };
-        self.around[one]
+        self.neighbours[one]
             .iter()
             .any(|neighbour| neighbour.node() == other)
     }

@@ -27,10 +27,10 @@
 //! Links from a peer to itself are ignored.
 
 mod clustering;
+mod components;
 mod degrees;
 mod inactive;
 mod links;
-mod parts;
 pub(super) mod paths;
 mod tables;
 #[cfg(test)]
@@ -40,10 +40,10 @@ use peerglass_core::{KeySeed, Peer};
 
 use super::{Change, Link, Topology};
 use clustering::Clustering;
+use components::Components;
 use degrees::Degrees;
 use inactive::InactiveLinks;
 use links::Links;
-use parts::Parts;
 use paths::Paths;
 use tables::Tables;
 
@@ -62,7 +62,7 @@ pub struct Measured {
     into: Degrees,
     clustering: Clustering,
     /// The connected components.
-    parts: Parts,
+    components: Components,
     paths: Paths,
     tables: Option<Tables>,
 }
@@ -108,7 +108,7 @@ impl Measured {
             out: Degrees::default(),
             into: Degrees::default(),
             clustering: Clustering::default(),
-            parts: Parts::default(),
+            components: Components::default(),
             paths: Paths::new(sources),
             tables: None,
         }
@@ -158,7 +158,7 @@ impl Measured {
     #[must_use]
     pub fn measures(&mut self) -> Measures {
         let hops = self.paths.measure(&self.links);
-        let (components, largest) = self.parts.count();
+        let (components, largest) = self.components.count();
         Measures {
             nodes: self.nodes,
             links: self.out.links(),
@@ -190,11 +190,11 @@ impl Measured {
         self.up.resize(self.up.len().max(node + 1), false);
         self.up[node] = true;
         self.nodes += 1;
-        self.links.make_room(node + 1);
+        self.links.grow(node + 1);
         self.out.up(node);
         self.into.up(node);
         self.clustering.up(node);
-        self.parts.up(node);
+        self.components.up(node);
         self.paths.up(node);
         self.tables.iter_mut().for_each(|tables| tables.up(node));
         for (from, to) in self.inactive.at(peer) {
@@ -221,7 +221,7 @@ impl Measured {
         self.nodes -= 1;
         self.out.down();
         self.into.down();
-        self.parts.down(node);
+        self.components.down(node);
         self.paths.down(node);
         self.tables.iter_mut().for_each(|tables| tables.down(node));
     }
@@ -276,7 +276,7 @@ impl Measured {
     fn link(&mut self, from: usize, to: usize) {
         if self.links.add(from, to) {
             self.clustering.join(&self.links, from, to);
-            self.parts.join(&self.links, from, to);
+            self.components.join(&self.links, from, to);
         }
         self.out.change(from, 1);
         self.into.change(to, 1);
@@ -287,8 +287,8 @@ impl Measured {
     }
 
     fn unlink(&mut self, from: usize, to: usize) {
-        if self.links.remove(from, to) && self.clustering.part(&self.links, from, to) == 0 {
-            self.parts.part(&self.links, from, to);
+        if self.links.remove(from, to) && self.clustering.separate(&self.links, from, to) == 0 {
+            self.components.separate(&self.links, from, to);
         }
         self.out.change(from, -1);
         self.into.change(to, -1);

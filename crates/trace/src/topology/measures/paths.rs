@@ -22,10 +22,10 @@ use peerglass_core::{KeySeed, Peer};
 use super::links::Links;
 
 /// The number of sources in a set.
-const SET: usize = u128::BITS as usize;
+const SOURCES_PER_SET: usize = u128::BITS as usize;
 /// The number of depths kept, enough for the shortest paths of a routing overlay. Deeper levels are
 /// searched anew each time, or a long chain of peers would take memory quadratic in its length.
-const KEPT: usize = 8;
+const KEPT_DEPTHS: usize = 8;
 
 /// Returns a peer's rank in the order in which sources are sampled. It depends only on the peer's
 /// number, so another peer joining or leaving changes at most one source.
@@ -127,18 +127,20 @@ impl Paths {
         while self.sources.len() < self.max_sources
             && let Some(next) = self.others.pop_first()
         {
-            let place = self.free.pop().unwrap_or(self.sources.len());
-            self.sources.insert(next, place);
-            self.sets
-                .resize_with(self.sets.len().max(place / SET + 1), Reached::default);
-            self.sets[place / SET].toggle(next.1, place % SET);
+            let bit = self.free.pop().unwrap_or(self.sources.len());
+            self.sources.insert(next, bit);
+            self.sets.resize_with(
+                self.sets.len().max(bit / SOURCES_PER_SET + 1),
+                Reached::default,
+            );
+            self.sets[bit / SOURCES_PER_SET].toggle(next.1, bit % SOURCES_PER_SET);
         }
     }
 
     fn leave(&mut self, source: (u64, usize)) {
-        if let Some(place) = self.sources.remove(&source) {
-            self.sets[place / SET].toggle(source.1, place % SET);
-            self.free.push(place);
+        if let Some(bit) = self.sources.remove(&source) {
+            self.sets[bit / SOURCES_PER_SET].toggle(source.1, bit % SOURCES_PER_SET);
+            self.free.push(bit);
         }
     }
 }
@@ -172,7 +174,7 @@ impl Queue {
         for node in nodes {
             self.push(node);
             links
-                .around(node)
+                .neighbours(node)
                 .iter()
                 .filter(|neighbour| neighbour.is_outgoing())
                 .for_each(|neighbour| self.push(neighbour.node()));
@@ -197,14 +199,14 @@ struct Reached {
 impl Reached {
     /// Toggles whether `node` is the source of `bit`.
     fn toggle(&mut self, node: usize, bit: usize) {
-        self.make_room(node + 1);
+        self.grow(node + 1);
         self.depths[0][node] ^= 1 << bit;
         self.all ^= 1 << bit;
         self.pairs[0] = self.all.count_ones().into();
         self.toggled.push(node);
     }
 
-    fn make_room(&mut self, nodes: usize) {
+    fn grow(&mut self, nodes: usize) {
         self.depths.resize_with(self.depths.len().max(2), Vec::new);
         self.pairs.resize(self.depths.len(), 0);
         self.depths
@@ -213,10 +215,10 @@ impl Reached {
     }
 
     fn update(&mut self, links: &Links, touched: &[usize], queue: &mut Queue) {
-        self.make_room(links.len());
+        self.grow(links.len());
         let mut changed: Vec<(usize, u128)> =
             self.toggled.drain(..).map(|node| (node, 0)).collect();
-        for depth in 1..=KEPT {
+        for depth in 1..=KEPT_DEPTHS {
             if depth == self.depths.len() {
                 // This depth was not stored because it equalled the previous one.
                 let mut same = self.depths[depth - 1].clone();
@@ -256,7 +258,7 @@ impl Reached {
         let mut hops = Hops::default();
         (1..self.pairs.len())
             .for_each(|depth| hops.add(depth, self.pairs[depth] - self.pairs[depth - 1]));
-        if self.pairs.len() > KEPT && self.pairs[KEPT] > self.pairs[KEPT - 1] {
+        if self.pairs.len() > KEPT_DEPTHS && self.pairs[KEPT_DEPTHS] > self.pairs[KEPT_DEPTHS - 1] {
             self.search_on(links, queue, &mut hops);
         }
         hops
@@ -264,11 +266,11 @@ impl Reached {
 
     /// Continues the search from the deepest kept depth until no new node is reached.
     fn search_on(&self, links: &Links, queue: &mut Queue, hops: &mut Hops) {
-        let mut sets = self.depths[KEPT].clone();
+        let mut sets = self.depths[KEPT_DEPTHS].clone();
         let mut grown: Vec<usize> = (0..sets.len())
-            .filter(|node| sets[*node] != self.depths[KEPT - 1][*node])
+            .filter(|node| sets[*node] != self.depths[KEPT_DEPTHS - 1][*node])
             .collect();
-        for depth in KEPT + 1.. {
+        for depth in KEPT_DEPTHS + 1.. {
             queue.push_reach(links, grown.drain(..));
             let next: Vec<(usize, u128)> = queue
                 .take()
@@ -292,7 +294,7 @@ impl Reached {
     /// Returns the sources that reach `node` with one more hop than the sets `before`.
     fn reached(&self, links: &Links, before: &[u128], node: usize) -> u128 {
         let mut set = before[node];
-        for neighbour in links.around(node) {
+        for neighbour in links.neighbours(node) {
             if set == self.all {
                 break;
             }

@@ -31,7 +31,7 @@ pub(super) struct Tables {
     /// The number of slots in all ideal tables.
     possible: u64,
     /// The number of slots that links fill.
-    held: u64,
+    filled: u64,
 }
 
 /// Part of the key space, and the peers in it.
@@ -53,7 +53,7 @@ impl Tables {
             branches: vec![Branch::default()],
             buckets: Vec::new(),
             possible: 0,
-            held: 0,
+            filled: 0,
         }
     }
 
@@ -93,19 +93,19 @@ impl Tables {
     pub(super) fn link(&mut self, from: usize, to: usize) {
         let in_bucket = self.bucket(from, to);
         *in_bucket += 1;
-        self.held += u64::from(*in_bucket <= self.k);
+        self.filled += u64::from(*in_bucket <= self.k);
     }
 
     pub(super) fn unlink(&mut self, from: usize, to: usize) {
         let in_bucket = self.bucket(from, to);
         *in_bucket -= 1;
-        self.held -= u64::from(*in_bucket < self.k);
+        self.filled -= u64::from(*in_bucket < self.k);
     }
 
     /// Returns the fraction of all slots that are filled.
     pub(super) fn completeness(&self) -> f64 {
         if self.possible > 0 {
-            self.held as f64 / self.possible as f64
+            self.filled as f64 / self.possible as f64
         } else {
             1.0
         }
@@ -127,13 +127,13 @@ impl Tables {
             self.branches.push(Branch::default());
             self.branches[branch].halves[usize::from(one)] = half as u32;
         }
-        self.possible -= self.places(branch);
+        self.possible -= self.slots(branch);
         self.branches[half].peers = self.branches[half].peers.wrapping_add_signed(by);
-        self.possible += self.places(branch);
+        self.possible += self.slots(branch);
         half
     }
 
-    fn places(&self, branch: usize) -> u64 {
+    fn slots(&self, branch: usize) -> u64 {
         let [left, right] = self.branches[branch].halves.map(|half| {
             if half > 0 {
                 self.branches[half as usize].peers

@@ -3,10 +3,10 @@
 use peerglass_core::Peer;
 
 use super::super::attribution::{Handler, Tag};
-use super::super::name::Name;
+use super::super::operation_id::OperationId;
 use super::Head;
-use super::entry::{Copied, Form};
-use super::lives::Steps;
+use super::entry::{Form, StoredRecord};
+use super::lifetimes::Steps;
 use crate::Kind;
 use crate::replay::tables::NoteKind;
 
@@ -97,8 +97,8 @@ macro_rules! structs {
 structs! {
     Head: records, last, time, changed, duplicated, has_all_states, is_keyframe;
     Form: kind, protocol, name, has_fields;
-    Copied<'a>: form, seq, time, peer, since_cause, other, operation, why, json;
-    Name: peer, protocol, number;
+    StoredRecord<'a>: form, seq, time, peer, since_cause, other, operation, why, json;
+    OperationId: peer, protocol, number;
     Tag: name, is_owned;
     Handler: input, inherited, announced, claimed;
     Steps: first, outcome, last, needs_all_steps;

@@ -20,7 +20,7 @@ pub(super) struct Form {
 
 /// A record as it is stored, without the size of a message.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Copied<'a> {
+pub(super) struct StoredRecord<'a> {
     pub(super) form: usize,
     pub(super) seq: u64,
     pub(super) time: u64,
@@ -34,7 +34,7 @@ pub(super) struct Copied<'a> {
     pub(super) json: &'a [u8],
 }
 
-impl<'a> Copied<'a> {
+impl<'a> StoredRecord<'a> {
     pub(super) fn new(record: &'a impl Look, form: usize, json: &'a [u8]) -> Self {
         Self {
             form,
@@ -66,7 +66,7 @@ impl<'a> Copied<'a> {
 /// A stored copy joined with its form, so that it can be read as a record.
 pub(super) struct Entry<'a> {
     pub(super) form: &'a Form,
-    copy: &'a Copied<'a>,
+    copy: &'a StoredRecord<'a>,
     json: &'a str,
     fields: OnceCell<Vec<(String, Value)>>,
 }
@@ -119,8 +119,10 @@ impl Look for Entry<'_> {
         let found = self.parsed().iter().find(|(own, _)| own == name);
         found.map(|(_, value)| Cow::Borrowed(value))
     }
-    fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
-        self.parsed().iter().any(|(name, value)| see(name, value))
+    fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
+        self.parsed()
+            .iter()
+            .any(|(name, value)| visitor(name, value))
     }
     fn operation_number(&self) -> Option<u32> {
         (self.form.kind == Kind::Step).then_some(self.copy.operation)

@@ -8,17 +8,17 @@ use peerglass_core::{Key, Peer, Time, ValueRef};
 use rustc_hash::FxHashMap;
 
 use super::super::attribution::Attribution;
-use super::super::name::{Name, Names};
-use super::super::notes::Narration;
+use super::super::notes::NoteClassifier;
+use super::super::operation_id::{OperationId, OperationIds};
 use super::super::{links, operations, peers, timers};
 use super::codec::Codec;
-use super::entry::{Copied, Form};
-use super::lives::Lives;
+use super::entry::{Form, StoredRecord};
+use super::lifetimes::Lifetimes;
 use super::states::StateLog;
-use super::{Head, OF_TOPOLOGY, Part, Segment};
+use super::{Head, Part, Segment, TOPOLOGY_KINDS};
 use crate::filter::Look;
 use crate::json::{put_text, put_value};
-use crate::outline::LAST;
+use crate::outline::FINAL_STEPS;
 use crate::replay::tables::{Cursor, NoteKind};
 use crate::topology::is_index_block;
 use crate::{Kind, sentence};
@@ -64,12 +64,12 @@ pub struct Indexer {
     admitted: Option<(Peer, Peer, Time)>,
     /// The number and time of the segment's last instant.
     instant: Option<(u64, u64)>,
-    names: Names,
+    operation_ids: OperationIds,
     /// Decides which kind of note a record makes.
-    narration: Narration,
+    note_classifier: NoteClassifier,
     attribution: Attribution,
     /// The positions of the steps of recent operations.
-    lives: Lives,
+    lifetimes: Lifetimes,
     states: StateLog,
     json: Vec<u8>,
 }
@@ -89,7 +89,7 @@ pub(super) struct Class {
     pub(super) kind: Kind,
     /// Its number in `Indexer::forms`.
     form: usize,
-    /// Its protocol's number in `Names`.
+    /// Its protocol's number in `OperationIds`.
     protocol: Option<u32>,
     /// Whether the record can open an operation, and whether it ends one.
     pub(super) opens: bool,
@@ -121,7 +121,7 @@ impl Indexer {
     pub fn cut(&mut self) -> Segment {
         let mut head = self.head;
         let mut segment = std::mem::take(&mut self.segment);
-        let open = self.lives.cut(Time::from_nanos(head.time), head.last);
+        let open = self.lifetimes.cut(Time::from_nanos(head.time), head.last);
         let pending = open.len() + self.attribution.len();
         if self.has_ended || pending > LIMIT {
             *self = Self::default();
@@ -132,7 +132,10 @@ impl Indexer {
         head.is_keyframe = pending as u64 <= PENDING + self.unsaved / 8;
         if head.is_keyframe {
             self.unsaved = 0;
-            let saved = (self.attribution.save(), (open, self.narration.narrated));
+            let saved = (
+                self.attribution.save(),
+                (open, self.note_classifier.narrated),
+            );
             saved.put(segment.part(Part::Pending));
         }
         (*segment.part(Part::States), head.has_all_states) = self.states.cut();
@@ -174,7 +177,7 @@ impl Indexer {
             if is_new || keep == Keep::All {
                 render(record, &mut self.json);
             }
-            Copied::new(record, class.form, &self.json).put(self.segment.part(Part::History));
+            StoredRecord::new(record, class.form, &self.json).put(self.segment.part(Part::History));
         }
         Some(())
     }
@@ -216,7 +219,7 @@ impl Indexer {
             return Some(Keep::All);
         }
         let key = render(record, &mut self.json);
-        let copy = Copied::new(record, class.form, &self.json);
+        let copy = StoredRecord::new(record, class.form, &self.json);
         self.states.add(record, copy, key);
         let flags = &mut self.peers[record.peer().index()];
         let admitted = self.admitted.filter(|(.., time)| *time == record.time());
@@ -241,7 +244,7 @@ impl Indexer {
             Kind::Up => is_restart = std::mem::take(&mut flags.is_down),
             Kind::Down => {
                 flags.is_down = true;
-                self.lives.went_down(peer, record.seq());
+                self.lifetimes.went_down(peer, record.seq());
             }
             Kind::Step if class.keep == Keep::Columns => {
                 if let (Some("admit" | "replace"), Some(other)) = (record.name(), record.other()) {
@@ -251,20 +254,20 @@ impl Indexer {
             _ => {}
         }
         let name = match (class.kind, class.protocol) {
-            (Kind::Step, Some(protocol)) => Name::of_step(record, protocol),
-            (kind, _) => self.names.of(record, kind, false),
+            (Kind::Step, Some(protocol)) => OperationId::of_step(record, protocol),
+            (kind, _) => self.operation_ids.of(record, kind, false),
         };
         let operation = self.attribution.other(record, class.kind, name);
         if let Some(name) = name {
-            self.lives.add(name, record, class, &mut self.segment);
+            self.lifetimes.add(name, record, class, &mut self.segment);
         }
         if (class.may_be_note || is_new)
-            && let says = self.narration.observe(class.kind, record)
-            && let Some(note) = self.narration.kind(record, says, is_restart, false)
+            && let says = self.note_classifier.observe(class.kind, record)
+            && let Some(note) = self.note_classifier.kind(record, says, is_restart, false)
             && note != NoteKind::Step
         {
             render(record, &mut self.json);
-            let copy = Copied::new(record, class.form, &self.json);
+            let copy = StoredRecord::new(record, class.form, &self.json);
             ((note, operation), copy).put(self.segment.part(Part::Notes));
         }
         if class.may_state_key
@@ -302,17 +305,17 @@ impl Indexer {
         let class = Class {
             kind,
             form,
-            protocol: record.protocol().map(|it| self.names.number(it)),
+            protocol: record.protocol().map(|it| self.operation_ids.number(it)),
             opens: kind == Kind::Command || operations::records_its_end(record),
-            ends: kind != Kind::Command && LAST.contains(&name),
+            ends: kind != Kind::Command && FINAL_STEPS.contains(&name),
             keep: match (kind, name) {
                 (Kind::Step, "admit" | "replace" | "evict" | "resume" | "block") => Keep::Columns,
                 (Kind::Event, "mode") => Keep::All,
                 (Kind::Command, _) if has("ask") && has("call") => Keep::All,
-                _ if !is_step && OF_TOPOLOGY.contains(&kind) => Keep::Columns,
+                _ if !is_step && TOPOLOGY_KINDS.contains(&kind) => Keep::Columns,
                 _ => Keep::Nothing,
             },
-            is_of_topology: OF_TOPOLOGY.contains(&kind) && !record.is_correction(),
+            is_of_topology: TOPOLOGY_KINDS.contains(&kind) && !record.is_correction(),
             may_be_state: is_step && record.protocol() == Some(STATE.protocol),
             may_be_note: !is_step || has("says") || sentence::is_decision(record),
             may_state_key: (!is_step || name == "begin") && has("target") && has("key"),

@@ -29,7 +29,7 @@
 mod codec;
 mod entry;
 mod indexer;
-mod lives;
+mod lifetimes;
 mod reader;
 mod restore;
 mod states;
@@ -114,12 +114,12 @@ pub trait Indexed {
     /// Appends a part of a segment to `out`.
     fn read(&self, segment: usize, part: Part, out: &mut Vec<u8>) -> Option<()>;
 
-    /// Calls `see` for the records in this range that pass `filter`, while it returns `true`.
+    /// Calls `visitor` for the records in this range that pass `filter`, while it returns `true`.
     fn scan(
         &self,
         records: RangeInclusive<u64>,
         filter: Option<&Filter>,
-        see: &mut dyn FnMut(&dyn Look) -> bool,
+        visitor: &mut dyn FnMut(&dyn Look) -> bool,
     ) -> Option<()>;
 }
 
@@ -131,7 +131,7 @@ struct Head {
     last: u64,
     /// The time of that record, in nanoseconds like `changed`.
     time: u64,
-    /// The time of the last record so far of a kind in [`OF_TOPOLOGY`], other than a correction.
+    /// The time of the last record so far of a kind in [`TOPOLOGY_KINDS`], other than a correction.
     changed: u64,
     /// The earliest `Sent` record whose message is received or dropped again in this segment.
     duplicated: Option<u64>,
@@ -142,7 +142,7 @@ struct Head {
 
 /// The kinds of records that a topology is made from, apart from the event `mode`, which gives a
 /// peer's role.
-const OF_TOPOLOGY: [crate::Kind; 6] = {
+const TOPOLOGY_KINDS: [crate::Kind; 6] = {
     use crate::Kind::{Down, Fault, LinkDown, LinkUp, Step, Up};
     [Step, Up, Down, LinkUp, LinkDown, Fault]
 };

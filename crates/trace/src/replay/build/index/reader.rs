@@ -6,15 +6,15 @@ use std::{panic, thread};
 
 use peerglass_core::Time;
 
-use super::super::name::Names;
+use super::super::operation_id::OperationIds;
 use super::super::store::seconds;
 use super::super::{Builder, LOOKAHEAD, ReplayError, Selection};
 use super::codec::{Codec, each};
-use super::entry::{Copied, Form};
+use super::entry::{Form, StoredRecord};
 use super::indexer::cursor;
 use super::restore::value_rows;
 use super::states::InEffect;
-use super::{Head, Indexed, OF_TOPOLOGY, Part};
+use super::{Head, Indexed, Part, TOPOLOGY_KINDS};
 use crate::filter::Look;
 use crate::replay::model::Replay;
 use crate::replay::tables::{Cursor, SHORTEST_TRANSFER};
@@ -98,12 +98,12 @@ pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(
     let head = index.heads[..segments].last()?;
     let non_leaf_steps = index.non_leaf_block_steps(head.last)?;
     for segment in 0..segments {
-        for copy in each::<Copied<'_>>(&index.part(segment, Part::History)?) {
+        for copy in each::<StoredRecord<'_>>(&index.part(segment, Part::History)?) {
             let entry = copy.entry(&index.forms)?;
             let kind = entry.form.kind;
             // Skip corrections of the bytes sent: the history omits most of them, so traffic is
             // counted from the run's records.
-            let is_change = OF_TOPOLOGY.contains(&kind)
+            let is_change = TOPOLOGY_KINDS.contains(&kind)
                 && !entry.is_correction()
                 && !non_leaf_steps.contains(&copy.seq);
             if is_change || (kind, entry.name()) == (Kind::Event, Some("mode")) {
@@ -125,7 +125,7 @@ pub(super) struct Reader<'a> {
     pub(super) run: &'a dyn Indexed,
     pub(super) heads: Vec<Head>,
     pub(super) forms: Vec<Form>,
-    pub(super) names: Names,
+    pub(super) operation_ids: OperationIds,
 }
 
 impl<'a> Reader<'a> {
@@ -134,7 +134,7 @@ impl<'a> Reader<'a> {
             run,
             heads: Vec::new(),
             forms: Vec::new(),
-            names: Names::default(),
+            operation_ids: OperationIds::default(),
         }
     }
 
@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
             while self.load(segment)?
                 && self.heads[segment].is_before(end)
                 && !each(&self.part(segment, Part::Begun)?)
-                    .any(|name| selection.is_of(Some(name), &self.names))
+                    .any(|name| selection.is_of(Some(name), &self.operation_ids))
             {
                 segment += 1;
             }
@@ -213,7 +213,7 @@ impl<'a> Reader<'a> {
             let bytes = self.part(self.heads.len(), Part::Head)?;
             let (head, forms) = <(Head, Vec<Form>)>::take(&mut &bytes[..])?;
             for protocol in forms.iter().filter_map(|form| form.protocol.as_ref()) {
-                self.names.number(protocol);
+                self.operation_ids.number(protocol);
             }
             self.forms.extend(forms);
             self.heads.push(head);

@@ -8,13 +8,13 @@ use peerglass_core::{Peer, Time};
 use rustc_hash::FxHashMap;
 
 use super::super::attribution::{Attribution, Saved};
-use super::super::name::Name;
+use super::super::operation_id::OperationId;
 use super::super::{Builder, fields, states};
 use super::Part;
 use super::codec::{Codec, each};
-use super::entry::{Copied, Form};
+use super::entry::{Form, StoredRecord};
 use super::indexer::{cursor, is_drawing_setting};
-use super::lives::Steps;
+use super::lifetimes::Steps;
 use super::reader::Reader;
 use super::states::decode;
 use crate::Kind;
@@ -25,8 +25,8 @@ use crate::replay::tables::{NoteKind, Row, State};
 #[derive(Default)]
 struct Unfinished {
     /// The operation of each message, by the number of its `Sent` record.
-    messages: FxHashMap<u64, Option<Name>>,
-    operations: FxHashMap<Name, Steps>,
+    messages: FxHashMap<u64, Option<OperationId>>,
+    operations: FxHashMap<OperationId, Steps>,
     /// The first and the last of those records in each segment.
     ranges: BTreeMap<usize, (u64, u64)>,
 }
@@ -55,13 +55,13 @@ impl Reader<'_> {
             Some(_) => Unfinished::default(),
             None => self.unfinished(keyframe, &saved, open, builder.selection.is_partial())?,
         };
-        builder.names = self.names.clone();
+        builder.operation_ids = self.operation_ids.clone();
         self.restore_rows(keyframe, states, &unfinished, &mut builder)?;
         self.restore_notes(keyframe, &mut builder)?;
         self.restore_instants(keyframe, &mut builder)?;
         builder.attribution = Attribution::restore(saved);
         // The input whose handler last recorded a step with a sentence of its own.
-        builder.narration.narrated = narrated;
+        builder.note_classifier.narrated = narrated;
         builder.now = self.heads[keyframe].end();
         builder.states.track_field_changes();
         Some(builder)
@@ -70,8 +70,8 @@ impl Reader<'_> {
     fn unfinished(
         &self,
         keyframe: usize,
-        (_, flying): &Saved,
-        mut operations: Vec<(Name, Steps)>,
+        (_, in_flight): &Saved,
+        mut operations: Vec<(OperationId, Steps)>,
         has_filter: bool,
     ) -> Option<Unfinished> {
         let mut found = Unfinished::default();
@@ -84,12 +84,13 @@ impl Reader<'_> {
             }
         };
         // Each message in flight: its `Sent` record, and the operation (`tag`) that it belongs to.
-        for &(sent, tag) in flying {
+        for &(sent, tag) in in_flight {
             need(sent, sent);
             found.messages.insert(sent, tag.map(|tag| tag.name));
         }
         for segment in keyframe + 1..self.heads.len() {
-            let is_earlier = |(_, steps): &(Name, Steps)| steps.last <= self.heads[keyframe].last;
+            let is_earlier =
+                |(_, steps): &(OperationId, Steps)| steps.last <= self.heads[keyframe].last;
             operations.extend(each(&self.part(segment, Part::Continued)?).filter(is_earlier));
         }
         for (name, mut steps) in operations {
@@ -120,7 +121,7 @@ impl Reader<'_> {
             // Most of a DHT's history is steps that only change a routing table. They are redundant
             // if the state records already have the buckets.
             let has_contacts = to.links.are_in_states;
-            let is_redundant = |copy: &Copied<'_>| {
+            let is_redundant = |copy: &StoredRecord<'_>| {
                 let kind = self.forms.get(copy.form).map(|form| form.kind);
                 has_contacts && copy.json.is_empty() && kind == Some(Kind::Step)
             };
@@ -154,11 +155,12 @@ impl Reader<'_> {
     fn restore_notes(&self, keyframe: usize, builder: &mut Builder) -> Option<()> {
         for segment in (0..=keyframe).rev() {
             let notes = self.part(segment, Part::Notes)?;
-            let notes: Vec<((NoteKind, Option<Name>), Copied<'_>)> = each(&notes).collect();
+            let notes: Vec<((NoteKind, Option<OperationId>), StoredRecord<'_>)> =
+                each(&notes).collect();
             for ((kind, operation), copy) in notes.into_iter().rev() {
                 let entry = copy.entry(&self.forms)?;
                 if kind.is_always_shown() || builder.wants(&entry, operation) {
-                    let operation = operation.map(|name| self.names.text(name));
+                    let operation = operation.map(|name| self.operation_ids.text(name));
                     let at = cursor(entry.time(), entry.seq());
                     if builder.notes.prepend(&entry, kind, operation, at) {
                         return Some(());
@@ -205,13 +207,13 @@ pub(super) fn value_rows(
 
 /// Returns the sequence number of the next record, or `u64::MAX` at the end.
 #[inline]
-fn next<'a>(copies: &mut Peekable<impl Iterator<Item = Copied<'a>>>) -> u64 {
+fn next<'a>(copies: &mut Peekable<impl Iterator<Item = StoredRecord<'a>>>) -> u64 {
     copies.peek().map_or(u64::MAX, |copy| copy.seq)
 }
 
 impl Builder {
     /// Applies the lasting effects of a record, without beginning a message, state or operation.
-    fn restore_history(&mut self, copy: &Copied<'_>, forms: &[Form]) {
+    fn restore_history(&mut self, copy: &StoredRecord<'_>, forms: &[Form]) {
         let Some(record) = &copy.entry(forms) else {
             return;
         };
@@ -219,12 +221,12 @@ impl Builder {
         self.advance(kind, record);
         match kind {
             Kind::Received | Kind::Dropped if record.cause().is_some() => {}
-            Kind::Sent | Kind::Received | Kind::Dropped => self.see_message(record),
+            Kind::Sent | Kind::Received | Kind::Dropped => self.observe_message(record),
             Kind::Timer | Kind::Unreachable => {}
             Kind::Step if record.is_correction() => {}
             Kind::Step if record.is_state() => self.restore_state(record),
             _ => {
-                self.narration.observe(kind, record);
+                self.note_classifier.observe(kind, record);
                 self.apply_lasting_effects(kind, record);
             }
         }
@@ -241,7 +243,7 @@ impl Builder {
                 self.state(record);
             }
             Some("buckets") if self.selection.keeps_state_of(peer, self.peers.len()) => {
-                self.links.shown(record, self.now, &mut self.store);
+                self.links.observe_bucket(record, self.now, &mut self.store);
             }
             _ => {}
         }
@@ -257,7 +259,7 @@ impl Builder {
             self.message(record, operation);
             return Some(());
         }
-        let name = self.names.of(record, kind, false)?;
+        let name = self.operation_ids.of(record, kind, false)?;
         let steps = unfinished.operations.get(&name)?;
         if (steps.first..=steps.last).contains(&seq) {
             self.advance(kind, record);

@@ -9,7 +9,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::states::position;
 use super::codec::{Codec, each};
-use super::entry::Copied;
+use super::entry::StoredRecord;
 use crate::filter::Look;
 
 // A record replaces only those of its class, because a selection may skip the other classes.
@@ -39,7 +39,7 @@ pub(super) struct StateLog {
 
 impl StateLog {
     /// Takes a state record, whose JSON names the field and its part in the first `key` bytes.
-    pub(super) fn add(&mut self, record: &dyn Look, copy: Copied<'_>, key: usize) {
+    pub(super) fn add(&mut self, record: &dyn Look, copy: StoredRecord<'_>, key: usize) {
         let may_be_position = copy.json.starts_with(br#"{"field":"position""#);
         let class = match record.name() {
             Some("gone") => GONE,
@@ -116,11 +116,11 @@ impl<'a> InEffect<'a> {
     }
 }
 
-pub(super) fn decode<'a>(copies: &[&'a [u8]]) -> impl Iterator<Item = Copied<'a>> + Clone {
+pub(super) fn decode<'a>(copies: &[&'a [u8]]) -> impl Iterator<Item = StoredRecord<'a>> + Clone {
     copies
         .iter()
         .copied()
-        .filter_map(|mut copy| Copied::take(&mut copy))
+        .filter_map(|mut copy| StoredRecord::take(&mut copy))
 }
 
 /// Returns the items of `log` that later ones do not replace. Unless it `is_complete`, a removal

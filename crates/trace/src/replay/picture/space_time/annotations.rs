@@ -1,7 +1,7 @@
 //! The labels and cuts of a space-time diagram. They are drawn last, on top of the arrows.
 //!
 //! A *cut* is a line that divides each peer's events into earlier and later ones, as a snapshot
-//! does. It is unrelated to `timeline.cut`, the first record that did not fit into the diagram.
+//! does. It is unrelated to `timeline.truncated_at`, the first record that did not fit into the diagram.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -138,7 +138,10 @@ impl Diagram<'_> {
                 before.max_by_key(|(_, it)| (it.time, it.peer) == (row.start, Some(row.peer)));
             record = own.map_or(0, |(record, _)| *record);
         }
-        let is_shown = self.timeline.cut.is_none_or(|cut| record < cut);
+        let is_shown = self
+            .timeline
+            .truncated_at
+            .is_none_or(|limit| record < limit);
         is_shown.then(|| (x, self.y(self.timeline.start_of_handler(record))))
     }
 }

@@ -17,7 +17,7 @@ mod annotations;
 use std::collections::BTreeMap;
 
 use self::annotations::Cuts;
-use super::labels::{Key, keys};
+use super::labels::{LegendEntry, keys};
 use super::scene::Scene;
 use super::svg::{Font, Pen, Point, Svg, between, towards};
 use super::timeline::{Entry, Mark, Timeline, is_lost_at_once, recent};
@@ -37,7 +37,7 @@ struct Diagram<'a> {
     replay: &'a Replay,
     palette: &'a Palette<'a>,
     /// The lines that divide each peer's events into earlier and later ones. Unrelated to
-    /// `timeline.cut`, the first record that did not fit into the diagram.
+    /// `timeline.truncated_at`, the first record that did not fit into the diagram.
     cuts: Cuts<'a>,
     is_compact: bool,
     timeline: Timeline<'a>,
@@ -78,7 +78,10 @@ pub(super) fn draw_recent(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f6
             replay.start > scene.replay.start,
             "earlier events are left out",
         ),
-        (diagram.timeline.cut.is_some(), "later events are left out"),
+        (
+            diagram.timeline.truncated_at.is_some(),
+            "later events are left out",
+        ),
     ]));
     svg.legend(legend, diagram.bottom + 24.0)
 }
@@ -140,7 +143,7 @@ impl<'a> Diagram<'a> {
     }
 
     /// Draws everything between the title and the footer, and returns the legend.
-    fn draw(&self, svg: &mut Svg) -> Vec<Key> {
+    fn draw(&self, svg: &mut Svg) -> Vec<LegendEntry> {
         self.partitions(svg);
         self.guides(svg);
         let names = self.lifelines(svg);
@@ -170,7 +173,7 @@ impl<'a> Diagram<'a> {
         self.legend(has_requests)
     }
 
-    fn legend(&self, has_requests: bool) -> Vec<Key> {
+    fn legend(&self, has_requests: bool) -> Vec<LegendEntry> {
         let messages = &self.timeline.messages;
         let has = |mark| {
             self.timeline
@@ -237,7 +240,11 @@ impl<'a> Diagram<'a> {
 
     /// Returns the upper and lower end of an interval, or `None` if it is outside the diagram.
     fn span<T>(&self, row: &Row<T>) -> Option<(f64, f64)> {
-        let is_shown = |record: &u64| self.timeline.cut.is_none_or(|cut| *record < cut);
+        let is_shown = |record: &u64| {
+            self.timeline
+                .truncated_at
+                .is_none_or(|limit| *record < limit)
+        };
         let y = |record: u64| self.y(self.timeline.start_of_handler(record));
         let end = row.end_record.filter(|_| row.end <= Some(self.replay.end));
         let end = end.filter(is_shown).map_or(self.bottom, y);
@@ -327,19 +334,22 @@ impl<'a> Diagram<'a> {
     /// overlap are drawn side by side. Returns whether there are any.
     fn operations(&self, svg: &mut Svg) -> bool {
         let mut lanes = BTreeMap::<u32, [f64; 3]>::new();
-        for ask in &self.replay.operations {
+        for request in &self.replay.operations {
             // Names such as `kad#12` are a protocol's own operations, not application requests.
-            let is_history = !ask.name.contains('#');
-            let place = self.x(ask.peer).filter(|_| is_history).zip(self.span(ask));
+            let is_history = !request.name.contains('#');
+            let place = self
+                .x(request.peer)
+                .filter(|_| is_history)
+                .zip(self.span(request));
             let Some((x, (top, bottom))) = place else {
                 continue;
             };
-            let ends = lanes.entry(ask.peer).or_default();
+            let ends = lanes.entry(request.peer).or_default();
             let lane = ends.iter().position(|end| *end < top).unwrap_or(2);
             ends[lane] = ends[lane].max(bottom);
             let x = x + 9.0 + 5.0 * lane as f64;
-            let pen = Pen::new(if ask.impossible { BAD } else { DATA }, 3.0);
-            let is_open = ask.end.is_none_or(|end| end > self.replay.end);
+            let pen = Pen::new(if request.impossible { BAD } else { DATA }, 3.0);
+            let is_open = request.end.is_none_or(|end| end > self.replay.end);
             svg.line(&[(x, top), (x, bottom)], pen.dashed(is_open).faded(0.55));
         }
         !lanes.is_empty()
@@ -426,7 +436,7 @@ impl<'a> Diagram<'a> {
             }
             y += 4.0;
         };
-        if self.timeline.cut.is_some() {
+        if self.timeline.truncated_at.is_some() {
             let shown = self.timeline.messages.len();
             let all = self.replay.messages.len();
             let text = format!(

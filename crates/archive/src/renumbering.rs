@@ -27,7 +27,7 @@ use crate::run::Run;
 
 /// The first unused ids.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NextUnused {
+pub(crate) struct NextIds {
     /// Number of records in complete files.
     #[serde(default)]
     pub(crate) kept: u64,
@@ -40,65 +40,67 @@ pub(crate) struct NextUnused {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Renumbering {
     /// The first ids of this start of the node.
-    first: NextUnused,
-    free: NextUnused,
+    first: NextIds,
+    next: NextIds,
 }
 
-impl NextUnused {
+impl NextIds {
     /// Finds the first unused ids by scanning a run of an older version, which did not save them.
     fn after(run: &Run) -> Result<Self, ReadError> {
-        let mut free = Self::default();
+        let mut next = Self::default();
         for row in run.rows(None) {
-            free.count_row(&row?);
+            next.reserve_row(&row?);
         }
-        Ok(free)
+        Ok(next)
     }
 
     /// Marks the ids in a renumbered record as used.
-    fn count(&mut self, record: &Record) {
+    fn reserve(&mut self, record: &Record) {
         self.record = self.record.max(record.seq + 1);
         let view = record.view();
-        self.count_peer(view.peer);
+        self.reserve_peer(view.peer);
         view.other
             .into_iter()
-            .for_each(|peer| self.count_peer(peer));
+            .for_each(|peer| self.reserve_peer(peer));
         if let Some(operation) = view.operation {
             self.operation = self.operation.max(operation.number.saturating_add(1));
         }
         let fields = view.fields.into_iter().flat_map(Fields::iter);
-        fields.for_each(|field| self.count_value_ref(field.value));
+        fields.for_each(|field| self.reserve_value_ref(field.value));
     }
 
-    fn count_value_ref(&mut self, value: ValueRef<'_>) {
+    fn reserve_value_ref(&mut self, value: ValueRef<'_>) {
         match value {
-            ValueRef::Peer(peer) => self.count_peer(peer),
-            ValueRef::List(list) => list.for_each(|value| self.count_value_ref(value)),
+            ValueRef::Peer(peer) => self.reserve_peer(peer),
+            ValueRef::List(list) => list.for_each(|value| self.reserve_value_ref(value)),
             _ => {}
         }
     }
 
-    fn count_peer(&mut self, peer: Peer) {
+    fn reserve_peer(&mut self, peer: Peer) {
         self.peer = self.peer.max(peer.0.saturating_add(1));
     }
 
-    /// Like `count`, for a record read from a file.
-    fn count_row(&mut self, row: &Row) {
+    /// Like `reserve`, for a record read from a file.
+    fn reserve_row(&mut self, row: &Row) {
         self.record = self.record.max(row.seq + 1);
-        self.count_peer(row.peer);
-        row.other.into_iter().for_each(|peer| self.count_peer(peer));
+        self.reserve_peer(row.peer);
+        row.other
+            .into_iter()
+            .for_each(|peer| self.reserve_peer(peer));
         let operation = row.operation.as_deref().and_then(number_of);
         self.operation = self
             .operation
             .max(operation.map_or(0, |number| number.saturating_add(1)));
         row.fields
             .iter()
-            .for_each(|(_, value)| self.count_value(value));
+            .for_each(|(_, value)| self.reserve_value(value));
     }
 
-    fn count_value(&mut self, value: &Value) {
+    fn reserve_value(&mut self, value: &Value) {
         match value {
-            Value::Peer(peer) => self.count_peer(*peer),
-            Value::List(list) => list.iter().for_each(|value| self.count_value(value)),
+            Value::Peer(peer) => self.reserve_peer(*peer),
+            Value::List(list) => list.iter().for_each(|value| self.reserve_value(value)),
             _ => {}
         }
     }
@@ -111,7 +113,7 @@ pub(crate) struct EarlierRun {
     pub(crate) records: u64,
     /// The number of the next file.
     pub(crate) files: u32,
-    pub(crate) next_ids: NextUnused,
+    pub(crate) next_ids: NextIds,
     /// A `down` record for an earlier start that was killed. Without it, that start's connections
     /// would appear to stay open.
     pub(crate) missing_down: Option<Record>,
@@ -127,7 +129,7 @@ impl EarlierRun {
         let run = Run::open(dir)?;
         let mut next_ids = match Manifest::next_ids(dir) {
             Some(next_ids) => next_ids,
-            None => NextUnused::after(&run).map_err(|error| OpenError::Damaged {
+            None => NextIds::after(&run).map_err(|error| OpenError::Damaged {
                 path: error.path,
                 why: error.why,
             })?,
@@ -157,14 +159,14 @@ impl EarlierRun {
 }
 
 impl Renumbering {
-    /// Creates the renumbering for a run whose first unused ids are `free`.
-    pub(crate) fn after(free: NextUnused) -> Self {
-        Self { first: free, free }
+    /// Creates the renumbering for a run whose first unused ids are `next`.
+    pub(crate) fn after(next: NextIds) -> Self {
+        Self { first: next, next }
     }
 
     /// Returns the first unused ids, with `kept` records in complete files.
-    pub(crate) fn first_unused(&self, kept: u64) -> NextUnused {
-        NextUnused { kept, ..self.free }
+    pub(crate) fn first_unused(&self, kept: u64) -> NextIds {
+        NextIds { kept, ..self.next }
     }
 
     /// Returns the record, renumbered for the run.
@@ -174,7 +176,7 @@ impl Renumbering {
         } else {
             Cow::Owned(self.shifted(record.clone()))
         };
-        self.free.count(&renumbered);
+        self.next.reserve(&renumbered);
         renumbered
     }
 

@@ -1,4 +1,4 @@
-//! [`Lives`]: the positions of the steps of every operation that a builder could still be tracking.
+//! [`Lifetimes`]: the positions of the steps of every operation that a builder could still be tracking.
 //!
 //! With a filter, an operation's row begins with the first step that passes. So an operation counts
 //! as open here from any step that could begin an open row, until a step that ends its row under
@@ -7,7 +7,7 @@
 use peerglass_core::{Peer, Time};
 use rustc_hash::FxHashMap;
 
-use super::super::name::Name;
+use super::super::operation_id::OperationId;
 use super::super::operations::is_idle;
 use super::codec::Codec;
 use super::indexer::{Class, cursor};
@@ -28,7 +28,7 @@ pub(super) struct Steps {
 
 /// The lifetime of one operation so far.
 #[derive(Debug)]
-struct Life {
+struct Lifetime {
     steps: Steps,
     /// The time of its last record.
     time: Time,
@@ -38,10 +38,10 @@ struct Life {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Lives {
-    all: FxHashMap<Name, Life>,
+pub(super) struct Lifetimes {
+    all: FxHashMap<OperationId, Lifetime>,
     /// The operations that were open at some point in this segment.
-    opened: Vec<Name>,
+    opened: Vec<OperationId>,
     /// The record with which each peer last went down.
     downs: FxHashMap<Peer, u64>,
     /// The last record of the previous segment.
@@ -50,35 +50,42 @@ pub(super) struct Lives {
     swept: usize,
 }
 
-impl Lives {
+impl Lifetimes {
     pub(super) fn went_down(&mut self, peer: Peer, record: u64) {
         self.downs.insert(peer, record);
     }
 
-    pub(super) fn add(&mut self, name: Name, record: &impl Look, class: Class, out: &mut Segment) {
+    pub(super) fn add(
+        &mut self,
+        name: OperationId,
+        record: &impl Look,
+        class: Class,
+        out: &mut Segment,
+    ) {
         let seq = record.seq();
         let time = record.time();
-        let life = match self.all.get_mut(&name) {
-            Some(life) if !life.is_over(name, &self.downs, time, seq) => life,
+        let lifetime = match self.all.get_mut(&name) {
+            Some(lifetime) if !lifetime.is_over(name, &self.downs, time, seq) => lifetime,
             _ if class.kind == Kind::Event => return,
             _ => {
                 name.put(out.part(Part::Begun));
-                let life = Life::new(record, class);
-                self.all.entry(name).insert_entry(life).into_mut()
+                let lifetime = Lifetime::new(record, class);
+                self.all.entry(name).insert_entry(lifetime).into_mut()
             }
         };
-        if Some(life.steps.last) <= self.previous {
-            (name, life.steps).put(out.part(Part::Continued));
+        if Some(lifetime.steps.last) <= self.previous {
+            (name, lifetime.steps).put(out.part(Part::Continued));
         }
         // A builder may begin another row here.
-        life.steps.needs_all_steps = life.steps.needs_all_steps || life.is_idle(time, seq);
-        (life.steps.last, life.time) = (seq, time);
-        if class.ends || (life.aim.is_some() && life.aim.as_deref() == record.name()) {
-            life.steps.outcome.get_or_insert(seq);
+        lifetime.steps.needs_all_steps =
+            lifetime.steps.needs_all_steps || lifetime.is_idle(time, seq);
+        (lifetime.steps.last, lifetime.time) = (seq, time);
+        if class.ends || (lifetime.aim.is_some() && lifetime.aim.as_deref() == record.name()) {
+            lifetime.steps.outcome.get_or_insert(seq);
         }
         if class.ends {
-            life.is_open = false;
-        } else if class.opens && !std::mem::replace(&mut life.is_open, true) {
+            lifetime.is_open = false;
+        } else if class.opens && !std::mem::replace(&mut lifetime.is_open, true) {
             self.opened.push(name);
         }
     }
@@ -88,16 +95,18 @@ impl Lives {
         clippy::disallowed_methods,
         reason = "the order of removal has no effect"
     )]
-    pub(super) fn cut(&mut self, time: Time, seq: u64) -> Vec<(Name, Steps)> {
+    pub(super) fn cut(&mut self, time: Time, seq: u64) -> Vec<(OperationId, Steps)> {
         self.previous = Some(seq);
-        let lives = |name: Name, life: &Life| !life.is_over(name, &self.downs, time, seq);
+        let is_alive = |name: OperationId, lifetime: &Lifetime| {
+            !lifetime.is_over(name, &self.downs, time, seq)
+        };
         if self.all.len() > 2 * self.swept {
-            self.all.retain(|name, life| lives(*name, life));
+            self.all.retain(|name, lifetime| is_alive(*name, lifetime));
             self.swept = self.all.len();
         }
         let open = self.opened.drain(..).filter_map(|name| {
-            let life = self.all.get(&name)?;
-            (life.is_open && lives(name, life)).then_some((name, life.steps))
+            let lifetime = self.all.get(&name)?;
+            (lifetime.is_open && is_alive(name, lifetime)).then_some((name, lifetime.steps))
         });
         let mut open: Vec<_> = open.collect();
         open.sort_by_key(|(_, steps)| steps.first);
@@ -107,7 +116,7 @@ impl Lives {
     }
 }
 
-impl Life {
+impl Lifetime {
     fn new(first: &impl Look, class: Class) -> Self {
         let aim = first.field("aim").filter(|_| class.kind == Kind::Step);
         Self {
@@ -125,7 +134,13 @@ impl Life {
     }
 
     #[inline]
-    fn is_over(&self, name: Name, downs: &FxHashMap<Peer, u64>, time: Time, seq: u64) -> bool {
+    fn is_over(
+        &self,
+        name: OperationId,
+        downs: &FxHashMap<Peer, u64>,
+        time: Time,
+        seq: u64,
+    ) -> bool {
         name.peer.and_then(|peer| downs.get(&peer)) > Some(&self.steps.last)
             || (!self.is_open && self.is_idle(time, seq))
     }

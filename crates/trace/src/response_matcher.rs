@@ -1,4 +1,4 @@
-//! [`Question`]: the properties of a request that distinguish its response from the other messages
+//! [`ResponseMatcher`]: the properties of a request that distinguish its response from the other messages
 //! that it causes.
 //!
 //! A peer may send a request of its own back to a requester: Kademlia probes an unknown peer before
@@ -21,7 +21,7 @@ const ONE_WAY: [(&str, &str); 1] = [("raft", "PROPOSE")];
 
 /// The properties of a request that identify its response.
 #[derive(Clone, Debug)]
-pub(crate) struct Question {
+pub(crate) struct ResponseMatcher {
     id: Option<u64>,
     /// A fingerprint of the request's message type.
     pub(crate) request_type: u64,
@@ -32,12 +32,12 @@ pub(crate) struct Question {
     is_one_way: bool,
 }
 
-impl Question {
+impl ResponseMatcher {
     pub(crate) fn new(request: &Row) -> Self {
         let protocol = request.protocol.as_deref().unwrap_or_default();
         let name = request.name.as_deref().unwrap_or_default();
         Self {
-            id: fingerprint::number(request),
+            id: fingerprint::request_id(request),
             request_type: fingerprint::type_of(request),
             listed: fingerprint::listed(request).collect(),
             response_type: None,
@@ -47,13 +47,13 @@ impl Question {
 
     /// Notes the request's arrival. A real node gives incoming requests ids of its own.
     pub(crate) fn arrived(&mut self, received: &Row) {
-        self.id = fingerprint::number(received).or(self.id);
+        self.id = fingerprint::request_id(received).or(self.id);
     }
 
     /// Returns whether `sent`, which the request caused and which goes to its sender, answers it.
     pub(crate) fn is_answered_by(&self, sent: &Row) -> bool {
         let kind = fingerprint::type_of(sent);
-        let ids = self.id.zip(fingerprint::number(sent));
+        let ids = self.id.zip(fingerprint::request_id(sent));
         // Both sides count their requests, so equal ids alone prove nothing.
         ids.is_none_or(|(asked, answered)| asked == answered)
             && !self.is_one_way

@@ -10,9 +10,9 @@ use super::links::Links;
 
 /// The component of each node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Parts {
+pub(super) struct Components {
     /// The component label of each node.
-    of: Vec<u32>,
+    labels: Vec<u32>,
     /// The number of nodes in each component; 0 if the label is free.
     sizes: Vec<u32>,
     free: Vec<u32>,
@@ -28,40 +28,40 @@ enum Seen {
     FromOther,
 }
 
-impl Parts {
+impl Components {
     /// Adds a node as a component of its own.
     pub(super) fn up(&mut self, node: usize) {
-        let nodes = self.of.len().max(node + 1);
-        self.of.resize(nodes, 0);
+        let nodes = self.labels.len().max(node + 1);
+        self.labels.resize(nodes, 0);
         self.seen.resize(nodes, Seen::Never);
         self.add_component(&[node]);
     }
 
     /// Removes a node, which must have no neighbours left.
     pub(super) fn down(&mut self, node: usize) {
-        self.leave(self.of[node], 1);
+        self.leave(self.labels[node], 1);
     }
 
     /// Merges the components of two nodes that have become neighbours.
     pub(super) fn join(&mut self, links: &Links, one: usize, other: usize) {
-        let (one_part, other_part) = (self.of[one], self.of[other]);
-        if one_part == other_part {
+        let (one_label, other_label) = (self.labels[one], self.labels[other]);
+        if one_label == other_label {
             return;
         }
-        let one_is_larger = self.sizes[one_part as usize] >= self.sizes[other_part as usize];
+        let one_is_larger = self.sizes[one_label as usize] >= self.sizes[other_label as usize];
         let (larger, smaller, within) = if one_is_larger {
-            (one_part, other_part, other)
+            (one_label, other_label, other)
         } else {
-            (other_part, one_part, one)
+            (other_label, one_label, one)
         };
         let mut moved = vec![within];
-        self.of[within] = larger;
+        self.labels[within] = larger;
         let mut next = 0;
         while let Some(node) = moved.get(next).copied() {
             next += 1;
-            for neighbour in links.around(node) {
-                if self.of[neighbour.node()] == smaller {
-                    self.of[neighbour.node()] = larger;
+            for neighbour in links.neighbours(node) {
+                if self.labels[neighbour.node()] == smaller {
+                    self.labels[neighbour.node()] = larger;
                     moved.push(neighbour.node());
                 }
             }
@@ -71,10 +71,10 @@ impl Parts {
     }
 
     /// Splits the component if needed, after two nodes without a common neighbour have separated.
-    pub(super) fn part(&mut self, links: &Links, one: usize, other: usize) {
+    pub(super) fn separate(&mut self, links: &Links, one: usize, other: usize) {
         let mut sides = [vec![one], vec![other]];
         if let Some(ended) = self.search(links, &mut sides) {
-            self.leave(self.of[one], sides[ended].len());
+            self.leave(self.labels[one], sides[ended].len());
             self.add_component(&sides[ended]);
         }
         sides
@@ -101,7 +101,7 @@ impl Parts {
                 let Some(node) = sides[side].get(next).copied() else {
                     return Some(side);
                 };
-                for neighbour in links.around(node) {
+                for neighbour in links.neighbours(node) {
                     let seen = &mut self.seen[neighbour.node()];
                     if *seen == Seen::Never {
                         *seen = MARKS[side];
@@ -117,18 +117,18 @@ impl Parts {
 
     /// Creates a new component of these nodes.
     fn add_component(&mut self, nodes: &[usize]) {
-        let part = self.free.pop().unwrap_or_else(|| {
+        let label = self.free.pop().unwrap_or_else(|| {
             self.sizes.push(0);
             self.sizes.len() as u32 - 1
         });
-        self.sizes[part as usize] = nodes.len() as u32;
-        nodes.iter().for_each(|node| self.of[*node] = part);
+        self.sizes[label as usize] = nodes.len() as u32;
+        nodes.iter().for_each(|node| self.labels[*node] = label);
     }
 
-    fn leave(&mut self, part: u32, nodes: usize) {
-        self.sizes[part as usize] -= nodes as u32;
-        if self.sizes[part as usize] == 0 {
-            self.free.push(part);
+    fn leave(&mut self, label: u32, nodes: usize) {
+        self.sizes[label as usize] -= nodes as u32;
+        if self.sizes[label as usize] == 0 {
+            self.free.push(label);
         }
     }
 }
