@@ -33,7 +33,7 @@ pub struct Live {
 
 impl Live {
     /// Begins a run in `dir`, or continues a node's earlier run there. Records, peers and
-    /// operations continue their numbering, so that each name has one meaning in the run.
+    /// operations continue their numbering, so that each id is unique in the run.
     ///
     /// # Errors
     ///

@@ -155,9 +155,10 @@ struct Written<'a> {
 /// The keys that only some runs have.
 #[derive(Serialize, Deserialize)]
 struct Extras {
-    /// The numbers from which a restarted node continues the run.
+    /// The first unused ids, from which a restarted node continues. The key is in stored runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     free_names: Option<NextIds>,
+    /// The filter that selected the records, if not all were recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     partial: Option<String>,
 }

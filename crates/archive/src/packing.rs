@@ -8,8 +8,8 @@
 //! | encoding | for | what is written |
 //! |---|---|---|
 //! | levels | which rows have a value | a bit per row, or one run if all or none have one |
-//! | words | dictionary indices | a byte or two each, or one run if all are equal |
-//! | differences | growing numbers | blocks of 128 deltas, less their minimum |
+//! | dictionary | dictionary indices | a byte or two each, or one run if all are equal |
+//! | delta | growing numbers | blocks of 128 deltas, less their minimum |
 //!
 //! A *word* is a string in a column's dictionary. Each quarter of a block of deltas is packed in as
 //! few bits as it needs.
@@ -180,7 +180,7 @@ fn put_deltas(out: &mut Vec<u8>, numbers: &[u64]) {
                 .fold(0, |all, excess| all | excess)
                 .leading_zeros()
         };
-        // Unused quarters have width 0, so no data is written for them.
+        // Unused miniblocks have width 0, so no data is written for them.
         out.extend(miniblocks.iter().map(|miniblock| width(miniblock) as u8));
         miniblocks
             .iter()

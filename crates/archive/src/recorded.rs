@@ -58,7 +58,7 @@ pub enum Recorded {
 pub struct Lines {
     path: PathBuf,
     header: RunHeader,
-    /// The callback for a truncated file, and whether it has been called.
+    /// The callback for a truncated file.
     on_cut: Option<TellCut>,
     /// Whether `on_cut` has been called, which happens only once.
     has_reported: Arc<AtomicBool>,

@@ -67,7 +67,7 @@ impl Recorded {
 }
 
 impl Run {
-    /// Calls `visitor` for each record in `records` that matches `filter`, until it returns `false`.
+    /// Calls `visitor` for each of `records` that matches `filter`, until it returns `false`.
     pub(crate) fn visit(
         &self,
         records: RangeInclusive<u64>,

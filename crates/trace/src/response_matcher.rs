@@ -1,5 +1,5 @@
-//! [`ResponseMatcher`]: the properties of a request that distinguish its response from the other messages
-//! that it causes.
+//! [`ResponseMatcher`]: the properties of a request that distinguish its response from the
+//! other messages that it causes.
 //!
 //! A peer may send a request of its own back to a requester: Kademlia probes an unknown peer before
 //! it admits it. Both messages have the same cause, so causality cannot tell them apart. A response

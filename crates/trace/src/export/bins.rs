@@ -101,15 +101,15 @@ fn merged(counts: impl Iterator<Item = (u64, u64)>) -> BTreeMap<u64, u64> {
     merged
 }
 
-/// A histogram of durations, with 32 classes per power of two.
+/// A histogram of durations, with 32 buckets per power of two.
 #[derive(Debug, Default)]
 pub(crate) struct Latencies {
-    /// The number of samples, by class index.
+    /// The number of samples, by bucket index.
     buckets: BTreeMap<u32, u64>,
     total: u64,
 }
 
-/// The number of bits that index the classes within one power of two.
+/// The number of bits that index the buckets within one power of two.
 const BITS: u32 = 5;
 
 impl Latencies {
@@ -120,7 +120,7 @@ impl Latencies {
         self.total += 1;
     }
 
-    /// Returns each class's largest duration, in ns, and the fraction of samples that do not
+    /// Returns each bucket's largest duration, in ns, and the fraction of samples that do not
     /// exceed it.
     pub(crate) fn shares(&self) -> impl Iterator<Item = (u64, f64)> {
         let mut until = 0;
@@ -131,7 +131,7 @@ impl Latencies {
     }
 }
 
-/// Returns the largest duration in a class. Below 64 ns, each duration has its own class.
+/// Returns the largest duration in a bucket. Below 64 ns, each duration has its own bucket.
 fn upper_bound(bucket: u32) -> u64 {
     let doublings = (bucket >> BITS).saturating_sub(1);
     let step = u64::from(bucket - (doublings << BITS));
@@ -216,12 +216,12 @@ mod tests {
         })) {
             let mut latencies = Latencies::default();
             latencies.add(ns);
-            let (upper_bound, share) = latencies.shares().next().expect("there is one class");
+            let (upper_bound, share) = latencies.shares().next().expect("there is one bucket");
             assert!(
                 upper_bound >= ns
                     && upper_bound - ns <= (ns / 32).max(1)
                     && (share - 1.0).abs() < 1e-9,
-                "{ns} in the class of {upper_bound}"
+                "{ns} in the bucket of {upper_bound}"
             );
         }
     }

@@ -354,7 +354,7 @@ impl Chart {
 
 /// Returns one chart with all lines or, if `parts` is set, as many charts as needed.
 fn split(provenance: &Provenance<'_>, entries: &Entries, parts: bool) -> Vec<Chart> {
-    // The largest part numbers give the longest frame.
+    // The largest part numbers give the longest preamble.
     let room = if parts {
         MAX_CHARACTERS - length(&preamble(provenance, Some((MAX_PARTS, MAX_PARTS))))
     } else {

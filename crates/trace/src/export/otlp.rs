@@ -19,8 +19,8 @@
 //!
 //! A record that is not selected gets no span; its effects become children of the nearest ancestor
 //! span. Spans are written in batches of a few thousand, each grouped by peer. Trace positions are
-//! remembered for the latest [`MAX_CONTEXTS`] records, and the latest [`MAX_ROOTS`] roots can still be
-//! extended. A record with an older cause begins its own trace.
+//! remembered for the latest [`MAX_CONTEXTS`] records, and the latest [`MAX_ROOTS`] roots can
+//! still be extended. A record with an older cause begins its own trace.
 
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -17,7 +17,7 @@
 //! part of the response. A response is not a request: a message that it causes starts a new
 //! exchange.
 //!
-//! An *exchange* is a request with its outcome. Names in the code call the request a *question*,
+//! An *exchange* is a request with its outcome. Public fields call the request a *question*,
 //! the response an *answer*, and their senders `asker` and `asked`.
 //!
 //! A one-way message looks like an unanswered request. The [`Summary`] shows which message types

@@ -251,8 +251,8 @@ impl Topology {
             .map(|((from, to), transfer)| (*from, *to, *transfer))
     }
 
-    /// Calls `visitor` for every link of a kind, including those with an end that is down. A connection
-    /// is bidirectional and is visited once.
+    /// Calls `visitor` for every link of a kind, including those with an end that is down. A
+    /// connection is bidirectional and is visited once.
     pub(crate) fn each_link(&self, kind: Link, mut visitor: impl FnMut(Peer, Peer)) {
         match kind {
             Link::Contact => {

@@ -98,7 +98,6 @@ pub struct Builder {
     seen: Seen,
     peers: Peers,
     operation_ids: OperationIds,
-    /// Decides which kind of note a record makes.
     note_classifier: NoteClassifier,
     attribution: Attribution,
     messages: Messages,

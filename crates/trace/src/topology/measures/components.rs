@@ -1,4 +1,4 @@
-//! The weakly connected components (*parts*) of a network.
+//! The weakly connected components of a network.
 //!
 //! Every node is labelled with its component. When a link joins two components, the smaller takes
 //! the label of the larger. Removing a link may split a component, but not if its ends share a

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   record ──▶ Topology::add ──change──▶ Measured::follow
-//!                                          ├─▶ links, degrees, clustering, parts, tables: at once
+//!                                          ├─▶ links, degrees, clustering, components, tables
 //!                                          └─▶ paths: lazily, for all changes since the last query
 //! ```
 //!
@@ -61,7 +61,6 @@ pub struct Measured {
     /// The in-degrees.
     into: Degrees,
     clustering: Clustering,
-    /// The connected components.
     components: Components,
     paths: Paths,
     tables: Option<Tables>,

@@ -65,7 +65,6 @@ pub struct Indexer {
     /// The number and time of the segment's last instant.
     instant: Option<(u64, u64)>,
     operation_ids: OperationIds,
-    /// Decides which kind of note a record makes.
     note_classifier: NoteClassifier,
     attribution: Attribution,
     /// The positions of the steps of recent operations.

@@ -1,4 +1,4 @@
-//! [`Lifetimes`]: the positions of the steps of every operation that a builder could still be tracking.
+//! [`Lifetimes`]: the positions of the steps of every operation that a builder may still track.
 //!
 //! With a filter, an operation's row begins with the first step that passes. So an operation counts
 //! as open here from any step that could begin an open row, until a step that ends its row under

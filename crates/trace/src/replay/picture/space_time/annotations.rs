@@ -1,7 +1,7 @@
 //! The labels and cuts of a space-time diagram. They are drawn last, on top of the arrows.
 //!
 //! A *cut* is a line that divides each peer's events into earlier and later ones, as a snapshot
-//! does. It is unrelated to `timeline.truncated_at`, the first record that did not fit into the diagram.
+//! does.
 
 use std::collections::{BTreeMap, BTreeSet};
 

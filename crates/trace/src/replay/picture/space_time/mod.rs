@@ -36,8 +36,7 @@ const TEXT: Font = Font::new(11.0);
 struct Diagram<'a> {
     replay: &'a Replay,
     palette: &'a Palette<'a>,
-    /// The lines that divide each peer's events into earlier and later ones. Unrelated to
-    /// `timeline.truncated_at`, the first record that did not fit into the diagram.
+    /// The lines that divide each peer's events into earlier and later ones.
     cuts: Cuts<'a>,
     is_compact: bool,
     timeline: Timeline<'a>,
