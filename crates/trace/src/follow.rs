@@ -312,8 +312,10 @@ mod tests {
             let (found, _) = after(&synthetic, Follow::everything_after(first));
             for seq in 0..causes.len() as u64 {
                 let (chain, _) = back(&synthetic, seq, Until::Origin);
-                let distance = chain.iter().position(|link| *link == first).map(|at| (chain.len() - 1 - at) as u32);
-                prop_assert_eq!(found.iter().find(|(member, _)| *member == seq).map(|(_, distance)| *distance), distance);
+                let position = chain.iter().position(|link| *link == first);
+                let distance = position.map(|at| (chain.len() - 1 - at) as u32);
+                let member = found.iter().find(|(member, _)| *member == seq);
+                prop_assert_eq!(member.map(|(_, distance)| *distance), distance);
             }
         }
     }
