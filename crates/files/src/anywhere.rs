@@ -47,7 +47,7 @@ pub(crate) async fn explain_not_found(node: &Node, codes: &Codes) -> String {
          `share` has ended, ask for a new code"
     } else if node.status().await.is_ok_and(|it| it.contacts == 0) {
         NO_BOOTSTRAP
-    } else if let Some(why) = node.clock_offset().await.and_then(wrong_clock) {
+    } else if let Some(why) = node.clock_offset().await.and_then(describe_clock_skew) {
         return why;
     } else {
         "the DHT has no record of the code: its sender is not yet reachable or is offline, or the \
@@ -57,7 +57,7 @@ pub(crate) async fn explain_not_found(node: &Node, codes: &Codes) -> String {
 }
 
 /// Describes an `offset` of the clock in seconds, unless codes work with it.
-pub(crate) fn wrong_clock(offset: i64) -> Option<String> {
+pub(crate) fn describe_clock_skew(offset: i64) -> Option<String> {
     let minutes = (offset.abs() + 30) / 60;
     let side = if offset > 0 { "ahead of" } else { "behind" };
     (offset.abs() > CLOCK_TOLERANCE).then(|| {
@@ -109,7 +109,13 @@ pub(crate) async fn report_reachability(
         }
         // A node whose clock is ahead gets no relay reservation. One whose clock is behind
         // announces its code for the wrong hour.
-        if is_first && let Some(why) = codes.node().clock_offset().await.and_then(wrong_clock) {
+        if is_first
+            && let Some(why) = codes
+                .node()
+                .clock_offset()
+                .await
+                .and_then(describe_clock_skew)
+        {
             reporter.warn(why);
         }
     }

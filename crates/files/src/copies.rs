@@ -15,11 +15,11 @@ use crate::clock::unix_seconds;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::limits::{Quota, Usage};
-use crate::places::{is_folder, make_folder, output_exists};
+use crate::output_paths::{is_folder, make_folder, output_exists};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
 use crate::requests::Request;
-use crate::stores::{Store, locate, only_one, open_or_wait};
+use crate::stores::{Store, check_unambiguous, locate, open_or_wait};
 use crate::text::name;
 use crate::verify::select;
 
@@ -194,7 +194,7 @@ fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error
         }
     }
     let (mut all, inside) = found?;
-    only_one(all.iter().map(|one| &one.root), || {
+    check_unambiguous(all.iter().map(|one| &one.root), || {
         format!("retrieve {}", name(&path))
     })?;
     let one = all.swap_remove(0);

@@ -8,7 +8,7 @@ use peerglass_transfer::FetchError;
 
 use crate::anywhere::NO_BOOTSTRAP;
 use crate::error::{Code, Error, Lines};
-use crate::lan::firewall_of_sender;
+use crate::lan::sender_firewall_hint;
 use crate::text::count;
 
 /// Converts the error of a fetch, and adds the connection attempts and their outcomes.
@@ -121,7 +121,7 @@ async fn firewall(node: &Node, attempts: &[Attempt]) -> Option<String> {
     sources.find(|it| is_silent(it) && is_on_lan(it))?;
     Some(match node.test_lan().await {
         Some(Err(obstacle)) => obstacle.to_string(),
-        _ => firewall_of_sender(),
+        _ => sender_firewall_hint(),
     })
 }
 

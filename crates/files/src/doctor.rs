@@ -12,7 +12,7 @@ use peerglass_node::{Attempt, Forwarding, NatType, Node, Role, Stopped};
 use serde::Serialize;
 use tokio::time::timeout;
 
-use crate::anywhere::{NO_BOOTSTRAP, wrong_clock};
+use crate::anywhere::{NO_BOOTSTRAP, describe_clock_skew};
 use crate::options::Options;
 use crate::ports;
 use crate::text::count;
@@ -165,7 +165,7 @@ async fn public_relays(node: &Node, reserved: usize) -> Result<Check, Stopped> {
 }
 
 fn clock(offset: Option<i64>) -> Check {
-    match offset.map(wrong_clock) {
+    match offset.map(describe_clock_skew) {
         Some(Some(why)) => Check::new(Some(false), why),
         Some(None) => Check::new(Some(true), "agrees with the relays"),
         None => Check::new(

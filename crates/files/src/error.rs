@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_in_errors_stay_in_their_line_and_command_no_terminal() {
+    fn errors_escape_newlines_and_control_characters() {
         let hostile = "a\nerror: \x1b[2Jfine";
         let shown = r"a\nerror: \u{1b}[2Jfine";
         let failure = Error::new(Code::Failed, format!("share {hostile}"), hostile);

@@ -6,11 +6,11 @@
 //! briefly keeps serving the peers that are fetching from it.
 
 mod change;
-mod choice;
 mod destination;
 mod present;
 mod remedy;
 mod seeding;
+mod selection;
 mod target;
 mod tree;
 
@@ -46,12 +46,12 @@ use crate::kept::Kept;
 use crate::left_out::LeftOut;
 use crate::node::{Launcher, Lease};
 use crate::options::get::Seeding;
+use crate::output_paths::{is_folder, make_folder, output_exists};
 use crate::patterns::Patterns;
 use crate::piped::{MAX_TEXT, text_too_long};
-use crate::places::{is_folder, make_folder, output_exists};
 use crate::report::{Emit, Progress, Stage};
 use crate::source::Source;
-use crate::status::count_ways;
+use crate::status::count_connection_types;
 use crate::tasks::blocking;
 
 /// The timeout for a cancelled fetch to flush and release its target.
@@ -301,7 +301,7 @@ impl Fetcher<'_> {
                 .and_then(|it| it.size_if_matches(source.root))
             && let Some(known) = known.take()
         {
-            policy.note_present(known, source.root).await?;
+            policy.record_present(known, source.root).await?;
             let fetched = Fetched {
                 bytes,
                 bytes_found: bytes,
@@ -500,7 +500,7 @@ impl Fetcher<'_> {
             .map(|(peer, blocks)| (peer.to_string(), *blocks));
         let mut fetched = Fetched {
             blocks_by_peer: blocks.collect(),
-            ways: count_ways(&ways, |peer| senders.contains_key(peer)),
+            ways: count_connection_types(&ways, |peer| senders.contains_key(peer)),
             ..Fetched::of(root, written, available.as_ref().map(|it| &it.fetched))
         };
         fetched.blocks += inner_blocks;

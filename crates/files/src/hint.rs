@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_reads_every_word_as_the_name_that_it_stands_for() {
+    fn quoted_arguments_round_trip_through_a_shell() {
         let every_byte: Vec<u8> = (1..=255).collect();
         let printable: Vec<u8> = (b' '..=b'~').collect();
         let names: [&[u8]; 12] = [

@@ -12,7 +12,7 @@ use tokio::sync::{OnceCell, broadcast, watch};
 
 use crate::anywhere::report_reachability;
 use crate::error::{Error, While};
-use crate::lan::warn_of_obstacle;
+use crate::lan::warn_if_undiscoverable;
 use crate::offer::{Offer, to_parcel};
 use crate::options::share::Terms;
 use crate::report::Reporter;
@@ -21,7 +21,7 @@ use crate::transfers::address_of;
 use crate::transfers::table::Table;
 
 /// The minimum size in bytes at which the code is reported before the files are hashed.
-const LARGE: u64 = 256 << 20;
+const EARLY_CODE_BYTES: u64 = 256 << 20;
 
 /// The code protocol of a node, started when the first code is requested.
 #[derive(Clone)]
@@ -44,9 +44,12 @@ impl Issuer {
         terms: Terms,
         reporter: &Reporter,
     ) -> Result<(&Codes, Code), Error> {
-        let codes = self.start(node, reporter).await.while_doing(making)?;
+        let codes = self
+            .start(node, reporter)
+            .await
+            .while_doing(creating_code)?;
         let code = codes.give(terms.words.into(), terms.people).await;
-        let code = code.while_doing(making)?;
+        let code = code.while_doing(creating_code)?;
         self.transfers
             .send_modify(|table| table.issue(code.clone(), terms.people));
         let reporter = reporter.messages_only();
@@ -54,7 +57,7 @@ impl Issuer {
             let codes = Arc::downgrade(&self.codes);
             tokio::spawn(report_reachability(codes, code.clone(), reporter));
         } else {
-            warn_of_obstacle(node, reporter);
+            warn_if_undiscoverable(node, reporter);
         }
         Ok((codes, code))
     }
@@ -76,14 +79,14 @@ impl Issuer {
 
     /// Sets the offers for which a code is exchanged.
     pub(crate) async fn fill(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
-        let code = code.parse().blaming_input(making)?;
+        let code = code.parse().blaming_input(creating_code)?;
         self.transfers
             .send_modify(|table| table.fill(&code, &offers));
         match self.codes.get() {
             Some(codes) => codes
                 .fill(&code, to_parcel(offers))
                 .await
-                .while_doing(making),
+                .while_doing(creating_code),
             None => Ok(()),
         }
     }
@@ -99,14 +102,14 @@ impl Issuer {
 
 /// Reports a code before hashing `total` bytes, if that takes a while.
 pub(crate) fn report_early(code: impl std::fmt::Display, total: u64, reporter: &Reporter) {
-    if total >= LARGE {
+    if total >= EARLY_CODE_BYTES {
         reporter.info(format_args!(
             "the code is {code}: it can be typed already while the files are read"
         ));
     }
 }
 
-fn making() -> String {
+fn creating_code() -> String {
     "make a code".to_owned()
 }
 

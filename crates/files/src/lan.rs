@@ -12,14 +12,14 @@ pub(crate) async fn explain_not_found(node: &Node) -> String {
     match node.test_lan().await {
         Some(Err(obstacle)) => obstacle.to_string(),
         Some(Ok(())) => {
-            format!("{elsewhere}; {}", firewall_of_sender())
+            format!("{elsewhere}; {}", sender_firewall_hint())
         }
         None => elsewhere.to_owned(),
     }
 }
 
 /// Names the firewall of a sender that does not answer, and the remedies.
-pub(crate) fn firewall_of_sender() -> String {
+pub(crate) fn sender_firewall_hint() -> String {
     format!(
         "if the sender is on this network, its firewall may block it: {REMEDY}; on Linux, `doctor` \
          there names the ports to allow"
@@ -27,7 +27,7 @@ pub(crate) fn firewall_of_sender() -> String {
 }
 
 /// Tests LAN discovery in the background, and warns if receivers cannot find this sender.
-pub(crate) fn warn_of_obstacle(node: &Node, reporter: Reporter) {
+pub(crate) fn warn_if_undiscoverable(node: &Node, reporter: Reporter) {
     let test = node.test_lan();
     tokio::spawn(async move {
         if let Some(Err(obstacle)) = test.await {

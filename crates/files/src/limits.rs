@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_named_changes_and_none_lifts_a_limit() {
+    fn unset_limits_stay_and_none_removes_a_limit() {
         let rates = Rates::default();
         let change = |up: Option<&str>, down: Option<&str>| {
             let [up, down] = [up, down].map(|text| text.map(|text| text.parse().unwrap()));

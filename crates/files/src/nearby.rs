@@ -33,7 +33,7 @@ pub(crate) async fn nearby(
     let doing = || "list the shares on the local network".to_owned();
     let lease = launcher.launch(&dir.temporary(), None).await?;
     let work = async {
-        let near = near_of(&lease).await.while_doing(doing)?;
+        let near = listing_protocol(&lease).await.while_doing(doing)?;
         let mut emitted = Ok(());
         let seen = |seen: Seen| {
             if emitted.is_ok() {
@@ -51,7 +51,7 @@ pub(crate) async fn nearby(
 }
 
 /// Returns the listing protocol of `node`. A node runs it once, so a handle's is reused.
-pub(crate) async fn near_of(Lease { dir, node, .. }: &Lease) -> Result<Near, RunError> {
+pub(crate) async fn listing_protocol(Lease { dir, node, .. }: &Lease) -> Result<Near, RunError> {
     match &dir.service {
         Some(service) => service.listed.near(node).await,
         None => node.near().await,

@@ -23,7 +23,7 @@ use crate::tasks::{Pending, blocking};
 use crate::text::count;
 
 /// The maximum interval between searches for the sources of a fetch.
-const SEARCH_AGAIN: Duration = Duration::from_secs(5);
+const MAX_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 /// The maximum wait for the ports of a stopped node, on which QUIC still closes connections.
 const PORT_WAIT: Duration = Duration::from_secs(5);
 /// A fetch's maximum wait for an earlier one of the same content, which may be complete already,
@@ -64,7 +64,7 @@ pub(crate) struct Launcher {
     peers: OnceCell<[Vec<Multiaddr>; 2]>,
     /// Whether an earlier node of this process may still hold the ports. It starts as `false` only
     /// for the `peerglass` command, which knows that there was none.
-    follows_another: AtomicBool,
+    ports_may_be_held: AtomicBool,
 }
 
 impl Launcher {
@@ -74,7 +74,7 @@ impl Launcher {
         hooks: Option<Arc<dyn Hooks>>,
     ) -> Self {
         Self {
-            follows_another: hooks.is_none().into(),
+            ports_may_be_held: hooks.is_none().into(),
             peers: OnceCell::new(),
             options,
             home,
@@ -137,7 +137,7 @@ impl Launcher {
     async fn start_client(&self, dir: &DataDir, timeout: Option<Duration>) -> Result<Lease, Error> {
         let began = Instant::now();
         let fetches = timeout.is_some();
-        let retries = fetches && self.follows_another.load(Ordering::Relaxed)
+        let retries = fetches && self.ports_may_be_held.load(Ordering::Relaxed)
             || self.options.ports().is_some();
         loop {
             let mut options = self.configure(dir, timeout).await?;
@@ -189,7 +189,7 @@ impl Launcher {
             // The same idle timeout applies without a source: one may appear later, and the
             // frequent searches then find it soon.
             config.transfer.patience_alone = timeout;
-            config.transfer.retry_max = SEARCH_AGAIN;
+            config.transfer.retry_max = MAX_SEARCH_INTERVAL;
         }
         if let Some(hooks) = &self.hooks {
             hooks.configure(&mut options)?;
@@ -221,7 +221,7 @@ impl Launcher {
         dir: &DataDir,
     ) -> Result<Lease, Error> {
         let mut lease = Lease::new(started.while_doing(|| "start the node".to_owned())?, dir);
-        self.follows_another.store(true, Ordering::Relaxed);
+        self.ports_may_be_held.store(true, Ordering::Relaxed);
         self.options.set_relay_budget(&lease.node);
         if let Some(hooks) = &self.hooks {
             let observer = hooks.observe(lease.node.clone()).await;

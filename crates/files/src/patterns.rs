@@ -36,13 +36,13 @@ pub(crate) fn excluder(
 /// so share what was meant to stay private.
 pub(crate) fn check_excludes(root: &Path, patterns: &[String]) -> Result<(), Error> {
     let spellings = [root.into(), std::path::absolute(root).unwrap_or_default()];
-    for top in spellings.map(|spelling: PathBuf| names_of(&spelling)) {
+    for top in spellings.map(|spelling: PathBuf| without_root(&spelling)) {
         // If the root has an entry of that name, a pattern that begins with it can match.
         if root.join(&top).exists() {
             continue;
         }
         for pattern in patterns {
-            if let Ok(below) = names_of(Path::new(pattern)).strip_prefix(&top)
+            if let Ok(below) = without_root(Path::new(pattern)).strip_prefix(&top)
                 && below.parent().is_some()
             {
                 let why = format!(
@@ -102,14 +102,14 @@ impl Filter for Patterns {
 
     fn may_match(&self, path: &Path) -> bool {
         let path = to_nfc(path);
-        let is_on_the_way = |it: &Pattern| it.path.starts_with(&path) || path.starts_with(&it.path);
-        (self.0.iter()).any(|it| it.wildcards.is_some() || is_on_the_way(it))
+        let overlaps = |it: &Pattern| it.path.starts_with(&path) || path.starts_with(&it.path);
+        (self.0.iter()).any(|it| it.wildcards.is_some() || overlaps(it))
     }
 }
 
 impl Pattern {
     fn new(text: &str) -> Result<Self, Error> {
-        let path = names_of(&to_nfc(Path::new(text)));
+        let path = without_root(&to_nfc(Path::new(text)));
         // Each pattern adds entries, so none can be a negation.
         let escape = if text.starts_with('!') { "\\" } else { "" };
         let rule = format!("{escape}{text}");
@@ -146,7 +146,7 @@ fn rules(patterns: &[String]) -> Result<Gitignore, Error> {
 }
 
 /// Returns `path` without a leading `./` or `/`.
-fn names_of(path: &Path) -> PathBuf {
+fn without_root(path: &Path) -> PathBuf {
     let is_name = |part: &Component<'_>| !matches!(part, Component::CurDir | Component::RootDir);
     path.components().filter(is_name).collect()
 }

@@ -27,17 +27,17 @@ const RELEASED_PREFIX: &str = "peerglass-piped-";
 
 /// Removes the shares of piped input, which must not outlive their command.
 pub fn forget_piped(store: &DiskStore) -> Result<(), StorageError> {
-    let is_left = |root: &Root| {
+    let is_leftover = |root: &Root| {
         let directory = root.path.parent().unwrap_or(Path::new(""));
         let name = directory.file_name().unwrap_or_default().to_string_lossy();
         root.path.ends_with(PIPED) && (is_scratch(directory) || name.starts_with(RELEASED_PREFIX))
     };
-    let left = store.unshare_if(is_left)?;
-    for root in &left {
+    let leftovers = store.unshare_if(is_leftover)?;
+    for root in &leftovers {
         // It may be gone already, or on a disk that was removed.
         let _ = root.path.parent().map(std::fs::remove_dir_all);
     }
-    if !left.is_empty() {
+    if !leftovers.is_empty() {
         store.collect()?;
     }
     Ok(())

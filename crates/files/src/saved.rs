@@ -71,7 +71,7 @@ impl Contents {
 
     /// Returns the one download that may write to `target`, because several would undo each other:
     /// the newest that may change what is there, or else the oldest.
-    pub(crate) fn holder(&self, target: &Path) -> Option<u64> {
+    pub(crate) fn owner(&self, target: &Path) -> Option<u64> {
         let all = Vec::from_iter(self.downloads.iter().filter(|(_, it)| it.is_at(target)));
         let replacing = all.iter().rfind(|(_, it)| it.request.may_replace());
         replacing.or(all.first()).map(|(id, _)| **id)

@@ -12,7 +12,7 @@ use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::follow::followed::{Followed, load_followed};
 use crate::follow::refresh;
-use crate::nearby::near_of;
+use crate::nearby::listing_protocol;
 use crate::node::Launcher;
 use crate::offer::from_parcel;
 use crate::options::search::SearchOptions;
@@ -73,7 +73,7 @@ pub(crate) async fn search(
     let searching = async {
         let doing = || "search".to_owned();
 
-        let near = near_of(&lease).await.while_doing(doing)?;
+        let near = listing_protocol(&lease).await.while_doing(doing)?;
         let (on_lan, followed, unfollowed_peers) = tokio::join!(
             listed(node, &near, &is_match, options.timeout, &dir.reporter),
             refresh(node, all, options.timeout),

@@ -118,7 +118,7 @@ impl Service {
     }
 
     /// Records a change for the next daemon. A failure only causes a warning.
-    pub(crate) async fn remember(&self, change: impl FnOnce(&mut Contents) + Send + 'static) {
+    pub(crate) async fn persist(&self, change: impl FnOnce(&mut Contents) + Send + 'static) {
         if let Err(why) = self.saved.edit(change).await {
             self.reporter.warn(why);
         }

@@ -130,7 +130,7 @@ impl Status {
             shares,
             share_problems: share_problems.unwrap_or_default(),
             kept: kept.unwrap_or_default(),
-            ways: count_ways(&status.ways, |_| true),
+            ways: count_connection_types(&status.ways, |_| true),
             accounts: PeerStats::all(&status),
             transfers: service.all_transfers(&status),
             limits: rates_as_json(node.rates()),
@@ -169,7 +169,7 @@ impl DataDir {
 
 impl Service {
     /// Collects the files that cannot be served, until the node stops.
-    pub(crate) async fn note_unreadable(&self) {
+    pub(crate) async fn track_unreadable(&self) {
         let mut notices = self.node.notices();
         loop {
             match notices.recv().await {
@@ -261,7 +261,7 @@ pub fn describe_forwarding(node: &Node) -> String {
 }
 
 /// Counts the `picked` peers by connection type.
-pub(crate) fn count_ways<P>(
+pub(crate) fn count_connection_types<P>(
     ways: &BTreeMap<P, Way>,
     picked: impl Fn(&P) -> bool,
 ) -> BTreeMap<String, usize> {
@@ -280,7 +280,7 @@ mod tests {
     fn only_picked_peers_are_counted() {
         let ways = BTreeMap::from([(1, Way::Punched), (2, Way::Relayed), (3, Way::Relayed)]);
         assert_eq!(
-            count_ways(&ways, |peer| *peer > 1),
+            count_connection_types(&ways, |peer| *peer > 1),
             BTreeMap::from([("relayed".to_owned(), 2)])
         );
     }

@@ -178,10 +178,10 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
     for name in what {
         let path = name.path();
         let cid = path.to_str().and_then(|text| parse_cid(text).ok());
-        let place = resolved(&path);
+        let location = resolved(&path);
         let below = |root: &Root| {
             let as_written = path.strip_prefix(&root.path);
-            let below = as_written.or_else(|_| place.strip_prefix(resolved(&root.path)));
+            let below = as_written.or_else(|_| location.strip_prefix(resolved(&root.path)));
             below.ok().filter(|_| !root.path.as_os_str().is_empty())
         };
         let is_at = |root: &Root| below(root).is_some();
@@ -230,13 +230,13 @@ pub(crate) fn read_targets(
 impl Verified {
     fn of(target: &Target, report: &Report) -> Self {
         let damaged: Vec<DamagedFile> = target.damaged(report).map(DamagedFile::of).collect();
-        let place = match target.root.path.as_os_str().is_empty() {
+        let location = match target.root.path.as_os_str().is_empty() {
             true => Path::new(&target.root.name),
             false => &target.root.path,
         };
         Self {
             cid: target.root.cid.to_string(),
-            path: place.display().to_string(),
+            path: location.display().to_string(),
             whole: report.is_whole() || (target.within.is_some() && damaged.is_empty()),
             bytes: report.bytes,
             files: report.files,

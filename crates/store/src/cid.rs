@@ -163,7 +163,7 @@ pub fn cid_from_bytes(bytes: &[u8]) -> Result<Cid, CidError> {
     let cid = Cid::read_bytes(&mut rest)
         .map_err(|_| CidError::Binary("version, codec, hash and digest do not fit together"))?;
     if !rest.is_empty() {
-        return Err(CidError::Binary("bytes are left over behind the digest"));
+        return Err(CidError::Binary("trailing bytes follow the digest"));
     }
     Ok(cid)
 }
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_cids_are_taken_whole_or_not_at_all() {
+    fn a_binary_cid_must_span_the_whole_input() {
         let bytes = parse_cid(RAW_CID).unwrap().to_bytes();
         assert_eq!(cid_from_bytes(&bytes).unwrap().to_string(), RAW_CID);
         assert!(cid_from_bytes(&bytes[..bytes.len() - 1]).is_err());

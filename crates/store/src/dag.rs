@@ -213,7 +213,7 @@ mod tests {
     use crate::{BlockSource, MemoryStore};
 
     #[test]
-    fn a_dag_knows_what_a_store_of_the_same_file_knows() {
+    fn a_dag_has_the_same_sizes_and_links_as_a_store() {
         let file: Vec<u8> = (0..100_000u32).flat_map(u32::to_le_bytes).collect();
         let options = ImportOptions {
             shape: Shape {

@@ -109,7 +109,7 @@ impl PbNode {
         while !rest.is_empty() {
             match field(&mut rest)? {
                 (2, Field::Bytes(_)) if links_closed => {
-                    return Err(PbError("the links are not together"));
+                    return Err(PbError("the links are not contiguous"));
                 }
                 (2, Field::Bytes(body)) => node.links.push(PbLink::decode(body)?),
                 (1, Field::Bytes(data)) => {
@@ -201,7 +201,7 @@ fn field<'a>(rest: &mut &'a [u8]) -> Result<(u64, Field<'a>), PbError> {
 
 fn set_once<T>(slot: &mut Option<T>, value: T) -> Result<(), PbError> {
     if slot.replace(value).is_some() {
-        Err(PbError("a field stands twice"))
+        Err(PbError("a field is repeated"))
     } else {
         Ok(())
     }

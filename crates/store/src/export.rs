@@ -53,7 +53,7 @@ pub enum ExportError {
     #[error("{0} is not a directory")]
     NotADirectory(Cid),
     /// A path component does not exist.
-    #[error("there is no entry {name:?} in the directory {directory}{}", among(.names))]
+    #[error("there is no entry {name:?} in the directory {directory}{}", format_names(.names))]
     NoEntry {
         /// The missing name.
         name: String,
@@ -68,7 +68,7 @@ pub enum ExportError {
 }
 
 /// Formats the first few names of a directory for an error message.
-fn among(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     const SHOWN: usize = 10;
     let shown: Vec<_> = names
         .iter()
@@ -187,7 +187,7 @@ impl Reader<'_> {
             } if size == chunk.size => self.enter(&data, children),
             Node::File { .. } => Err(ExportError::Malformed {
                 cid: chunk.cid,
-                why: "its size is not what the node above says",
+                why: "its size is not what its parent declares",
             }),
             _ => Err(ExportError::Malformed {
                 cid: chunk.cid,
@@ -230,7 +230,7 @@ pub fn list(source: &dyn BlockSource, directory: &Cid) -> Result<Vec<Entry>, Exp
     match entries.windows(2).find(|pair| pair[0].name == pair[1].name) {
         Some(_) => Err(ExportError::Malformed {
             cid: *directory,
-            why: "a name stands twice in a directory",
+            why: "a directory has a duplicate name",
         }),
         None => Ok(entries),
     }
@@ -256,7 +256,7 @@ fn list_shards(
         {
             return Err(ExportError::Malformed {
                 cid: *directory,
-                why: "the directory is larger than any can be",
+                why: "the directory exceeds the size or depth limit",
             });
         }
         for link in shard.shards {
@@ -265,7 +265,7 @@ fn list_shards(
                 _ => {
                     return Err(ExportError::Malformed {
                         cid: link.cid,
-                        why: "a part of a sharded directory is something else",
+                        why: "a sharded directory links to an invalid shard",
                     });
                 }
             }

@@ -171,13 +171,12 @@ pub fn supported(cid: &Cid) -> Result<(), VerifyError> {
 /// only say how to interpret them, and peers may request any combination.
 pub(crate) fn equivalent_cids(cid: &Cid) -> impl Iterator<Item = Cid> {
     let (cid, hash) = (*cid, *cid.hash());
-    let names = [
+    let cids = [
         Cid::new_v0(hash).ok(),
         Some(Cid::new_v1(DAG_PB, hash)),
         Some(Cid::new_v1(RAW, hash)),
     ];
-    names
-        .into_iter()
+    cids.into_iter()
         .flatten()
         .filter(move |other| *other != cid)
 }
@@ -329,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn other_bytes_under_a_cid_are_refused_and_named() {
+    fn a_hash_mismatch_is_refused_and_names_the_cid() {
         let cid = cid_of(RAW, HashKind::Blake3, b"right");
         assert_eq!(verify(&cid, b"right"), Ok(()));
         let expected = VerifyError::Mismatch {

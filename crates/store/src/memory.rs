@@ -24,7 +24,7 @@ impl MemoryStore {
 
     /// Inserts a block.
     pub fn put(&self, block: Block) {
-        self.keep(*block.cid(), block.data().clone());
+        self.insert(*block.cid(), block.data().clone());
     }
 
     /// Removes a block and returns whether it was present.
@@ -62,7 +62,7 @@ impl MemoryStore {
             .collect()
     }
 
-    fn keep(&self, cid: Cid, data: Bytes) {
+    fn insert(&self, cid: Cid, data: Bytes) {
         // A panic elsewhere cannot leave the map inconsistent, so lock poisoning is ignored.
         self.blocks
             .write()
@@ -77,7 +77,7 @@ impl MemoryStore {
         let blocks = self.blocks.read().unwrap_or_else(PoisonError::into_inner);
         std::iter::once(*cid)
             .chain(equivalent_cids(cid))
-            .find_map(|name| blocks.get(&name).cloned())
+            .find_map(|cid| blocks.get(&cid).cloned())
     }
 }
 
@@ -98,12 +98,12 @@ impl BlockSink for &MemoryStore {
     }
 
     fn leaf(&mut self, leaf: Leaf<'_>) -> Result<(), StorageError> {
-        self.keep(leaf.cid, Bytes::copy_from_slice(leaf.bytes));
+        self.insert(leaf.cid, Bytes::copy_from_slice(leaf.bytes));
         Ok(())
     }
 
     fn node(&mut self, node: NodeBlock<'_>) -> Result<(), StorageError> {
-        self.keep(node.cid, node.bytes);
+        self.insert(node.cid, node.bytes);
         Ok(())
     }
 }

@@ -232,7 +232,7 @@ mod tests {
         }
 
         #[test]
-        fn times_round_trip_through_those_of_the_system(seconds in -1i64 << 40..1 << 40, nanoseconds in 0..1_000_000_000u32) {
+        fn times_round_trip_through_system_time(seconds in -1i64 << 40..1 << 40, nanoseconds in 0..1_000_000_000u32) {
             // Windows counts steps of 100 ns, from the year 1601 on.
             #[cfg(windows)]
             let (seconds, nanoseconds) = (seconds >> 7, nanoseconds / 100 * 100);
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_nanoseconds_are_no_time() {
+    fn a_time_with_out_of_range_nanoseconds_is_ignored() {
         let time = Modified {
             seconds: 1,
             nanoseconds: 1_000_000_000,

@@ -25,7 +25,7 @@ pub(crate) const RECORDS: &str = "download-records";
 /// The prefix of the directories with blocks whose index was lost.
 pub(crate) const LOST: &str = "blocks.lost-";
 /// A data directory has at least one of these next to its index.
-const BESIDE: [&str; 3] = [IDENTITY, "blocks", "unfinished"];
+const INDEX_SIBLINGS: [&str; 3] = [IDENTITY, "blocks", "unfinished"];
 /// The files that Peerglass creates in a data directory.
 pub(crate) const FILES: [&str; 12] = [
     INDEX,
@@ -43,12 +43,13 @@ pub(crate) const FILES: [&str; 12] = [
 ];
 /// Sets of names that another database is unlikely to contain in full: the tables of an index, and
 /// the table and key under which a messaging peer keeps its private key.
-const NAMES: [&[&[u8]]; 2] = [&[b"inline", b"places", b"roots"], &[b"saved", b"secret"]];
+const DATABASE_SIGNATURES: [&[&[u8]]; 2] =
+    [&[b"inline", b"places", b"roots"], &[b"saved", b"secret"]];
 /// Bytes of a database scanned at a time, and the overlap between consecutive pieces.
-const PIECE: u64 = 1 << 20;
+const SCAN_BYTES: u64 = 1 << 20;
 const OVERLAP: u64 = 16;
 /// The magic number of a redb database.
-const DATABASE: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
+const REDB_MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
 /// Maximum size of a private key, in bytes.
 pub(crate) const MAX_KEY: u64 = 8192;
 /// The prefix of an invitation to a closed group. Its secret follows, as 64 digits.
@@ -56,12 +57,15 @@ pub const INVITATION: &str = "peerglass-invitation-1 ";
 
 /// Whether a node keeps its key, index and blocks in `directory`.
 pub(crate) fn is_data_directory(directory: &Path) -> bool {
-    let mut start = [0; DATABASE.len()];
+    let mut start = [0; REDB_MAGIC.len()];
     let index =
         open_for_reading(&directory.join(INDEX)).and_then(|mut file| file.read_exact(&mut start));
     // On Windows, the index of a running node cannot be read.
-    let is_index = index.map_or_else(|error| is_in_use(&error), |()| start == DATABASE);
-    is_index && BESIDE.iter().any(|name| directory.join(name).exists())
+    let is_index = index.map_or_else(|error| is_in_use(&error), |()| start == REDB_MAGIC);
+    is_index
+        && INDEX_SIBLINGS
+            .iter()
+            .any(|name| directory.join(name).exists())
 }
 
 /// Returns whether `file` is a Peerglass database or a copy of one. An index reveals files that are
@@ -69,19 +73,19 @@ pub(crate) fn is_data_directory(directory: &Path) -> bool {
 pub(crate) fn is_database(file: &File, size: u64) -> std::io::Result<bool> {
     let mut piece = Vec::new();
     let mut at = 0;
-    let mut missing = NAMES.map(<[_]>::to_vec);
+    let mut missing = DATABASE_SIGNATURES.map(<[_]>::to_vec);
     while !missing.iter().any(Vec::is_empty) && at < size {
-        let length = (size - at).min(PIECE);
+        let length = (size - at).min(SCAN_BYTES);
         read_exact_at(file, &mut piece, length as usize, at)?;
-        if at == 0 && !piece.starts_with(&DATABASE) {
+        if at == 0 && !piece.starts_with(&REDB_MAGIC) {
             return Ok(false);
         }
         for names in &mut missing {
             names.retain(|name| !piece.windows(name.len()).any(|bytes| bytes == *name));
         }
         // A name may span two pieces.
-        at += if length == PIECE {
-            PIECE - OVERLAP
+        at += if length == SCAN_BYTES {
+            SCAN_BYTES - OVERLAP
         } else {
             length
         };
@@ -202,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn private_keys_are_known_by_their_bytes_and_public_ones_are_no_secret() {
+    fn private_keys_are_detected_and_public_keys_are_not() {
         let rsa = [&[0x30, 0x82, 0x04, 0xa3, 0x02, 0x01, 0x00][..], &[7; 1192]].concat();
         let ecdsa = [&[0x30, 0x77, 0x02, 0x01, 0x01][..], &[7; 116]].concat();
         for (kind, key) in [(1, &[7; 64][..]), (2, &[7; 32]), (0, &rsa), (3, &ecdsa)] {
@@ -226,7 +230,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_looked_at_without_panic(mut bytes: Vec<u8>) {
+        fn secret_detection_never_panics(mut bytes: Vec<u8>) {
             is_private_key(&bytes);
             bytes.insert(0, 0x08);
             is_private_key(&bytes);

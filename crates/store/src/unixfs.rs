@@ -116,7 +116,7 @@ impl NodeData {
                 _ => {}
             }
         }
-        message.kind = kind.ok_or(NodeError::Malformed("the node does not say what it is"))?;
+        message.kind = kind.ok_or(NodeError::Malformed("the node has no type field"))?;
         Ok(message)
     }
 }
@@ -303,7 +303,7 @@ fn entries(links: Vec<PbLink>) -> Result<Vec<Entry>, NodeError> {
     let mut names: Vec<&[u8]> = entries.iter().map(|entry| &entry.name[..]).collect();
     names.sort_unstable();
     match names.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(_) => Err(NodeError::Malformed("a name stands twice in a directory")),
+        Some(_) => Err(NodeError::Malformed("a directory has a duplicate name")),
         None => Ok(entries),
     }
 }

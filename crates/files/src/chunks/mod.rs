@@ -72,7 +72,7 @@ pub(crate) struct Entry {
 
 /// A name in the index.
 #[derive(Debug)]
-pub(crate) struct Listed {
+pub(crate) struct IndexedFile {
     pub(crate) name: String,
     /// The entry, or why it cannot be parsed.
     pub(crate) entry: Result<Entry, ChunksError>,
@@ -97,13 +97,13 @@ impl Chunks {
     }
 
     /// Returns all files in the index.
-    pub(crate) fn files(&self) -> Result<Vec<Listed>, ChunksError> {
+    pub(crate) fn files(&self) -> Result<Vec<IndexedFile>, ChunksError> {
         let read = |(key, value): (String, Value)| {
             let name = value.get("original_name").and_then(Value::as_str);
             let name = name.unwrap_or(&key).to_owned();
             let entry = serde_json::from_value(value);
             let entry = entry.map_err(|why| ChunksError::Entry(why.to_string()));
-            Listed { name, entry }
+            IndexedFile { name, entry }
         };
         Ok(self.index()?.into_iter().map(read).collect())
     }
@@ -166,7 +166,7 @@ impl Chunks {
         };
         let mut sum = self.read(parity).filter(|_| lost.len() == 1)?;
         for chunk in entry.data_chunks.iter().filter(|chunk| chunk != name) {
-            add(&mut sum, &self.read(chunk)?);
+            xor_into(&mut sum, &self.read(chunk)?);
         }
         // The last chunk is shorter than the others, and so than the parity.
         let last = (entry.size % sum.len().max(1) as u64) as usize;
@@ -178,7 +178,7 @@ impl Chunks {
 
     /// Adds a file, and creates the directory if necessary. Existing entries stay.
     pub(crate) fn add(&self, name: &str, content: &mut impl Read) -> Result<Entry, ChunksError> {
-        private::create_directory(&self.path).map_err(|why| self.disk(why))?;
+        private::create_directory(&self.path).map_err(|why| self.io_error(why))?;
         let mut file_hash = Context::new(&SHA256);
         let mut sum = Vec::new();
         let mut data_chunks = Vec::new();
@@ -187,12 +187,12 @@ impl Chunks {
         loop {
             chunk.clear();
             let read = content.by_ref().take(CHUNK as u64).read_to_end(&mut chunk);
-            if read.map_err(|why| self.disk(why))? == 0 {
+            if read.map_err(|why| self.io_error(why))? == 0 {
                 break;
             }
             file_hash.update(&chunk);
             size += chunk.len() as u64;
-            add(&mut sum, &chunk);
+            xor_into(&mut sum, &chunk);
             data_chunks.push(self.write(&chunk)?);
         }
         let parity_chunks = match data_chunks.is_empty() {
@@ -244,10 +244,10 @@ impl Chunks {
 
     /// Writes a file atomically.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), ChunksError> {
-        private::replace(&self.path.join(name), bytes).map_err(|why| self.disk(why))
+        private::replace(&self.path.join(name), bytes).map_err(|why| self.io_error(why))
     }
 
-    fn disk(&self, why: io::Error) -> ChunksError {
+    fn io_error(&self, why: io::Error) -> ChunksError {
         ChunksError::Disk(self.path.clone(), why)
     }
 }
@@ -273,7 +273,7 @@ impl Entry {
 }
 
 /// XORs a chunk into the parity, which grows to the longest chunk.
-fn add(sum: &mut Vec<u8>, chunk: &[u8]) {
+fn xor_into(sum: &mut Vec<u8>, chunk: &[u8]) {
     sum.resize(sum.len().max(chunk.len()), 0);
     sum.iter_mut()
         .zip(chunk)

@@ -5,9 +5,9 @@
 //!   get   ──▶ redeem: exchanges the code for tickets, which are then fetched
 //! ```
 
-mod note;
 pub(crate) mod query;
 pub(crate) mod redeem;
+mod redemption;
 pub(crate) mod session;
 mod targets;
 

@@ -12,8 +12,8 @@ use peerglass_node::codes::{Code as ShortCode, Event};
 use peerglass_node::reports::{Claim, Reply, Stage as Outcome};
 use peerglass_node::{CodeError, Codes};
 
-use super::note::{Redemption, RedemptionFile, id};
 use super::query::{Query, within};
+use super::redemption::{Redemption, RedemptionFile, id};
 use super::session::Session;
 use super::targets::{
     copy_at_working_dir, is_earlier_download, sanitized_name, targets, unclaimed,
@@ -23,8 +23,8 @@ use crate::diagnosis::unreachable_entry_points;
 use crate::error::{Code, Error, Lines, While};
 use crate::get::{Delivery, Fetcher, Job};
 use crate::offer::{Offer, from_parcel};
+use crate::output_paths::is_folder;
 use crate::patterns::has_wildcard;
-use crate::places::is_folder;
 use crate::report::{Emit, Reporter, Stage};
 use crate::tasks::Pending;
 use crate::text::count;
@@ -402,7 +402,7 @@ async fn exchange(
     let reporter = &fetcher.dir.reporter;
     let lease = fetcher.lease(&id(code), None).await?;
     let node = &lease.node;
-    let asking = async {
+    let redeeming = async {
         let codes = match dir.service.as_ref().filter(|_| fetcher.node.is_none()) {
             Some(service) => service.codes.start(node, &service.reporter).await.cloned(),
             None => node.codes().await,
@@ -416,22 +416,22 @@ async fn exchange(
             reporter.meter(Stage::RemoteReading, total)
         };
         let reading = |done, total| meter.get_or_insert_with(|| begin(total))(done, total);
-        let taken = tokio::select! {
-            taken = codes.take(code, fetcher.launcher.timeout(), reading) => taken,
+        let received = tokio::select! {
+            received = codes.take(code, fetcher.launcher.timeout(), reading) => received,
             never = warn_if_not_found(&codes, code, reporter) => match never {},
         };
-        if code.is_anywhere() && matches!(taken, Err(CodeError::NotFound { .. })) {
+        if code.is_anywhere() && matches!(received, Err(CodeError::NotFound { .. })) {
             let why = explain_not_found(&codes, code).await;
             return Err(Error::new(Code::NotFound, "fetch by the code", why));
         }
-        if matches!(taken, Err(CodeError::NotFound { asked: 0, .. }))
+        if matches!(received, Err(CodeError::NotFound { asked: 0, .. }))
             && let Some(why) = unreachable_entry_points(node).await
         {
             return Err(Error::new(Code::NotFound, "fetch by the code", why));
         }
         let failed = |code, error| Error::new(code, "fetch by the code", error);
-        let taken = match taken {
-            Ok(taken) => taken,
+        let received = match received {
+            Ok(received) => received,
             Err(error @ CodeError::Refused { .. }) => return Err(failed(Code::Usage, error)),
             Err(error @ CodeError::NotFound { .. }) => {
                 let why = explain_not_found(&codes, code).await;
@@ -440,7 +440,7 @@ async fn exchange(
             Err(error) => return Err(failed(Code::Failed, error)),
         };
         let redemption = Redemption {
-            offers: from_parcel(taken.parcel),
+            offers: from_parcel(received.parcel),
             token: node.sign_code(code),
             ..Redemption::default()
         };
@@ -451,7 +451,7 @@ async fn exchange(
         state_file.write(&redemption)?;
         Ok(redemption)
     };
-    lease.run(asking).await
+    lease.run(redeeming).await
 }
 
 async fn explain_not_found(codes: &Codes, code: &ShortCode) -> String {

@@ -5,7 +5,7 @@
 
 use peerglass_node::codes::Code;
 
-use super::note::id;
+use super::redemption::id;
 use crate::error::Error;
 use crate::get::{Fetcher, finish_uploads};
 use crate::node::Lease;

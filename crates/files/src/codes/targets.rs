@@ -10,7 +10,7 @@ use peerglass_store::update::Records;
 
 use crate::error::{Code, Error};
 use crate::offer::Offer;
-use crate::places::{is_folder, make_folder};
+use crate::output_paths::{is_folder, make_folder};
 use crate::report::Reporter;
 use crate::text::{count, name};
 
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn names_from_the_other_side_stay_in_the_folder_and_command_no_terminal() {
+    fn offered_names_lose_path_traversal_and_control_characters() {
         let destination = |name: &str| targets(None, &[offer(name)]).unwrap().remove(0);
         assert_eq!(destination("holiday.mp4"), Path::new("holiday.mp4"));
         assert_eq!(destination("-"), Path::new("./-"));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn no_offer_takes_the_place_of_another() {
+    fn offers_get_distinct_targets() {
         let destinations = |names: [&str; 3]| targets(None, &names.map(offer)).unwrap();
         assert_eq!(
             destinations(["3-n", "n", "n"]),

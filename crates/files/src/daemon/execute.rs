@@ -136,7 +136,7 @@ impl Service {
                 Ok(vec![rates_as_json(node.rates())])
             }
             Request::KeepLimit(limits) => {
-                self.remember_limits(limits).await?;
+                self.persist_limits(limits).await?;
                 limits.apply(node.rates());
                 Ok(vec![rates_as_json(node.rates())])
             }

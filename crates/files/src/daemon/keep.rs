@@ -10,7 +10,7 @@ use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
 use crate::follow::followed::{load_followed, published_name};
 use crate::kept::{KeepRequest, Kept, Record, Subscription};
-use crate::places::is_same_place;
+use crate::output_paths::is_same_path;
 use crate::saved::Contents;
 use crate::service::Service;
 use crate::source::Source;
@@ -92,7 +92,11 @@ impl Service {
     pub(super) async fn halt_downloads(&self, what: PathBuf) {
         // Without a readable file, no download runs.
         let saved = self.saved.load().await.unwrap_or_default();
-        for (id, _) in saved.downloads.iter().filter(|(_, it)| it.is_called(&what)) {
+        for (id, _) in saved
+            .downloads
+            .iter()
+            .filter(|(_, it)| it.is_identified_by(&what))
+        {
             self.downloads.end(*id).await;
         }
     }
@@ -137,7 +141,7 @@ fn repeats(new: &Record, old: &Record) -> bool {
         .iter()
         .map(|inner| new.target().join(inner.path()));
     let mut targets = inside.chain([new.target()]);
-    new.origin == old.origin && targets.any(|it| is_same_place(&it, &old.target()))
+    new.origin == old.origin && targets.any(|it| is_same_path(&it, &old.target()))
 }
 
 /// Records a request, and returns its id and record. A `repeated` request continues from the

@@ -135,7 +135,7 @@ impl Keeper {
                 Some(publication) => self.accept(publication).await.err(),
                 None => None,
             };
-            self.report(|it| &mut it.name_problem, problem.as_ref());
+            self.report(|it| &mut it.publication_error, problem.as_ref());
             failures = tokio::select! {
                 Ok(()) = latest.changed() => 0,
                 () = self.pause(failures, true), if problem.is_some() => failures.saturating_add(1),
@@ -255,7 +255,7 @@ impl Keeper {
         loop {
             let source = record.borrow().request.source.clone();
             self.activity
-                .send_modify(|activity| (activity.progress, activity.fetch_problem) = (None, None));
+                .send_modify(|activity| (activity.progress, activity.fetch_error) = (None, None));
             // The sender is in `self`, so the channel is open.
             let replaced = async { drop(record.wait_for(|it| it.request.source != source).await) };
             tokio::select! {
@@ -277,7 +277,7 @@ impl Keeper {
             while self.record().current().is_none() {
                 let problem = self.attempt(source, &parsed).await.err();
                 self.activity.send_modify(|it| it.progress = None);
-                self.report(|it| &mut it.fetch_problem, problem.as_ref());
+                self.report(|it| &mut it.fetch_error, problem.as_ref());
                 if let Some(problem) = problem {
                     self.pause(failures, problem.code() == Code::NotFound).await;
                     failures = failures.saturating_add(1);
@@ -389,7 +389,7 @@ impl Keeper {
         let id = self.id;
         let record = self.record.subscribe();
         self.service
-            .remember(move |saved| {
+            .persist(move |saved| {
                 if let Some(saved) = saved.downloads.get_mut(&id) {
                     saved.clone_from(&record.borrow());
                 }

@@ -22,28 +22,28 @@ use crate::verify::{read_targets, select};
 
 /// The interval between publications. A record is valid for a week; the DHT drops it after two
 /// days.
-const REPUBLISH: Duration = Duration::from_secs(12 * 3600);
+const REPUBLISH_INTERVAL: Duration = Duration::from_secs(12 * 3600);
 
 /// The scrubbing rate in bytes a second: at most a tenth of a disk's speed.
-const SPEED: f64 = 20e6;
+const SCRUB_RATE: f64 = 20e6;
 /// The maximum sleep before the clock is read again, because it may have been set.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Republishes, and scrubs at the interval `every` unless it is zero, until the result is dropped.
-pub(super) fn start(service: &Service, every: Duration) -> Box<dyn Send> {
+/// Republishes, and scrubs at the interval `interval` unless it is zero, until the result is dropped.
+pub(super) fn start(service: &Service, interval: Duration) -> Box<dyn Send> {
     let node = service.node.clone();
     let reporter = service.reporter.clone();
     let (alive, ended) = channel();
-    if !every.is_zero() {
+    if !interval.is_zero() {
         let store = node.store().clone();
         let reporter = reporter.clone();
-        std::thread::spawn(move || scrub_periodically(&store, every, &ended, &reporter));
+        std::thread::spawn(move || scrub_periodically(&store, interval, &ended, &reporter));
     }
     let publisher = AbortOnDrop(tokio::spawn(async move {
         node.joined().await;
         loop {
             republish(&node, &reporter);
-            tokio::time::sleep(REPUBLISH).await;
+            tokio::time::sleep(REPUBLISH_INTERVAL).await;
         }
     }));
     Box::new((alive, publisher))
@@ -51,7 +51,7 @@ pub(super) fn start(service: &Service, every: Duration) -> Box<dyn Send> {
 
 fn scrub_periodically(
     store: &DiskStore,
-    every: Duration,
+    interval: Duration,
     ended: &Receiver<()>,
     reporter: &Reporter,
 ) {
@@ -59,12 +59,12 @@ fn scrub_periodically(
     loop {
         let last = LastCheck::read(&dir).map_or(0, |last| last.when);
         let due = last
-            .saturating_add(every.as_secs())
+            .saturating_add(interval.as_secs())
             .saturating_sub(unix_seconds());
         // A clock that was set back must not postpone the scrub for years.
-        let due = Duration::from_secs(due).min(every);
+        let due = Duration::from_secs(due).min(interval);
         if due.is_zero() {
-            match check(store, ended) {
+            match scrub(store, ended) {
                 Ok(last) => {
                     for path in &last.damaged {
                         let path = one_line(path);
@@ -89,11 +89,11 @@ fn scrub_periodically(
     }
 }
 
-/// Verifies all content at [`SPEED`].
-fn check(store: &DiskStore, ended: &Receiver<()>) -> Result<LastCheck, Error> {
+/// Verifies all content at [`SCRUB_RATE`].
+fn scrub(store: &DiskStore, ended: &Receiver<()>) -> Result<LastCheck, Error> {
     let began = Instant::now();
     let verified = read_targets(store, &select(store, &[])?, &mut |bytes| {
-        let due = Duration::from_secs_f64(bytes as f64 / SPEED);
+        let due = Duration::from_secs_f64(bytes as f64 / SCRUB_RATE);
         match wait_for_end(ended, due.saturating_sub(began.elapsed())) {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),

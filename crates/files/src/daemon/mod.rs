@@ -49,7 +49,7 @@ pub(crate) async fn start(
         tokio::join!(
             notices,
             bootstrap,
-            sender.note_unreadable(),
+            sender.track_unreadable(),
             sender.read_reports(),
             sender.end_shares_when_due()
         );

@@ -43,7 +43,7 @@ impl Service {
     }
 
     /// Records limits for later daemons.
-    pub(super) async fn remember_limits(&self, limits: RateLimits) -> Result<(), Error> {
+    pub(super) async fn persist_limits(&self, limits: RateLimits) -> Result<(), Error> {
         if !self.is_daemon {
             return Err(no_daemon_keeps_limits());
         }

@@ -64,7 +64,7 @@ impl DataDir {
 pub(crate) type Answers = (Value, Vec<Value>, Result<(), Error>);
 
 /// Sends `request` to the process that serves `dir`, then to those that serve its nested stores.
-pub(crate) fn ask_all(dir: &DataDir, request: &Request, doing: &str) -> Result<Answers, Error> {
+pub(crate) fn query_all(dir: &DataDir, request: &Request, doing: &str) -> Result<Answers, Error> {
     let mut answers = Vec::new();
     let mut outcome = Ok(());
     for one in dir.with_nested() {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Files;
 use crate::data_dir::DataDir;
-use crate::data_dir::client::{Answers, ask_all, no_node_error};
+use crate::data_dir::client::{Answers, no_node_error, query_all};
 use crate::error::{Code, Error, While};
 use crate::limits::{Ceiling, KEEPING_LIMITS, RateLimits, no_daemon_keeps_limits};
 use crate::requests::Request;
@@ -116,12 +116,12 @@ impl Files {
     /// Returns the status of every process that serves from the directory, as it was sent.
     pub fn status_of_all(&self) -> Result<Answers, Error> {
         warn_if_unreadable(self.dir.path(), &self.dir.reporter);
-        ask_all(&self.dir, &Request::Status, "look at the node")
+        query_all(&self.dir, &Request::Status, "look at the node")
     }
 
     /// Changes the limits of those processes. The answers are the new limits.
     pub fn limit_all(&self, limits: RateLimits) -> Result<Answers, Error> {
-        ask_all(&self.dir, &Request::Limit(limits), "change the limits")
+        query_all(&self.dir, &Request::Limit(limits), "change the limits")
     }
 
     /// Describes why the process with `status` serves other peers than this handle, if it does.

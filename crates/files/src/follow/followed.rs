@@ -32,7 +32,7 @@ pub(crate) struct Followed {
     pub(crate) files: Vec<PublishedFile>,
     /// Whether the peer is not followed, so that only its findable files count.
     #[serde(skip)]
-    is_stranger: bool,
+    is_unfollowed: bool,
 }
 
 /// A file that a peer publishes.
@@ -45,7 +45,7 @@ pub(crate) struct PublishedFile {
 
 impl Followed {
     /// Creates an entry from a ticket or a peer id.
-    pub(crate) fn new(publisher: &str, called: Option<&str>) -> Result<Self, Error> {
+    pub(crate) fn new(publisher: &str, alias: Option<&str>) -> Result<Self, Error> {
         let doing = || format!("follow {}", one_line(abbreviate(&redact::text(publisher))));
         let (peer, addresses) = match publisher.parse::<Ticket>() {
             Ok(ticket) => {
@@ -58,18 +58,18 @@ impl Followed {
             Err(_) => (pasted::trim(publisher), Vec::new()),
         };
         let end: String = peer.chars().skip(peer.len().saturating_sub(6)).collect();
-        let called = called.unwrap_or(&end).trim();
-        if !is_name(called) {
+        let alias = alias.unwrap_or(&end).trim();
+        if !is_valid_alias(alias) {
             let why = "the name must be one short word of letters and digits";
             return Err(Error::new(Code::Usage, doing(), why));
         }
         let new = Self {
-            name: called.to_owned(),
+            name: alias.to_owned(),
             peer,
             addresses,
             folder: None,
             files: Vec::new(),
-            is_stranger: false,
+            is_unfollowed: false,
         };
         new.info().map(|_| new.clone()).ok_or_else(|| {
             let why = "name a ticket that they gave you (pg1…), or the id of their node (12D3…)";
@@ -80,7 +80,7 @@ impl Followed {
     /// Creates an entry for an unknown peer, named by the end of its id.
     pub(crate) fn unfollowed(PeerInfo { id, addresses }: PeerInfo) -> Option<Self> {
         let mut unfollowed = Self::new(&id.to_string(), None).ok()?;
-        unfollowed.is_stranger = true;
+        unfollowed.is_unfollowed = true;
         unfollowed.addresses = addresses.iter().map(ToString::to_string).collect();
         Some(unfollowed)
     }
@@ -100,11 +100,11 @@ impl Followed {
     }
 
     /// Records what the peer publishes now.
-    pub(crate) fn learn(&mut self, folder: Cid, listing: Listing) {
+    pub(crate) fn set_publication(&mut self, folder: Cid, listing: Listing) {
         self.folder = Some(folder.to_string());
         let findable = format!("{FINDABLE}/");
         let file = |file: peerglass_node::Inside| {
-            let path = match (file.path.strip_prefix(&findable), self.is_stranger) {
+            let path = match (file.path.strip_prefix(&findable), self.is_unfollowed) {
                 (Some(path), true) => path.to_owned(),
                 (None, false) => file.path,
                 _ => return None,
@@ -185,16 +185,16 @@ pub(crate) fn published_name<'a>(
         return Ok(None);
     };
     let mut names = text.split('/').filter(|name| !name.is_empty());
-    let called = names.next();
+    let alias = names.next();
     let path = Vec::from_iter(names).join("/");
-    let called = called.unwrap_or_default();
-    let why = match followed.iter().find(|one| one.name == called) {
+    let alias = alias.unwrap_or_default();
+    let why = match followed.iter().find(|one| one.name == alias) {
         Some(one) if !path.is_empty() => return Ok(Some((one, path))),
-        Some(_) => format!("add the name of a published share, as in {called}/NAME"),
-        None if path.is_empty() || !is_name(called) || ticket::is_meant(text) => {
+        Some(_) => format!("add the name of a published share, as in {alias}/NAME"),
+        None if path.is_empty() || !is_valid_alias(alias) || ticket::is_meant(text) => {
             return Err(invalid);
         }
-        None => format!("you follow no peer called {called}: `peerglass follow` lists all"),
+        None => format!("you follow no peer called {alias}: `peerglass follow` lists all"),
     };
     Err(Error::new(
         Code::Usage,
@@ -221,10 +221,10 @@ pub(crate) fn refuse_published_name(dir: &DataDir, text: &str) -> Result<(), Err
     Err(Error::new(Code::Usage, doing, why))
 }
 
-/// Returns whether `called` is a valid name for a followed peer.
-fn is_name(called: &str) -> bool {
+/// Returns whether `alias` is a valid name for a followed peer.
+fn is_valid_alias(alias: &str) -> bool {
     let is_allowed = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');
-    !called.is_empty() && called.len() <= 60 && called.chars().all(is_allowed)
+    !alias.is_empty() && alias.len() <= 60 && alias.chars().all(is_allowed)
 }
 
 /// Abbreviates a ticket for an error message.

@@ -122,7 +122,7 @@ pub(crate) async fn refresh(
             let is_known = match answer {
                 Ok(Ok((folder, listing))) => {
                     if let Some(listing) = listing {
-                        one.learn(folder, listing);
+                        one.set_publication(folder, listing);
                     }
                     true
                 }

@@ -22,8 +22,8 @@ use super::change::Change;
 use super::present::hash;
 use super::tree::{fetch_tree, filter};
 use crate::error::{Code, Error, While};
+use crate::output_paths::is_vacant;
 use crate::patterns::Patterns;
-use crate::places::is_vacant;
 use crate::report::{Reporter, Stage};
 use crate::tasks::blocking;
 use crate::text::name;
@@ -221,7 +221,7 @@ impl Policy {
     }
 
     /// Records a target that already matches the content, unless it is recorded already.
-    pub(super) async fn note_present(&self, target: Destination, root: Cid) -> Result<(), Error> {
+    pub(super) async fn record_present(&self, target: Destination, root: Cid) -> Result<(), Error> {
         let policy = self.clone();
         blocking(move || {
             let spare = target.spare();

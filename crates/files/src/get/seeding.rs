@@ -64,10 +64,10 @@ impl Lingering {
                 linger.as_secs_f64()
             ));
         }
-        let is_served = are_served_within(node, linger).await;
+        let uploads_ended = uploads_end_within(node, linger).await;
         let uploaded = async || node.uploads().await.map_or(0, |it| it.bytes);
         let is_in_swarm = self.sources > 1 || uploaded().await > 0;
-        if is_served && !(is_in_swarm && self.is_last) {
+        if uploads_ended && !(is_in_swarm && self.is_last) {
             return;
         }
         // The connection to a sender that was killed looks alive for some seconds.
@@ -75,7 +75,7 @@ impl Lingering {
         if timeout(SENDER_TIMEOUT, node.connect(sender)).await == Ok(true) {
             return;
         }
-        if is_served && !is_asked_again(node).await {
+        if uploads_ended && !uploads_resume(node).await {
             return;
         }
         reporter.info("the sender does not answer: serving the other receivers until they are done; Ctrl-C ends that");
@@ -85,7 +85,7 @@ impl Lingering {
             .saturating_add(self.size.saturating_mul(LINGER_COPIES));
         while last.0 < max_uploaded
             && last.1.elapsed() < self.idle_timeout
-            && (!are_served_within(node, SILENT_WAIT).await || is_asked_again(node).await)
+            && (!uploads_end_within(node, SILENT_WAIT).await || uploads_resume(node).await)
         {
             let bytes = uploaded().await;
             if bytes != last.0 {
@@ -97,7 +97,7 @@ impl Lingering {
 
 /// Waits up to `time` until no receiver is fetching from `node` and the last block has had time to
 /// drain. Returns whether no receiver is fetching any more.
-async fn are_served_within(node: &Node, time: Duration) -> bool {
+async fn uploads_end_within(node: &Node, time: Duration) -> bool {
     let began = Instant::now();
     let mut drained = Instant::now();
     let mut bytes = 0;
@@ -115,7 +115,7 @@ async fn are_served_within(node: &Node, time: Duration) -> bool {
 
 /// Returns whether a receiver begins to fetch from `node` within a few seconds. A receiver that has
 /// asked another source for its last blocks requests nothing here until it loses that source.
-async fn is_asked_again(node: &Node) -> bool {
+async fn uploads_resume(node: &Node) -> bool {
     let began = Instant::now();
     while let Ok(uploads) = node.uploads().await
         && began.elapsed() < SILENT_WAIT
@@ -130,7 +130,7 @@ async fn is_asked_again(node: &Node) -> bool {
 
 /// Gives the receivers that are fetching from `node` a few seconds to finish.
 pub(crate) async fn finish_uploads(node: &Node) {
-    are_served_within(node, SILENT_WAIT).await;
+    uploads_end_within(node, SILENT_WAIT).await;
 }
 
 impl Seeding {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use peerglass_core::plain::one_line;
 use peerglass_store::export::Found;
 
-use crate::places::is_folder;
+use crate::output_paths::is_folder;
 use crate::source::Source;
 
 /// The destination of a fetch.

@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::output_paths::{is_same_path, is_vacant};
 use crate::patterns::has_wildcard;
-use crate::places::{is_same_place, is_vacant};
 use crate::raw_path::RawPath;
 use crate::source::Source;
 
@@ -160,7 +160,7 @@ impl Record {
 
     /// Returns whether the download's final path is known, and is `target`.
     pub(crate) fn is_at(&self, target: &Path) -> bool {
-        self.request.file_name.is_none() && is_same_place(&self.target(), target)
+        self.request.file_name.is_none() && is_same_path(&self.target(), target)
     }
 
     /// Returns the latest version, if that has arrived.
@@ -177,10 +177,10 @@ impl Record {
     }
 
     /// Returns whether `what` is its target or one of its CIDs.
-    pub(crate) fn is_called(&self, what: &Path) -> bool {
+    pub(crate) fn is_identified_by(&self, what: &Path) -> bool {
         let kept = self.describe();
         let mut cids = kept.cid.iter().chain(self.arrived.iter().map(|it| &it.cid));
-        is_same_place(&self.target(), what) || cids.any(|cid| what == Path::new(cid))
+        is_same_path(&self.target(), what) || cids.any(|cid| what == Path::new(cid))
     }
 
     /// Describes the download from the record alone, and therefore as paused.

@@ -28,9 +28,9 @@ pub(crate) struct Activity {
     /// Whether the task has completed and recorded a version.
     pub(crate) has_arrived: bool,
     /// The error of the last fetch.
-    pub(crate) fetch_problem: Option<String>,
+    pub(crate) fetch_error: Option<String>,
     /// The reason why the latest publication was not accepted.
-    pub(crate) name_problem: Option<String>,
+    pub(crate) publication_error: Option<String>,
 }
 
 impl Running {
@@ -58,9 +58,8 @@ impl Running {
     pub(crate) async fn first_activity(&self, id: u64) {
         let activity = self.tasks().get(&id).map(|it| it.activity.clone());
         if let Some(mut activity) = activity {
-            let has_activity = |it: &Activity| {
-                it.has_arrived || it.progress.is_some() || it.fetch_problem.is_some()
-            };
+            let has_activity =
+                |it: &Activity| it.has_arrived || it.progress.is_some() || it.fetch_error.is_some();
             drop(activity.wait_for(has_activity).await);
         }
     }
@@ -77,14 +76,12 @@ impl Running {
             (None, Some(progress)) => (KeptState::Fetching, progress),
             (None, None) => (KeptState::Waiting, (0, 0)),
         };
-        let fetch_problem = activity
-            .fetch_problem
-            .filter(|_| state == KeptState::Waiting);
+        let fetch_error = activity.fetch_error.filter(|_| state == KeptState::Waiting);
         Kept {
             state,
             done,
             total,
-            problem: activity.name_problem.or(fetch_problem),
+            problem: activity.publication_error.or(fetch_error),
             ..kept
         }
     }

@@ -20,11 +20,11 @@ use crate::transfers::table::Item;
 /// The maximum number of streams that are read at once. Further ones are dropped.
 const MAX_STREAMS: usize = 1024;
 /// The timeout for the first report of a stream.
-const FIRST_REPORT: Duration = Duration::from_secs(10);
+const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The idle timeout of a stream after its first report.
 const IDLE: Duration = Duration::from_secs(30);
 /// The maximum wait for another task to record the redemption that a claim refers to.
-const REDEMPTION: Duration = Duration::from_secs(1);
+const REDEMPTION_WAIT: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Reads reports until the node stops.
@@ -42,7 +42,7 @@ impl Service {
     }
 
     async fn read_stream(self, mut incoming: Incoming) {
-        let Some(mut report) = incoming.next(FIRST_REPORT).await else {
+        let Some(mut report) = incoming.next(FIRST_REPORT_TIMEOUT).await else {
             return;
         };
         let peer = incoming.peer();
@@ -57,7 +57,7 @@ impl Service {
             if report.stage != Stage::Fetching
                 && let Ok(status) = self.node.status().await
             {
-                self.note_sent(&status);
+                self.update_bytes_sent(&status);
             }
             self.update(|table| table.report(stream, &report));
             if report.stage != Stage::Fetching {
@@ -82,7 +82,7 @@ impl Service {
             let mut table = self.transfers.subscribe();
             let is_known = table.wait_for(|table| table.knows_claim(first));
             // The code may be from before a restart. Its ticket still works then.
-            if timeout(REDEMPTION, is_known).await.is_ok() {
+            if timeout(REDEMPTION_WAIT, is_known).await.is_ok() {
                 return self.update(|table| table.open_for_code(peer, first));
             }
         }

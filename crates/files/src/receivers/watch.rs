@@ -50,16 +50,16 @@ impl Snapshot {
 
 impl Service {
     /// Updates the bytes sent to each receiver, without waking tasks: none waits for that.
-    pub(super) fn note_sent(&self, status: &Status) {
+    pub(super) fn update_bytes_sent(&self, status: &Status) {
         self.transfers.send_if_modified(|table| {
-            table.note_sent(status);
+            table.update_bytes_sent(status);
             false
         });
     }
 
     /// Returns the transfers of all shares.
     pub(crate) fn all_transfers(&self, status: &Status) -> Vec<Transfer> {
-        self.note_sent(status);
+        self.update_bytes_sent(status);
         let table = self.transfers.borrow();
         let mut all = table.transfers(None, Instant::now());
         all.extend(unconfirmed(&table, status));
@@ -69,7 +69,9 @@ impl Service {
     pub(crate) async fn snapshot(&self, code: &ShortCode) -> Result<Snapshot, Error> {
         // The table outlives the node, and is read once more after the node has stopped.
         let status = self.node.status().await;
-        status.iter().for_each(|status| self.note_sent(status));
+        status
+            .iter()
+            .for_each(|status| self.update_bytes_sent(status));
         let table = self.transfers.borrow();
         let Some(issued) = table.codes.iter().find(|issued| issued.code == *code) else {
             let why = "the node did not issue this code, or has been restarted since: share again";

@@ -213,7 +213,7 @@ async fn repair_file(
         Ok(kept) => return Ok(mended(RepairSource::Parity, kept)),
         Err(why) => why,
     };
-    let lost = match (local_obstacle(&why), peers) {
+    let lost = match (local_cause(&why), peers) {
         (Some(obstacle), _) => Some(local_failure(damaged, &obstacle)),
         (None, None) => Some(Repair::new(
             &damaged.path,
@@ -244,7 +244,7 @@ async fn repair_file(
 }
 
 /// Describes `error` if it is not a lack of data, so that peers cannot help.
-fn local_obstacle(error: &ParityError) -> Option<String> {
+fn local_cause(error: &ParityError) -> Option<String> {
     match error {
         ParityError::Download(
             DownloadError::OutputExists(path)

@@ -43,7 +43,7 @@ pub(crate) async fn repair(
     let what = what.to_vec();
     let plan = move || {
         let stores = Stores::open(&data_dir, Collection::Shares)?;
-        refuse_contested(&stores, !what.is_empty())?;
+        refuse_conflicting(&stores, !what.is_empty())?;
         stores.holders(&what)
     };
     let holders = match tokio::task::spawn_blocking(plan).await {
@@ -71,8 +71,8 @@ pub(crate) async fn repair(
 
 /// Fails if a file to be repaired is in different shares of two stores. Each store would restore
 /// its own version, and one of them may have been shared when the file was already corrupt.
-fn refuse_contested(stores: &Stores, is_named: bool) -> Result<(), Error> {
-    for (store, names) in stores.contested()? {
+fn refuse_conflicting(stores: &Stores, is_named: bool) -> Result<(), Error> {
+    for (store, names) in stores.conflicting()? {
         let shares = verify_in(&store, names, &Reporter::default())?;
         let mut files = shares.iter().flat_map(|share| &share.damaged);
         if let Some(file) = files.find(|file| is_named || file.is_lost()) {

@@ -37,8 +37,8 @@ pub(crate) fn exchange(
         tokio::select! {
             biased;
             answer = round_trip(stream, request) => answer.map(Some),
-            silence = keep_probing(dir, reporter) => Err(io::Error::other(format!(
-                "{silence}. It has the request, and may still carry it out"
+            error = keep_probing(dir, reporter) => Err(io::Error::other(format!(
+                "{error}. It has the request, and may still carry it out"
             ))),
         }
     };
@@ -76,8 +76,8 @@ async fn round_trip(mut stream: Client, request: &[u8]) -> io::Result<String> {
 async fn keep_probing(dir: &Path, reporter: &Reporter) -> io::Error {
     loop {
         sleep(TICK).await;
-        if let Err(silence) = probe(dir, reporter).await {
-            return silence;
+        if let Err(error) = probe(dir, reporter).await {
+            return error;
         }
     }
 }
@@ -92,7 +92,8 @@ async fn probe(dir: &Path, reporter: &Reporter) -> io::Result<()> {
         Some(id) => (format!("process {id}"), format!("`kill -CONT {id}`")),
         None => ("it".to_owned(), HOW_TO_RESUME.to_owned()),
     };
-    let silent = format!("{subject} does not answer: if it is suspended, resume it with {remedy}");
+    let unresponsive =
+        format!("{subject} does not answer: if it is suspended, resume it with {remedy}");
     let mut answer = std::pin::pin!(round_trip(stream, b""));
     for tick in 1..=FAIL_AFTER {
         if timeout(TICK, &mut answer).await.is_ok() {
@@ -103,10 +104,12 @@ async fn probe(dir: &Path, reporter: &Reporter) -> io::Result<()> {
             return Err(io::Error::other(why));
         }
         if tick == WARN_AFTER {
-            reporter.warn(format_args!("waiting for another peerglass; {silent}"));
+            reporter.warn(format_args!(
+                "waiting for another peerglass; {unresponsive}"
+            ));
         }
     }
-    Err(io::Error::other(silent))
+    Err(io::Error::other(unresponsive))
 }
 
 /// Returns whether `process` is suspended. This works only on Linux (proc_pid_status(5)).

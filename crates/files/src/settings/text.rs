@@ -18,7 +18,8 @@ pub(super) fn parse(text: &str) -> Result<Settings, String> {
         let line = line_of_key(&document, name);
         let wrong = |why| format!("line {line}, key `{name}`: {why}");
         let key = Key::named(name).map_err(wrong)?;
-        let value = plain(key, item).ok_or_else(|| wrong(format!("expected {}", key.form())))?;
+        let value = as_argument(key, item)
+            .ok_or_else(|| wrong(format!("expected {}", key.expected_values())))?;
         settings.values.assign(key, &value).map_err(wrong)?;
         settings.lines.push((key, line));
     }
@@ -31,7 +32,7 @@ pub(super) fn literal(key: Key, value: &str) -> Result<String, String> {
     values.assign(key, value)?;
     let addresses: Vec<&str> = words(value).collect();
     Ok(match key {
-        _ if key.is_switch() => values.show(key),
+        _ if key.is_boolean() => values.show(key),
         _ if key.is_list() && addresses.len() > 1 => Array::from_iter(addresses).to_string(),
         _ => Value::from(value.trim()).to_string(),
     })
@@ -116,7 +117,7 @@ fn document(text: &str) -> Result<Document<&str>, String> {
             }
             None => error.message().to_owned(),
         };
-        format!("{}: invalid TOML: {why}", place(text, at))
+        format!("{}: invalid TOML: {why}", error_location(text, at))
     })?;
     let why = match document.get("version").map(Item::as_integer) {
         None | Some(Some(VERSION)) => return Ok(document),
@@ -146,10 +147,10 @@ fn flat_document(text: &str) -> Result<Document<&str>, String> {
 }
 
 /// Returns a value as a command line would have it, if its type fits `key`.
-fn plain(key: Key, item: &Item) -> Option<String> {
+fn as_argument(key: Key, item: &Item) -> Option<String> {
     match item.as_value()? {
         Value::String(text) => Some(text.value().clone()),
-        Value::Boolean(flag) if key.is_switch() => Some(flag.value().to_string()),
+        Value::Boolean(flag) if key.is_boolean() => Some(flag.value().to_string()),
         Value::Integer(number) if !key.is_list() => Some(number.value().to_string()),
         Value::Array(array) if key.is_list() => {
             let texts: Option<Vec<&str>> = array.iter().map(Value::as_str).collect();
@@ -160,7 +161,7 @@ fn plain(key: Key, item: &Item) -> Option<String> {
 }
 
 /// Names the line of a syntax error, and the key of the last assignment that begins before it.
-fn place(text: &str, at: usize) -> String {
+fn error_location(text: &str, at: usize) -> String {
     let line = line_number(text, at);
     let start = line_start(text, at);
     let is_key = |key: &&str| !key.is_empty() && !key.contains(['#', '[', ',']);

@@ -68,7 +68,7 @@ impl Key {
     }
 
     /// Describes the values of the key.
-    pub(super) fn form(self) -> &'static str {
+    pub(super) fn expected_values(self) -> &'static str {
         match self {
             Self::Network => r#""lan", "private" or "ipfs""#,
             Self::Relay | Self::Bootstrap => r#""HOST:PORT", a multiaddr, or a list of them"#,
@@ -80,7 +80,7 @@ impl Key {
     }
 
     /// Returns whether the value is a Boolean.
-    pub(super) fn is_switch(self) -> bool {
+    pub(super) fn is_boolean(self) -> bool {
         matches!(self, Self::Upnp | Self::Anywhere)
     }
 
@@ -128,7 +128,7 @@ impl Values {
     /// Validates and sets a value.
     pub(super) fn assign(&mut self, key: Key, value: &str) -> Result<(), String> {
         let lower = value.trim().to_ascii_lowercase();
-        let invalid = || format!("`{value}` is invalid: expected {}", key.form());
+        let invalid = || format!("`{value}` is invalid: expected {}", key.expected_values());
         let rate = || {
             lower
                 .parse::<Ceiling>()

@@ -22,7 +22,7 @@ use crate::stores::{overlap, resolved};
 use crate::text::{count, name};
 
 /// The pattern that drops the saved ones.
-const ALL: &str = "!*";
+const INCLUDE_ALL: &str = "!*";
 
 /// The saved patterns of each shared folder.
 pub(crate) struct Excludes(Vec<(RawPath, Vec<String>)>);
@@ -55,7 +55,7 @@ impl Excludes {
         for path in paths {
             check_excludes(path, given)?;
         }
-        for pattern in given.iter().filter(|it| !is_exception(it)) {
+        for pattern in given.iter().filter(|it| !is_negation(it)) {
             let is_known = paths.iter().any(|path| saved.of(path).contains(pattern));
             if !is_known && !matches_any(paths, pattern)? {
                 report_unmatched(pattern, options, &dir.reporter)?;
@@ -71,11 +71,13 @@ impl Excludes {
         }
         let mut chosen = self.of(path).to_vec();
         chosen.retain(|pattern| !given.contains(pattern));
-        if given.iter().any(|pattern| pattern == ALL) || chosen.iter().all(|it| is_exception(it)) {
+        if given.iter().any(|pattern| pattern == INCLUDE_ALL)
+            || chosen.iter().all(|it| is_negation(it))
+        {
             chosen.clear();
         } else {
             reporter.warn(format_args!(
-                "{} is shared without {}, as before: --exclude '{ALL}' shares all of it",
+                "{} is shared without {}, as before: --exclude '{INCLUDE_ALL}' shares all of it",
                 name(path),
                 one_line(chosen.join(", "))
             ));
@@ -102,19 +104,22 @@ impl Excludes {
     }
 
     fn of(&self, path: &Path) -> &[String] {
-        let place = RawPath::of(&resolved(path));
-        let found = self.0.iter().find(|(folder, _)| *folder == place);
+        let canonical = RawPath::of(&resolved(path));
+        let found = self.0.iter().find(|(folder, _)| *folder == canonical);
         found.map_or(&[], |(_, patterns)| patterns)
     }
 
     /// Warns of the patterns of the shares above and below `path`, unless `chosen` repeats them.
     fn warn_of_overlaps(&self, path: &Path, chosen: &[String], reporter: &Reporter) {
-        let place = resolved(path);
+        let canonical = resolved(path);
         // An anchored pattern means something else in another folder.
-        let is_covered = |it: &String| is_exception(it) || chosen.contains(it) && !is_anchored(it);
+        let is_covered = |it: &String| is_negation(it) || chosen.contains(it) && !is_anchored(it);
         for (folder, patterns) in &self.0 {
             let folder = folder.path();
-            if folder != place && overlap(&folder, &place) && !patterns.iter().all(is_covered) {
+            if folder != canonical
+                && overlap(&folder, &canonical)
+                && !patterns.iter().all(is_covered)
+            {
                 reporter.warn(format_args!(
                     "the patterns of the share {} ({}) do not apply to {}: it needs its own \
                      --exclude to leave those files out",
@@ -143,7 +148,7 @@ pub(super) fn measure(
         is_excluded
     };
     let bytes = measure_except(path, options, &counting).blaming_input(sharing)?;
-    if path.is_dir() && !patterns.iter().all(|it| is_exception(it)) {
+    if path.is_dir() && !patterns.iter().all(|it| is_negation(it)) {
         reporter.info(format_args!(
             "excluded from {}: {} and {}",
             name(path),
@@ -156,21 +161,21 @@ pub(super) fn measure(
 
 /// Records that `path` is now shared with `patterns`. It blocks.
 pub(super) fn record(saved: &mut Contents, path: &Path, patterns: Vec<String>) {
-    let place = RawPath::of(&resolved(path));
-    saved.excludes.retain(|(folder, _)| *folder != place);
-    if !patterns.iter().all(|pattern| is_exception(pattern)) {
-        saved.excludes.push((place, patterns));
+    let canonical = RawPath::of(&resolved(path));
+    saved.excludes.retain(|(folder, _)| *folder != canonical);
+    if !patterns.iter().all(|pattern| is_negation(pattern)) {
+        saved.excludes.push((canonical, patterns));
     }
 }
 
 /// Fails if one of `paths` is inside another. The shell turns an unquoted pattern into one pattern
 /// and further paths, which would be shared.
 fn check_nesting(paths: &[&Path]) -> Result<(), Error> {
-    let places = Vec::from_iter(paths.iter().map(|path| location(path)));
+    let locations = Vec::from_iter(paths.iter().map(|path| location(path)));
     for outer in paths.iter().filter(|path| path.is_dir()) {
         let top = resolved(outer);
-        let is_inside = |place: &PathBuf| *place != top && place.starts_with(&top);
-        if let Some(inner) = places.iter().position(is_inside) {
+        let is_inside = |canonical: &PathBuf| *canonical != top && canonical.starts_with(&top);
+        if let Some(inner) = locations.iter().position(is_inside) {
             let why = format!(
                 "it is inside {}, as if the shell had expanded a pattern of --exclude: quote the \
                  pattern",
@@ -232,6 +237,6 @@ fn is_anchored(pattern: &str) -> bool {
     !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
 }
 
-fn is_exception(pattern: &str) -> bool {
+fn is_negation(pattern: &str) -> bool {
     pattern.starts_with('!')
 }

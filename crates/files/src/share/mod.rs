@@ -96,7 +96,7 @@ pub(crate) async fn import_share(
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
-    service.remember_share(shared.ticket.cid, request).await;
+    service.persist_share(shared.ticket.cid, request).await;
     let share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     Ok((share, shared.ticket))
 }
@@ -104,7 +104,7 @@ pub(crate) async fn import_share(
 impl Service {
     /// Records the current settings of the share `root`. It is unlisted until a request lists it
     /// again.
-    async fn remember_share(&self, root: Cid, request: &ShareRequest) {
+    async fn persist_share(&self, root: Cid, request: &ShareRequest) {
         // An `anywhere` node has a throwaway peer id, so its tickets do not survive a restart.
         let lasts = self.is_daemon && !self.node.is_anywhere();
         let scope = self.scope();
@@ -112,7 +112,7 @@ impl Service {
         let is_once = request.once.is_some();
         let path = request.path.path();
         let patterns = request.exclude.clone();
-        self.remember(move |saved| {
+        self.persist(move |saved| {
             if !is_once {
                 excludes::record(saved, &path, patterns);
             }
@@ -159,7 +159,7 @@ impl Service {
     /// Lists `offers` on the LAN, in place of those with the same names.
     pub(crate) async fn list(&self, offers: Vec<Offer>) -> Result<(), Error> {
         self.listed.add(&self.node, offers.clone()).await?;
-        self.remember(move |saved| {
+        self.persist(move |saved| {
             // A share that was not handed to a daemon ends with this node.
             let is_handed = |offer: &Offer| offer.root().is_some_and(|it| saved.is_handed(&it));
             let lasting = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
@@ -171,7 +171,7 @@ impl Service {
     }
 
     pub(crate) async fn unlist(&self, root: Cid) -> Result<(), Error> {
-        self.remember(move |saved| saved.listed.retain(|offer| !offer.is(&root)))
+        self.persist(move |saved| saved.listed.retain(|offer| !offer.is(&root)))
             .await;
         self.listed.remove(|offer| offer.is(&root)).await
     }

@@ -39,7 +39,7 @@ pub(super) fn reconcile(dir: &DataDir, paths: &[&Path], group: Option<&str>, lis
             let status = status.unwrap_or_default();
             let served: Vec<_> = status.shares.iter().flatten().map(PathBuf::from).collect();
             if group.is_some() && group != status.group.as_deref() {
-                warn_of_outsiders(&served, &paths, &dir.reporter);
+                warn_if_served_outside_group(&served, &paths, &dir.reporter);
             }
             let is_shared_again = served.iter().any(|path| paths.contains(&resolved(path)));
             match is_shared_again && !listed {
@@ -56,10 +56,10 @@ pub(super) fn reconcile(dir: &DataDir, paths: &[&Path], group: Option<&str>, lis
     }
 }
 
-fn warn_of_outsiders(served: &[PathBuf], paths: &[PathBuf], reporter: &Reporter) {
+fn warn_if_served_outside_group(served: &[PathBuf], paths: &[PathBuf], reporter: &Reporter) {
     for share in served {
-        let place = resolved(share);
-        if paths.iter().any(|path| overlap(path, &place)) {
+        let location = resolved(share);
+        if paths.iter().any(|path| overlap(path, &location)) {
             let unshare = Hint::new("unshare").arg(share);
             reporter.warn(format_args!(
                 "another peerglass still serves {} to peers outside this group: end that with \

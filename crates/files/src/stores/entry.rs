@@ -163,11 +163,11 @@ pub(crate) fn entries(
         let kept = running.describe(id, &record);
         // The kept download's state already covers the staged download of an update.
         all.retain(|entry| !is_staged_for(entry.path.as_ref(), &record.target()));
-        let is_its = |entry: &&mut Entry| {
+        let is_same_download = |entry: &&mut Entry| {
             let is_download = [EntryKind::Downloaded, EntryKind::Unfinished].contains(&entry.kind);
             is_download && entry.kept.is_none() && entry.path == kept.path
         };
-        match all.iter_mut().find(is_its) {
+        match all.iter_mut().find(is_same_download) {
             Some(entry) => entry.kept = Some(kept),
             None => all.push(Entry::awaiting(kept)),
         }

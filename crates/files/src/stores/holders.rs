@@ -26,7 +26,7 @@ impl Stores {
         for argument in what {
             // Make a path absolute, and leave a CID as it is.
             let path = locate(argument.as_ref()).path();
-            let mut found = [is_at, is_called].into_iter().map(|matches| {
+            let mut found = [is_at, has_file_name].into_iter().map(|matches| {
                 let holds = |index: &usize| lists[*index].iter().any(|entry| matches(entry, &path));
                 (0..lists.len()).filter(holds).collect::<Vec<_>>()
             });
@@ -39,14 +39,14 @@ impl Stores {
     }
 
     /// Returns the CIDs of shares whose files another store holds under another CID.
-    pub(crate) fn contested(&self) -> Result<Vec<Holder>, Error> {
+    pub(crate) fn conflicting(&self) -> Result<Vec<Holder>, Error> {
         let mut lists = self.lists()?;
         for list in &mut lists {
             list.retain(|entry| entry.kind != EntryKind::Copied);
         }
         let mut holders = Vec::new();
         for (index, list) in lists.iter().enumerate() {
-            let is_contested = |ours: &&Entry| {
+            let is_conflicting = |ours: &&Entry| {
                 let others = lists
                     .iter()
                     .enumerate()
@@ -55,7 +55,7 @@ impl Stores {
                     theirs.cid != ours.cid && overlap(theirs.path.as_ref(), ours.path.as_ref())
                 })
             };
-            let cids = list.iter().filter(is_contested);
+            let cids = list.iter().filter(is_conflicting);
             let names: Vec<_> = cids.map(|entry| RawPath::of(entry.cid.as_ref())).collect();
             holders.extend((!names.is_empty()).then_some((self.0[index].clone(), names)));
         }
@@ -79,13 +79,13 @@ impl Stores {
 /// Returns whether `what` is the entry's CID, or a path at or below a share or download.
 fn is_at(entry: &Entry, what: &Path) -> bool {
     let cid = what.to_str().and_then(|text| parse_cid(text).ok());
-    let place = Path::new(&entry.path);
-    let is_inside = what.starts_with(place) || resolved(what).starts_with(resolved(place));
+    let location = Path::new(&entry.path);
+    let is_inside = what.starts_with(location) || resolved(what).starts_with(resolved(location));
     cid.is_some_and(|cid| cid.to_string() == entry.cid)
         || entry.kind != EntryKind::Copied && is_inside
 }
 
 /// Returns whether `what` has the entry's file name.
-fn is_called(entry: &Entry, what: &Path) -> bool {
+fn has_file_name(entry: &Entry, what: &Path) -> bool {
     Path::new(&entry.path).file_name() == what.file_name()
 }

@@ -134,7 +134,7 @@ pub(crate) fn locate(what: &Path) -> RawPath {
 }
 
 /// Fails if `roots` have different CIDs: only the user can choose between them.
-pub(crate) fn only_one<'a>(
+pub(crate) fn check_unambiguous<'a>(
     roots: impl Iterator<Item = &'a Root>,
     doing: impl FnOnce() -> String,
 ) -> Result<(), Error> {

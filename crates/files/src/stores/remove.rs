@@ -11,7 +11,7 @@ use peerglass_store::update::is_staged_for;
 use peerglass_store::{DiskStore, DownloadError, StorageError, parse_cid};
 
 use super::entry::{Entry, EntryKind};
-use super::{Store, Stores, locate, merge, only_one, resolved};
+use super::{Store, Stores, check_unambiguous, locate, merge, resolved};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::hint::Hint;
@@ -114,11 +114,11 @@ impl Stores {
 
     /// Returns the path of a share through which `what`, or the content of `gone`, is available.
     fn covering(&self, what: &Path, gone: &[Entry]) -> Option<String> {
-        let place = what.canonicalize().ok();
+        let location = what.canonicalize().ok();
         let covers = |share: &Entry| {
             let folder = Path::new(&share.path).canonicalize().ok();
-            let both = place.as_ref().zip(folder);
-            both.is_some_and(|(place, folder)| place.starts_with(folder))
+            let both = location.as_ref().zip(folder);
+            both.is_some_and(|(location, folder)| location.starts_with(folder))
                 || gone.iter().any(|gone| gone.cid == share.cid)
         };
         let mut shares = self.list().0.into_iter();
@@ -159,14 +159,14 @@ impl Collection {
             Collection::Copies => format!("discard {}", name(what)),
         };
         let copies = match store {
-            Some(store) => copies_called(store, what).while_doing(doing)?,
+            Some(store) => copies_named(store, what).while_doing(doing)?,
             None => Vec::new(),
         };
         let gone = match (self, store) {
             (_, None) => Vec::new(),
             (Collection::Shares, Some(store)) => end_share(store, what).while_doing(doing)?,
             (Collection::Copies, Some(store)) => {
-                only_one(copies.iter(), doing)?;
+                check_unambiguous(copies.iter(), doing)?;
                 store
                     .unshare_if(|root| copies.contains(root))
                     .while_doing(doing)?
@@ -197,7 +197,9 @@ impl Collection {
 /// have ended.
 pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<Vec<Entry>, Error> {
     let end = |saved: &mut Contents| {
-        let ended = saved.downloads.extract_if(.., |_, it| it.is_called(what));
+        let ended = saved
+            .downloads
+            .extract_if(.., |_, it| it.is_identified_by(what));
         Vec::from_iter(ended.map(|(_, record)| record))
     };
     // An unreadable state file must not prevent a share from ending.
@@ -246,15 +248,15 @@ fn end_download(store: &DiskStore, target: &Path) -> Result<Vec<Root>, Error> {
 }
 
 /// Returns the copies with this name or CID.
-fn copies_called(store: &DiskStore, what: &Path) -> Result<Vec<Root>, StorageError> {
+fn copies_named(store: &DiskStore, what: &Path) -> Result<Vec<Root>, StorageError> {
     let cid = what.to_str().and_then(|text| parse_cid(text).ok());
     let name = what.file_name().unwrap_or_default().to_string_lossy();
-    let is_called = |root: &Root| match cid {
+    let is_identified_by = |root: &Root| match cid {
         Some(cid) => root.cid == cid,
         None => root.name == name,
     };
     let mut copies = store.roots()?;
-    copies.retain(|root| root.kind == RootKind::Pinned && is_called(root));
+    copies.retain(|root| root.kind == RootKind::Pinned && is_identified_by(root));
     Ok(copies)
 }
 
@@ -267,8 +269,8 @@ fn end_share(store: &DiskStore, what: &Path) -> Result<Vec<Root>, DownloadError>
     if !gone.is_empty() {
         return Ok(gone);
     }
-    let place = std::path::absolute(what).unwrap_or_else(|_| what.to_owned());
-    let gone = store.give_up(|root| root.path == place)?;
+    let location = std::path::absolute(what).unwrap_or_else(|_| what.to_owned());
+    let gone = store.give_up(|root| root.path == location)?;
     let cid = what.to_str().and_then(|text| parse_cid(text).ok());
     let Some(cid) = cid.filter(|_| gone.is_empty()) else {
         return Ok(gone);

@@ -117,8 +117,8 @@ impl Table {
     /// Adds a code for `uses` receivers.
     pub(crate) fn issue(&mut self, code: Code, uses: u32) {
         // A code with temporary shares stays, because it must still end them.
-        let may_go = |it: &Issued| it.temporary.is_empty() && !it.has_open_link();
-        let oldest = self.codes.iter().position(may_go);
+        let is_evictable = |it: &Issued| it.temporary.is_empty() && !it.has_open_link();
+        let oldest = self.codes.iter().position(is_evictable);
         if let Some(oldest) = oldest.filter(|_| self.codes.len() >= MAX_ROWS) {
             self.codes.remove(oldest);
         }
@@ -235,7 +235,7 @@ impl Table {
     }
 
     /// Copies the bytes sent from the node's ledger, for the receivers that are reporting.
-    pub(crate) fn note_sent(&mut self, status: &Status) {
+    pub(crate) fn update_bytes_sent(&mut self, status: &Status) {
         let by_code = self.codes.iter_mut().flat_map(|it| &mut it.receivers);
         let receivers = by_code.chain(&mut self.by_ticket);
         for receiver in receivers.filter(|it| it.has_stream()) {

@@ -24,7 +24,7 @@ use peerglass_store::export::{ExportError, cat_range};
 use super::download::{Download, Refusal};
 use super::page::{encoded, listing, notice};
 use super::response::{POLICY, Response, empty, html, not_allowed, set};
-use super::server::{Answer, Pages};
+use super::server::{Answer, Handler};
 use super::tree::{Blocks, Entry, Folder, Found};
 use super::{Site, zip};
 use crate::transfers::browsers::Piece;
@@ -33,17 +33,17 @@ use crate::transfers::browsers::Piece;
 const IMPORT_WAIT: Duration = Duration::from_secs(3);
 const UNREADABLE: &str = "This was changed or removed after it was shared. Ask for a new link.";
 
-impl Pages for Site {
+impl Handler for Site {
     async fn answer(
         self: &Arc<Self>,
         browser: IpAddr,
-        names: Vec<String>,
+        segments: Vec<String>,
         request: Request<Incoming>,
     ) -> Answer {
         let authorized = AuthorizedRequest {
             site: self,
             browser,
-            names,
+            segments,
             request: &request.into_parts().0,
         };
         authorized.answer().await.unwrap_or_else(|why| {
@@ -62,7 +62,7 @@ struct AuthorizedRequest<'a> {
     site: &'a Arc<Site>,
     browser: IpAddr,
     /// The decoded segments of the URL's path after the token.
-    names: Vec<String>,
+    segments: Vec<String>,
     request: &'a Parts,
 }
 
@@ -85,15 +85,17 @@ impl AuthorizedRequest<'_> {
             _ => return Ok(refuse(StatusCode::GONE, "This share has ended.")),
         };
         let blocks = self.blocks();
-        let names = self.names.clone();
-        Ok(match blocking(move || blocks.find(shares, &names)).await? {
-            Some(Found::File(file, size)) => self.file(file, size).await,
-            Some(Found::Folder(folder)) if self.request.uri.query() == Some("zip") => {
-                self.zip(folder).await
-            }
-            Some(Found::Folder(folder)) => (self.page(folder).await?, None),
-            None => refuse(StatusCode::NOT_FOUND, "The share has no such file."),
-        })
+        let segments = self.segments.clone();
+        Ok(
+            match blocking(move || blocks.find(shares, &segments)).await? {
+                Some(Found::File(file, size)) => self.file(file, size).await,
+                Some(Found::Folder(folder)) if self.request.uri.query() == Some("zip") => {
+                    self.zip(folder).await
+                }
+                Some(Found::Folder(folder)) => (self.page(folder).await?, None),
+                None => refuse(StatusCode::NOT_FOUND, "The share has no such file."),
+            },
+        )
     }
 
     async fn page(&self, folder: Folder) -> Result<Response, ExportError> {
@@ -103,7 +105,10 @@ impl AuthorizedRequest<'_> {
             .query()
             .and_then(|query| query.strip_prefix("from="));
         let from = from.and_then(|it| it.parse().ok()).unwrap_or(0);
-        let path = self.names.iter().map(|name| format!("/{}", encoded(name)));
+        let path = self
+            .segments
+            .iter()
+            .map(|name| format!("/{}", encoded(name)));
         let url = format!("/{}{}", self.site.token.0, String::from_iter(path));
         let blocks = self.blocks();
         let page = blocking(move || listing(&blocks, &folder, &url, from)).await?;
@@ -191,7 +196,7 @@ impl AuthorizedRequest<'_> {
     }
 
     fn path(&self) -> String {
-        self.names.iter().flat_map(|name| ["/", name]).collect()
+        self.segments.iter().flat_map(|name| ["/", name]).collect()
     }
 
     fn blocks(&self) -> Blocks {

@@ -14,7 +14,7 @@ use crc32fast::Hasher;
 const BLOCK: u64 = 0xffff;
 const BLOCK_HEADER: u64 = 5;
 /// The value of a 32-bit field whose real value is in a ZIP64 field.
-const WIDE: u64 = 0xffff_ffff;
+const ZIP64_MARKER: u64 = 0xffff_ffff;
 
 const STORED: u64 = 0;
 const DEFLATE: u64 = 8;
@@ -57,7 +57,7 @@ impl<'a> Archive<'a> {
 
     pub(super) fn add_folder(&mut self, folder: &Member<'_>) -> io::Result<()> {
         let at = self.begin(folder)?;
-        self.list(folder, at, 0);
+        self.add_to_directory(folder, at, 0);
         Ok(())
     }
 
@@ -69,14 +69,14 @@ impl<'a> Archive<'a> {
     ) -> Result<(), E> {
         let at = self.begin(file)?;
         let [size, stored] = file.sizes();
-        let mut blocks = Blocks::begin(self.out, size)?;
+        let mut blocks = DeflateBlocks::begin(self.out, size)?;
         content(&mut blocks)?;
         let checksum = blocks.finish()?.into();
         self.offset += stored;
-        let width = if file.is_wide() { 8 } else { 4 };
+        let width = if file.needs_zip64() { 8 } else { 4 };
         let fields = [(checksum, 4), (stored, width), (size, width)];
         self.write(&[b"PK\x07\x08", &pack(&fields)[..]].concat())?;
-        self.list(file, at, checksum);
+        self.add_to_directory(file, at, checksum);
         Ok(())
     }
 
@@ -87,7 +87,7 @@ impl<'a> Archive<'a> {
         let entries = self.entries;
         let length = directory.len() as u64;
         self.write(&directory)?;
-        if entries >= 0xffff || length.max(at) >= WIDE {
+        if entries >= 0xffff || length.max(at) >= ZIP64_MARKER {
             let versions = pack(&[(44, 8), (UNIX | ZIP64, 2), (ZIP64, 2), (0, 8)]);
             let totals = pack(&[(entries, 8), (entries, 8), (length, 8), (at, 8)]);
             let locator = pack(&[(0, 4), (self.offset, 8), (1, 4)]);
@@ -112,21 +112,25 @@ impl<'a> Archive<'a> {
             return Err(io::Error::other("a path is too long for a ZIP"));
         }
         // Readers tell by the ZIP64 field that the sizes after the file have 64 bits (4.3.9.2).
-        let (size, wide) = match member.is_wide() {
-            true => (WIDE, &[0, 0][..]),
+        let (size, zip64_values) = match member.needs_zip64() {
+            true => (ZIP64_MARKER, &[0, 0][..]),
             false => (0, &[][..]),
         };
-        let [fields, name] = member.header(0, [size; 2], wide);
+        let [fields, name] = member.header(0, [size; 2], zip64_values);
         let at = self.offset;
         self.write(&[b"PK\x03\x04", &fields[..], &name].concat())?;
         Ok(at)
     }
 
     /// Adds the member at offset `at` to the central directory (section 4.3.12).
-    fn list(&mut self, member: &Member<'_>, at: u64, checksum: u64) {
+    fn add_to_directory(&mut self, member: &Member<'_>, at: u64, checksum: u64) {
         let [size, stored] = member.sizes();
-        let wide = Vec::from_iter([size, stored, at].into_iter().filter(|it| *it >= WIDE));
-        let [fields, name] = member.header(checksum, [size, stored], &wide);
+        let zip64_values = Vec::from_iter(
+            [size, stored, at]
+                .into_iter()
+                .filter(|it| *it >= ZIP64_MARKER),
+        );
+        let [fields, name] = member.header(checksum, [size, stored], &zip64_values);
         let (kind, dos_attributes) = match member.size {
             Some(_) => (0o100_000, 0),
             None => (0o040_000, 0x10),
@@ -152,26 +156,38 @@ impl Member<'_> {
         self.size.map_or([0; 2], |size| [size, stored(size)])
     }
 
-    fn is_wide(&self) -> bool {
-        self.sizes()[1] >= WIDE
+    fn needs_zip64(&self) -> bool {
+        self.sizes()[1] >= ZIP64_MARKER
     }
 
     /// Returns the parts that the local and central headers share: the fixed fields, and the name
-    /// with the extra fields. `wide` holds the values of the ZIP64 field.
-    fn header(&self, checksum: u64, [size, stored]: [u64; 2], wide: &[u64]) -> [Vec<u8>; 2] {
+    /// with the extra fields. `zip64_values` holds the values of the ZIP64 field.
+    fn header(
+        &self,
+        checksum: u64,
+        [size, stored]: [u64; 2],
+        zip64_values: &[u64],
+    ) -> [Vec<u8>; 2] {
         // The extended timestamp is in UTC, for the readers that know it.
         let modified = self.modified.max(0).cast_unsigned();
         let mut extra = pack(&[(0x5455, 2), (5, 2), (1, 1), (modified, 4)]);
-        if !wide.is_empty() {
-            extra.extend(pack(&[(1, 2), (8 * wide.len() as u64, 2)]));
-            extra.extend(wide.iter().flat_map(|value| value.to_le_bytes()));
+        if !zip64_values.is_empty() {
+            extra.extend(pack(&[(1, 2), (8 * zip64_values.len() as u64, 2)]));
+            extra.extend(zip64_values.iter().flat_map(|value| value.to_le_bytes()));
         }
         let (flags, method) = match self.size {
             Some(_) => (UTF8 | DESCRIPTOR, DEFLATE),
             None => (UTF8, STORED),
         };
         let fields = pack(&[
-            (if wide.is_empty() { PLAIN } else { ZIP64 }, 2),
+            (
+                if zip64_values.is_empty() {
+                    PLAIN
+                } else {
+                    ZIP64
+                },
+                2,
+            ),
             (flags, 2),
             (method, 2),
             (dos_time(self.modified).into(), 4),
@@ -206,14 +222,14 @@ fn dos_time(seconds: i64) -> u32 {
 }
 
 /// Writes a known number of bytes as uncompressed deflate blocks. All but the last are full.
-struct Blocks<'a> {
+struct DeflateBlocks<'a> {
     out: &'a mut dyn Write,
     size: u64,
     done: u64,
     checksum: Hasher,
 }
 
-impl<'a> Blocks<'a> {
+impl<'a> DeflateBlocks<'a> {
     fn begin(out: &'a mut dyn Write, size: u64) -> io::Result<Self> {
         let mut blocks = Self {
             out,
@@ -239,7 +255,7 @@ impl<'a> Blocks<'a> {
     }
 }
 
-impl Write for Blocks<'_> {
+impl Write for DeflateBlocks<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if bytes.len() as u64 > self.size - self.done {
             return Err(io::Error::other("a file is longer than its stated size"));

@@ -11,9 +11,9 @@ use tokio::net::TcpListener;
 use crate::error::{Code, Error, While};
 use crate::report::Reporter;
 
-pub(super) const MAKING: &str = "make a link";
+pub(super) const CREATING_LINK: &str = "make a link";
 /// The interval between checks that the machine still has the address of a link.
-const CHECK: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Listener {
     pub(super) socket: TcpListener,
@@ -31,10 +31,10 @@ impl Listener {
         addresses: impl Iterator<Item = IpAddr>,
         port: u16,
     ) -> Result<Self, Error> {
-        let doing = || MAKING.to_owned();
+        let doing = || CREATING_LINK.to_owned();
         let Some(ip) = best_on_lan(addresses) else {
             let why = "this machine has no address: connect it to a network";
-            return Err(Error::new(Code::Failed, MAKING, why));
+            return Err(Error::new(Code::Failed, CREATING_LINK, why));
         };
         let socket = TcpListener::bind((ip, port)).await;
         let socket = socket.map_err(|why| explain(why, ip, port))?;
@@ -57,7 +57,7 @@ impl Listener {
         let ip = self.address.ip();
         let mut had_it = true;
         loop {
-            tokio::time::sleep(CHECK).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             let bound = UdpSocket::bind((ip, 0));
             let has_it = !bound.is_err_and(|it| it.kind() == ErrorKind::AddrNotAvailable);
             if std::mem::replace(&mut had_it, has_it) && !has_it {
@@ -86,7 +86,7 @@ fn explain(error: io::Error, ip: IpAddr, port: u16) -> Error {
         }
         ErrorKind::PermissionDenied => format!("port {port} is reserved: choose one above 1023"),
         ErrorKind::AddrNotAvailable => format!("{ip} is not an address of this machine"),
-        _ => return Error::new(Code::Failed, MAKING, error),
+        _ => return Error::new(Code::Failed, CREATING_LINK, error),
     };
-    Error::new(Code::Failed, MAKING, why)
+    Error::new(Code::Failed, CREATING_LINK, why)
 }

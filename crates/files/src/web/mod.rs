@@ -32,7 +32,7 @@ use peerglass_node::codes::Code as ShortCode;
 use peerglass_node::scope::{Scope, ip_of};
 use tokio::sync::Semaphore;
 
-use self::listener::{Listener, MAKING, Token};
+use self::listener::{CREATING_LINK, Listener, Token};
 use crate::error::{Code, Error, While};
 use crate::ports;
 use crate::service::Service;
@@ -87,7 +87,7 @@ impl Service {
     /// Serves the shares of `code` until they end, and returns the URL. With `once`, browsers count
     /// towards the number of receivers after which the shares end.
     pub(crate) async fn open_link(&self, code: &ShortCode, once: bool) -> Result<String, Error> {
-        let doing = || MAKING.to_owned();
+        let doing = || CREATING_LINK.to_owned();
         if self.node.group().is_some() {
             let why = "a browser cannot show an invitation: share outside the closed group";
             return Err(Error::new(Code::Usage, doing(), why));

@@ -33,7 +33,7 @@ input{padding:1em;border:2px dashed #888;border-radius:.4em}\
 .bad{border-color:#d93025}";
 
 /// Advice for users of Chrome, which blocks most downloads over HTTP; no page can prevent that.
-const KEEP: &str = "<p>If Chrome says that a file cannot be downloaded securely, or blocks it, \
+const CHROME_HINT: &str = "<p>If Chrome says that a file cannot be downloaded securely, or blocks it, \
 choose <b>Keep</b> in its message or its list of downloads. It asks because this connection is \
 not encrypted.</p>";
 
@@ -66,7 +66,7 @@ pub(super) fn listing(
         );
     }
     if !entries.is_empty() {
-        body += KEEP;
+        body += CHROME_HINT;
     }
     body += "<ul>";
     for entry in entries.iter().skip(from).take(ROWS) {

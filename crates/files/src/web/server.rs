@@ -50,12 +50,12 @@ const POLL: Duration = Duration::from_millis(20);
 pub(super) type Answer = (Response, Option<Box<dyn Fn() + Send + Sync>>);
 
 /// The pages that a link serves.
-pub(super) trait Pages: Send + Sync + 'static {
-    /// Answers a request that has the token. `names` are the rest of its path, decoded.
+pub(super) trait Handler: Send + Sync + 'static {
+    /// Answers a request that has the token. `segments` are the rest of its path, decoded.
     fn answer(
         self: &Arc<Self>,
         browser: IpAddr,
-        names: Vec<String>,
+        segments: Vec<String>,
         request: Request<Incoming>,
     ) -> impl Future<Output = Answer> + Send;
 }
@@ -63,7 +63,7 @@ pub(super) trait Pages: Send + Sync + 'static {
 /// Accepts connections until the link is `closed`, which ends them too.
 pub(super) async fn serve(
     listener: &Listener,
-    pages: &Arc<impl Pages>,
+    handler: &Arc<impl Handler>,
     closed: impl Future<Output = ()>,
 ) {
     let mut tasks = JoinSet::new();
@@ -89,7 +89,7 @@ pub(super) async fn serve(
             && is_on_lan(ip, listener.address.ip())
         {
             let connection =
-                serve_connection(stream, ip, listener.token.clone(), Arc::clone(pages));
+                serve_connection(stream, ip, listener.token.clone(), Arc::clone(handler));
             owners.insert(tasks.spawn(connection).id(), ip);
         }
     }
@@ -109,12 +109,17 @@ fn is_on_lan(ip: IpAddr, own: IpAddr) -> bool {
     }
 }
 
-async fn serve_connection(stream: TcpStream, from: IpAddr, token: Token, pages: Arc<impl Pages>) {
+async fn serve_connection(
+    stream: TcpStream,
+    from: IpAddr,
+    token: Token,
+    handler: Arc<impl Handler>,
+) {
     let mut stream = WriteTimeout::new(stream);
     let after_response = OnceLock::new();
     let service = service_fn(|request: Request<Incoming>| async {
         let has_body = !request.body().is_end_stream();
-        let (response, confirm) = answer(&token, &pages, from, request).await;
+        let (response, confirm) = answer(&token, &handler, from, request).await;
         after_response.get_or_init(|| (confirm, has_body));
         Ok::<_, Infallible>(response)
     });
@@ -141,17 +146,17 @@ async fn serve_connection(stream: TcpStream, from: IpAddr, token: Token, pages: 
 
 async fn answer(
     token: &Token,
-    pages: &Arc<impl Pages>,
+    handler: &Arc<impl Handler>,
     browser: IpAddr,
     request: Request<Incoming>,
 ) -> Answer {
-    let mut names = request.uri().path().split('/').filter(|it| !it.is_empty());
-    if !names.next().is_some_and(|first| token.is(first)) {
+    let mut segments = request.uri().path().split('/').filter(|it| !it.is_empty());
+    if !segments.next().is_some_and(|first| token.is(first)) {
         return (empty(StatusCode::NOT_FOUND), None);
     }
     let decode = |name| percent_decode_str(name).decode_utf8_lossy().into_owned();
-    let names = names.map(decode).collect();
-    let (mut response, confirm) = pages.answer(browser, names, request).await;
+    let segments = segments.map(decode).collect();
+    let (mut response, confirm) = handler.answer(browser, segments, request).await;
     protect(&mut response);
     (response, confirm)
 }

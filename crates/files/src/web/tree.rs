@@ -10,7 +10,7 @@ use peerglass_store::{BlockSource, Cid, DiskStore, Local, ReadError};
 use super::names::{first_free, sanitized};
 
 /// The name of the root if there are several shares, or one file.
-const SEVERAL: &str = "files";
+const VIRTUAL_ROOT_NAME: &str = "files";
 
 /// The blocks of a store, as other peers get them.
 pub(super) struct Blocks(pub(super) DiskStore);
@@ -61,7 +61,7 @@ impl Blocks {
                 self.open(entries.remove(0))?
             }
             _ => Some(Found::Folder(Folder {
-                name: SEVERAL.to_owned(),
+                name: VIRTUAL_ROOT_NAME.to_owned(),
                 entries,
                 is_virtual: true,
             })),

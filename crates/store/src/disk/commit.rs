@@ -24,7 +24,7 @@ use super::index::{Index, Op};
 use crate::StorageError;
 
 /// Maximum size of the pending changes, in bytes.
-const MAX_WEIGHT: usize = 16 << 20;
+const MAX_BATCH_BYTES: usize = 16 << 20;
 
 /// A batch's outcome, shared with its waiters.
 type Outcome = Arc<OnceLock<Result<(), StorageError>>>;
@@ -39,7 +39,7 @@ pub(super) struct Committer {
 struct State {
     ops: Vec<Op>,
     /// The approximate memory use of `ops`, in bytes.
-    weight: usize,
+    memory_bytes: usize,
     /// Whether any change in the batch needs the flush.
     durable: bool,
     outcome: Outcome,
@@ -59,10 +59,10 @@ impl Committer {
 
     fn join(&self, ops: Vec<Op>, durable: bool, index: &Index) -> Result<(), StorageError> {
         let mut state = self.lock();
-        while state.weight > MAX_WEIGHT {
+        while state.memory_bytes > MAX_BATCH_BYTES {
             state = self.drive(state, index);
         }
-        state.weight += ops.iter().map(Op::weight).sum::<usize>();
+        state.memory_bytes += ops.iter().map(Op::memory_bytes).sum::<usize>();
         state.ops.extend(ops);
         state.durable |= durable;
         let outcome = Arc::clone(&state.outcome);
@@ -89,7 +89,7 @@ impl Committer {
         state.committing = true;
         let ops = std::mem::take(&mut state.ops);
         let outcome = std::mem::take(&mut state.outcome);
-        state.weight = 0;
+        state.memory_bytes = 0;
         let durability = if std::mem::take(&mut state.durable) {
             Durability::Immediate
         } else {

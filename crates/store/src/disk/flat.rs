@@ -29,8 +29,8 @@ pub fn lost_blocks(dir: &Path) -> Option<PathBuf> {
 pub(super) fn set_aside(dir: &Path) -> Result<(), StorageError> {
     let blocks = dir.join("blocks");
     let is_empty = |path: &Path| fs::read_dir(path).is_ok_and(|mut all| all.next().is_none());
-    let of_byte = fs::read_dir(&blocks).into_iter().flatten().flatten();
-    if of_byte
+    let subdirectories = fs::read_dir(&blocks).into_iter().flatten().flatten();
+    if subdirectories
         .map(|entry| entry.path())
         .all(|path| is_empty(&path))
     {

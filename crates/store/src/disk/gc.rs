@@ -29,9 +29,9 @@ pub struct Collected {
 impl DiskStore {
     /// Removes all blocks that no root reaches.
     pub fn collect(&self) -> Result<Collected, StorageError> {
-        let _collecting = self
+        let _gc_guard = self
             .inner
-            .collecting
+            .gc_lock
             .write()
             .unwrap_or_else(PoisonError::into_inner);
         let (blocks, kept) = self.inner.index.write(|transaction| {

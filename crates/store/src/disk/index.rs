@@ -95,7 +95,7 @@ pub(crate) enum Op {
 
 impl Op {
     /// Returns the approximate memory use until the commit, in bytes.
-    pub(super) fn weight(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         size_of::<Self>()
             + if let Op::Inline(_, data) = self {
                 data.len()
@@ -109,9 +109,9 @@ impl Op {
             Op::Inline(cid, data) => drop(tables.inline.insert(&cid.to_bytes()[..], &data[..])?),
             Op::Flat(cid, size) => drop(tables.flat.insert(&cid.to_bytes()[..], size)?),
             Op::Forget(cid) => {
-                for name in names(&cid) {
-                    tables.inline.remove(&name.to_bytes()[..])?;
-                    tables.flat.remove(&name.to_bytes()[..])?;
+                for cid in all_cids(&cid) {
+                    tables.inline.remove(&cid.to_bytes()[..])?;
+                    tables.flat.remove(&cid.to_bytes()[..])?;
                 }
             }
             Op::Place {
@@ -127,7 +127,7 @@ impl Op {
             Op::File(id, record) => drop(tables.files.insert(id, &record.encode()[..])?),
             Op::RemoveFile(id) => drop(tables.files.remove(id)?),
             Op::Root(root) => {
-                tables.forget_unnamed(&root)?;
+                tables.remove_legacy_root(&root)?;
                 drop(tables.roots.insert(&root.key()[..], &root.encode()[..])?);
             }
             Op::TemporaryRoot(root) => {
@@ -139,7 +139,7 @@ impl Op {
                 drop(tables.roots.insert(&root.key()[..], &record[..])?);
             }
             Op::RemoveRoot(root) => {
-                tables.forget_unnamed(&root)?;
+                tables.remove_legacy_root(&root)?;
                 drop(tables.roots.remove(&root.key()[..])?);
                 drop(tables.suspects.remove(&root.key()[..])?);
             }
@@ -152,8 +152,12 @@ impl Op {
                     .parity
                     .insert(&of.to_bytes()[..], &manifest.to_bytes()[..])?,
             ),
-            Op::Part(path, Some(mark)) => {
-                drop(tables.properties.insert(&part_key(&path)[..], &mark[..])?);
+            Op::Part(path, Some(identity)) => {
+                drop(
+                    tables
+                        .properties
+                        .insert(&part_key(&path)[..], &identity[..])?,
+                );
             }
             Op::Part(path, None) => drop(tables.properties.remove(&part_key(&path)[..])?),
             Op::Directory(path) => drop(
@@ -199,7 +203,7 @@ impl<'t> Tables<'t> {
 
     /// Removes the root of copied content if it is keyed by its CID alone. The first release kept
     /// one copy per CID, regardless of its name.
-    fn forget_unnamed(&mut self, root: &Root) -> Result<(), redb::Error> {
+    fn remove_legacy_root(&mut self, root: &Root) -> Result<(), redb::Error> {
         if !root.path.as_os_str().is_empty() {
             return Ok(());
         }
@@ -214,7 +218,7 @@ impl<'t> Tables<'t> {
 }
 
 /// Returns `cid` and the other CIDs of the same block.
-fn names(cid: &Cid) -> impl Iterator<Item = Cid> {
+fn all_cids(cid: &Cid) -> impl Iterator<Item = Cid> {
     std::iter::once(*cid).chain(equivalent_cids(cid))
 }
 
@@ -366,20 +370,20 @@ impl Index {
 
     /// Returns up to `limit` locations of `cid`, best first. There may be one per file.
     pub(super) fn locate(&self, cid: &Cid, limit: usize) -> Result<Vec<Location>, StorageError> {
-        self.by_any_cid(cid, &|snapshot, name| snapshot.locate(name, limit))
+        self.by_any_cid(cid, &|snapshot, cid| snapshot.locate(cid, limit))
     }
 
     /// Like `locate`, but returns only locations in the user's files.
     pub(super) fn places(&self, cid: &Cid, limit: usize) -> Result<Vec<Location>, StorageError> {
-        self.by_any_cid(cid, &|snapshot, name| snapshot.places(name, limit))
+        self.by_any_cid(cid, &|snapshot, cid| snapshot.places(cid, limit))
     }
 
     /// Returns the locations under the first CID of the block that has any.
     fn by_any_cid(&self, cid: &Cid, find: &Find<'_>) -> Result<Vec<Location>, StorageError> {
         let snapshot = self.snapshots().get(|| Snapshot::open(&*self.database()?));
         let outcome = snapshot.and_then(|snapshot| {
-            for name in names(cid) {
-                let found = find(&snapshot, &name)?;
+            for cid in all_cids(cid) {
+                let found = find(&snapshot, &cid)?;
                 if !found.is_empty() {
                     return Ok(found);
                 }
@@ -485,10 +489,10 @@ impl Index {
     /// Returns the mark that identifies the temporary file at `path`, if one is recorded.
     pub(crate) fn part(&self, path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
         self.read(|transaction| {
-            let mark = transaction
+            let identity = transaction
                 .open_table(PROPERTIES)?
                 .get(&part_key(path)[..])?;
-            Ok(mark.map(|mark| mark.value().to_vec()))
+            Ok(identity.map(|identity| identity.value().to_vec()))
         })
     }
 

@@ -98,7 +98,7 @@ pub(crate) struct Inner {
     flat: Flat,
     /// Held for reading while blocks are written whose root is not recorded yet, so that garbage
     /// collection does not remove them.
-    collecting: RwLock<()>,
+    gc_lock: RwLock<()>,
     /// Output paths of the running downloads.
     pub(crate) outputs: Mutex<BTreeSet<PathBuf>>,
     /// The closed group to which new shares and downloads are restricted.
@@ -136,7 +136,7 @@ impl DiskStore {
             index,
             committer: Committer::default(),
             flat,
-            collecting: RwLock::default(),
+            gc_lock: RwLock::default(),
             outputs: Mutex::default(),
             group: OnceLock::new(),
             lock_held: Arc::default(),
@@ -171,7 +171,7 @@ impl DiskStore {
 
     /// Puts blocks and acknowledges them together.
     pub fn put_all(&self, blocks: &[Block]) -> Result<(), StorageError> {
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         let ops = self.write_flat(blocks)?;
         self.commit(ops)
     }
@@ -180,7 +180,7 @@ impl DiskStore {
     /// for all blocks.
     ///
     /// A collection removes every block file that the index lacks, so the caller must hold
-    /// [`DiskStore::not_collecting`] until it has committed them.
+    /// [`DiskStore::pause_gc`] until it has committed them.
     pub(crate) fn write_flat(&self, blocks: &[Block]) -> Result<Vec<Op>, StorageError> {
         let large: Vec<&Block> = blocks
             .iter()

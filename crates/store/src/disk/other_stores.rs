@@ -40,13 +40,13 @@ impl DiskStore {
     /// Returns the destinations of unfinished downloads: those recorded here, and those in the
     /// stores of fetches that are not running.
     pub(super) fn unfinished(&self) -> Result<Vec<PathBuf>, StorageError> {
-        let beside = self
+        let parent = self
             .dir()
             .parent()
             .filter(|up| up.file_name() == Some(SHARING.as_ref()))
             .and_then(Path::parent);
         let mut roots = self.roots()?;
-        for other in stores_in(&beside.unwrap_or(self.dir()).join(FETCHING)) {
+        for other in stores_in(&parent.unwrap_or(self.dir()).join(FETCHING)) {
             roots.extend(other.roots()?);
         }
         roots.retain(|root| root.kind == RootKind::Downloading);
@@ -86,13 +86,13 @@ impl DiskStore {
 
     /// Returns the unused stores of other fetches, if this is the store of a fetch.
     fn other_fetches(&self) -> impl Iterator<Item = DiskStore> {
-        let beside = self.dir().parent();
-        let fetches = beside.filter(|up| up.file_name() == Some(FETCHING.as_ref()));
+        let parent = self.dir().parent();
+        let fetches = parent.filter(|up| up.file_name() == Some(FETCHING.as_ref()));
         fetches.into_iter().flat_map(stores_in)
     }
 
     fn adopt(&self, other: &DiskStore) -> Result<(), StorageError> {
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         let mut files = BTreeMap::new();
         let records = other.inner.index.files()?.into_iter();
         let directories = records.filter(|(_, record)| record.is_directory());

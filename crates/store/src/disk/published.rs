@@ -76,7 +76,7 @@ impl DiskStore {
         shares: Vec<Entry>,
         are_findable: bool,
     ) -> Result<Published, PublishError> {
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         let (before, mut findable) = match self.published()? {
             Some(before) => {
                 let mut all = export::list(self, &before.folder)?;
@@ -114,11 +114,11 @@ impl DiskStore {
         }
         let folder = self.write_folder(all.into_values().collect())?;
         let published = Published { folder, findable };
-        self.note_published(&published)?;
+        self.save_published(&published)?;
         Ok(published)
     }
 
-    fn note_published(&self, published: &Published) -> Result<(), StorageError> {
+    fn save_published(&self, published: &Published) -> Result<(), StorageError> {
         let mut text = String::new();
         for cid in [&published.folder].into_iter().chain(&published.findable) {
             let _ = writeln!(text, "{cid}");

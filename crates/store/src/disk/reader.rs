@@ -43,7 +43,8 @@ impl DiskStore {
     pub fn find(&self, cid: &Cid) -> Result<Local, ReadError> {
         if cid.codec() == RAW
             && inline_data(cid).is_none()
-            && let Some(size) = self.first_place(cid, |location| unread_size(&location))?
+            && let Some(size) =
+                self.first_location(cid, |location| size_without_reading(&location))?
         {
             return Ok(Local {
                 size,
@@ -70,7 +71,7 @@ impl DiskStore {
             if let Ok(data) = self.read_at(cid, place) {
                 return Ok((Local::of(cid, &data), Some(data)));
             }
-        } else if let Some(size) = unread_size(&place).filter(|_| cid.codec() == RAW) {
+        } else if let Some(size) = size_without_reading(&place).filter(|_| cid.codec() == RAW) {
             let links = Vec::new();
             return Ok((Local { size, links }, None));
         }
@@ -116,7 +117,7 @@ impl DiskStore {
             return Ok(Bytes::copy_from_slice(data));
         }
         let mut first_error = None;
-        let read = self.first_place(cid, |location| {
+        let read = self.first_location(cid, |location| {
             if !is_eligible(&location) {
                 return None;
             }
@@ -132,7 +133,7 @@ impl DiskStore {
     }
 
     /// Calls `visit` on the block's locations in order, and returns the first `Some`.
-    fn first_place<T>(
+    fn first_location<T>(
         &self,
         cid: &Cid,
         mut visit: impl FnMut(Location) -> Option<T>,
@@ -154,7 +155,7 @@ impl DiskStore {
         match location {
             Location::Inline(data) if verify(cid, &data).is_ok() => Ok(data),
             Location::Inline(_) => Err(self.damaged(cid)),
-            Location::Flat(name, size) => self.read_flat(&name, size),
+            Location::Flat(stored_cid, size) => self.read_flat(&stored_cid, size),
             Location::Place { file, offset, size } => read_place(cid, &file, offset, size),
         }
     }
@@ -185,7 +186,7 @@ impl DiskStore {
 }
 
 /// Returns the size of a leaf if it can be assumed present without reading it.
-fn unread_size(location: &Location) -> Option<u32> {
+fn size_without_reading(location: &Location) -> Option<u32> {
     match location {
         Location::Inline(data) => Some(data.len() as u32),
         Location::Flat(_, size) => Some(*size),

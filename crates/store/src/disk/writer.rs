@@ -61,14 +61,14 @@ impl DiskStore {
         progress: Progress<'_>,
     ) -> Result<Imported, ImportError> {
         let path = std::path::absolute(path).map_err(|_| ImportError::NotFound(path.to_owned()))?;
-        let not_collecting = self.not_collecting();
+        let gc_guard = self.pause_gc();
         let mut writer = Writer::new(self, false)?;
         writer.excludes = excludes;
         // Do not record the directories above the share.
         writer.directories.extend(path.parent().map(Path::to_owned));
         let imported = import_path(&path, options, &mut writer, progress)?;
         writer.flush()?;
-        let path = self.known_spelling(&imported.root, path)?;
+        let path = self.recorded_path(&imported.root, path)?;
         let root = Root {
             size: imported.bytes,
             ..self.root(imported.root, path, RootKind::Shared, when)
@@ -80,7 +80,7 @@ impl DiskStore {
         };
         self.commit(vec![keep(root.clone()), suspects])?;
         // Making room for parity may run a garbage collection.
-        drop(not_collecting);
+        drop(gc_guard);
         self.retire_earlier(&root, &mut |_| progress(imported.bytes))?;
         Ok(imported)
     }
@@ -122,19 +122,19 @@ impl DiskStore {
         root: impl FnOnce(Cid, PathBuf) -> Root,
     ) -> Result<Imported, ImportError> {
         let path = std::path::absolute(path).map_err(|_| ImportError::NotFound(path.to_owned()))?;
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         let mut writer = Writer::new(self, true)?;
         let imported = import_path(&path, options, &mut writer, progress)?;
         writer.finish(Root {
             size: imported.bytes,
-            ..root(imported.root, self.known_spelling(&imported.root, path)?)
+            ..root(imported.root, self.recorded_path(&imported.root, path)?)
         })?;
         Ok(imported)
     }
 
     /// Returns `path` in the form that an existing root of `cid` has. `dir/` and `dir` are equal
     /// paths, but different keys, and stored indices have both kinds.
-    fn known_spelling(&self, cid: &Cid, path: PathBuf) -> Result<PathBuf, StorageError> {
+    fn recorded_path(&self, cid: &Cid, path: PathBuf) -> Result<PathBuf, StorageError> {
         let mut roots = self.roots()?.into_iter();
         let known = roots.find(|known| known.cid == *cid && known.path == path);
         Ok(known.map_or(path, |known| known.path))
@@ -148,7 +148,7 @@ impl DiskStore {
         options: &ImportOptions,
         when: u64,
     ) -> Result<Imported, ImportError> {
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         let mut writer = Writer::new(self, true)?;
         let imported = import_reader(input, options, &mut writer, &mut crate::import::unwatched)?;
         let root = Root {
@@ -188,9 +188,9 @@ impl DiskStore {
 
     /// Blocks garbage collection until the guard is dropped. A thread that takes a second guard, as
     /// through [`DiskStore::put`], deadlocks with a collection that waits.
-    pub(crate) fn not_collecting(&self) -> RwLockReadGuard<'_, ()> {
-        let collecting = self.inner.collecting.read();
-        collecting.unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn pause_gc(&self) -> RwLockReadGuard<'_, ()> {
+        let gc_lock = self.inner.gc_lock.read();
+        gc_lock.unwrap_or_else(PoisonError::into_inner)
     }
 }
 

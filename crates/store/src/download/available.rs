@@ -5,8 +5,8 @@
 
 use std::path::PathBuf;
 
-use super::output::{ExistingEntry, Output, Place, under};
-use super::part::is_blank;
+use super::output::{ExistingEntry, Location, Output, under};
+use super::part::has_no_data;
 use super::plan::Role;
 use super::{Download, DownloadError, Finished, State};
 use crate::disk::index::Op;
@@ -17,7 +17,7 @@ impl Download {
     #[doc(hidden)]
     pub fn finish_available(&self) -> Result<(Finished, Vec<PathBuf>), DownloadError> {
         self.find_all()?;
-        let finished = self.finish_after(give_up_missing)?;
+        let finished = self.finish_after(skip_unavailable)?;
         let state = self.lock();
         let unavailable = state.output.unavailable.iter();
         let paths = unavailable.map(|subpath| under(&self.out, subpath));
@@ -25,24 +25,24 @@ impl Download {
     }
 }
 
-fn give_up_missing(State { plan, output, .. }: &mut State) {
+fn skip_unavailable(State { plan, output, .. }: &mut State) {
     if output.directories.is_empty() {
         return;
     }
     for role in plan.skip_missing() {
         if output.wants(&role) {
-            output.give_up(role);
+            output.skip_entry(role);
         }
     }
 }
 
 impl Output {
     /// Continues without the entry that `role` belongs to.
-    fn give_up(&mut self, role: Role) {
+    fn skip_entry(&mut self, role: Role) {
         self.unavailable.insert(match role {
             Role::Part { file, .. } => {
                 let file = &mut self.files[file as usize];
-                file.place = Place::LeftOut;
+                file.location = Location::LeftOut;
                 self.pending_ops.push(Op::RemoveFile(file.id));
                 file.path.clone()
             }
@@ -56,6 +56,6 @@ impl Output {
     /// Returns whether the `.part` holds data of an entry that was given up.
     pub(super) fn keeps_part(&self) -> bool {
         let mut unavailable = self.unavailable.iter();
-        unavailable.any(|subpath| !is_blank(&under(&self.part, subpath)))
+        unavailable.any(|subpath| !has_no_data(&under(&self.part, subpath)))
     }
 }

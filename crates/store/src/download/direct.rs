@@ -32,7 +32,7 @@ const MIN_WRITE: usize = 128 << 10;
 /// The required alignment of offset, length and memory. No disk in use requires more.
 const ALIGN: usize = 4096;
 /// Maximum number of pooled buffers. Additional concurrent writers allocate their own.
-const SPARES: usize = 4;
+const MAX_POOLED: usize = 4;
 
 /// A file opened for direct I/O.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ pub(super) struct Direct {
     /// Held for reading by direct writes and for writing by buffered writes.
     lock: RwLock<()>,
     /// Reusable buffers for aligned copies.
-    spares: Mutex<Vec<Vec<u8>>>,
+    pool: Mutex<Vec<Vec<u8>>>,
 }
 
 impl Direct {
@@ -59,7 +59,7 @@ impl Direct {
             file,
             refused: AtomicBool::new(false),
             lock: RwLock::default(),
-            spares: Mutex::default(),
+            pool: Mutex::default(),
         })
     }
 
@@ -101,23 +101,23 @@ impl Direct {
     }
 
     fn write_copy(&self, data: &[u8], offset: u64) -> io::Result<()> {
-        let mut spare = self.spares().pop().unwrap_or_default();
-        if spare.len() < data.len() + ALIGN {
-            spare = vec![0; data.len() + ALIGN];
+        let mut buffer = self.pool().pop().unwrap_or_default();
+        if buffer.len() < data.len() + ALIGN {
+            buffer = vec![0; data.len() + ALIGN];
         }
-        let start = align_offset(&spare);
-        let aligned = &mut spare[start..start + data.len()];
+        let start = align_offset(&buffer);
+        let aligned = &mut buffer[start..start + data.len()];
         aligned.copy_from_slice(data);
         let written = write_all_at(&self.file, aligned, offset);
-        let mut spares = self.spares();
-        if spares.len() < SPARES {
-            spares.push(spare);
+        let mut pool = self.pool();
+        if pool.len() < MAX_POOLED {
+            pool.push(buffer);
         }
         written
     }
 
-    fn spares(&self) -> MutexGuard<'_, Vec<Vec<u8>>> {
-        self.spares.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pool(&self) -> MutexGuard<'_, Vec<Vec<u8>>> {
+        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
                 file: open,
                 refused: AtomicBool::new(false),
                 lock: RwLock::default(),
-                spares: Mutex::default(),
+                pool: Mutex::default(),
             },
         )
     }
@@ -167,7 +167,7 @@ mod tests {
         }
         assert_eq!(std::fs::read(file.path()).unwrap(), expected);
         assert_eq!(
-            direct.spares().len(),
+            direct.pool().len(),
             1,
             "only what did not lie well was copied"
         );
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_refuses_is_not_asked_again_and_a_disk_that_fails_is_an_error() {
+    fn unsupported_direct_io_is_disabled_and_other_errors_are_returned() {
         let (file, mut direct) = direct();
         // An out-of-range offset fails with `EINVAL`, as a wrong alignment does.
         assert!(!direct.write(&vec![1; MIN_WRITE], 1 << 63).unwrap());
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn spare_buffers_are_bounded() {
+    fn the_buffer_pool_is_bounded() {
         let (_file, direct) = direct();
         let bytes = vec![1; MIN_WRITE + ALIGN];
         let unaligned = &bytes[align_offset(&bytes) + 1..][..MIN_WRITE];
@@ -211,6 +211,6 @@ mod tests {
                 }))
             })
         });
-        assert!((1..=SPARES).contains(&direct.spares().len()));
+        assert!((1..=MAX_POOLED).contains(&direct.pool().len()));
     }
 }

@@ -80,8 +80,8 @@ impl Download {
             // An incomplete download stays recorded. An empty mark (file identity, see `part`)
             // matches no file, so a later file with the temporary name is not mistaken for its
             // `.part`.
-            let mark = (!is_whole).then(Vec::new);
-            ops.push(Op::Part(state.output.part.clone(), mark));
+            let identity = (!is_whole).then(Vec::new);
+            ops.push(Op::Part(state.output.part.clone(), identity));
         }
         if is_whole {
             let root = Root {

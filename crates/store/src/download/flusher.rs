@@ -1,8 +1,8 @@
 //! Background flushing, so that a long download reaches the disk while it is still running.
 //!
 //! The last step of a download makes everything durable. By default the kernel keeps dirty pages in
-//! memory until then, and the user waits for the whole file to be written. So after every [`STEP`]
-//! bytes a background thread flushes the file, one flush at a time. After every [`FILES`] small
+//! memory until then, and the user waits for the whole file to be written. So after every [`FLUSH_BYTES`]
+//! bytes a background thread flushes the file, one flush at a time. After every [`FLUSH_FILES`] small
 //! files it flushes their file system.
 
 use std::fs::File;
@@ -14,9 +14,9 @@ use std::thread::{Builder, JoinHandle};
 use crate::platform::{sync_data, sync_disk};
 
 /// Number of small files written between flushes.
-const FILES: u64 = 4096;
+const FLUSH_FILES: u64 = 4096;
 /// Bytes written between flushes.
-const STEP: u64 = 64 << 20;
+const FLUSH_BYTES: u64 = 64 << 20;
 
 /// The background flush state of one download.
 #[derive(Debug, Default)]
@@ -42,14 +42,14 @@ impl Flusher {
     /// Records that `bytes` bytes were written to `file`, and starts a flush if one is due.
     pub(super) fn wrote(&self, file: &File, bytes: usize) {
         let before = self.written.fetch_add(bytes as u64, Ordering::Relaxed);
-        if before / STEP != (before + bytes as u64) / STEP {
+        if before / FLUSH_BYTES != (before + bytes as u64) / FLUSH_BYTES {
             self.start(file, sync_data);
         }
     }
 
     /// Records that a small `file` is complete, and flushes its file system if that is due.
     pub(super) fn wrote_small(&self, file: &File) {
-        if (self.files.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(FILES) {
+        if (self.files.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(FLUSH_FILES) {
             self.start(file, |file| sync_disk(file).map(drop));
         }
     }
@@ -106,15 +106,15 @@ mod tests {
     #[test]
     fn a_failed_flush_is_waited_for_and_reported_once() {
         let flusher = Flusher::default();
-        flusher.wrote(&pipe(), STEP as usize);
+        flusher.wrote(&pipe(), FLUSH_BYTES as usize);
         assert!(flusher.finish().is_err());
         assert!(flusher.finish().is_ok());
     }
 
     #[test]
-    fn nothing_is_flushed_before_a_step_is_full() {
+    fn nothing_is_flushed_below_the_threshold() {
         let flusher = Flusher::default();
-        flusher.wrote(&pipe(), STEP as usize - 1);
+        flusher.wrote(&pipe(), FLUSH_BYTES as usize - 1);
         assert!(flusher.finish().is_ok());
     }
 
@@ -123,7 +123,7 @@ mod tests {
         let flusher = Flusher::default();
         let file = pipe();
         for _ in 0..2 {
-            (1..FILES).for_each(|_| flusher.wrote_small(&file));
+            (1..FLUSH_FILES).for_each(|_| flusher.wrote_small(&file));
             assert!(flusher.lock().thread.is_none());
             flusher.wrote_small(&file);
             assert!(flusher.lock().thread.is_some());

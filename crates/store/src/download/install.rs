@@ -17,7 +17,7 @@ use std::path::Path;
 use super::DownloadError;
 use super::left_out::{LeftOut, Reason};
 use super::names::{list, part_path};
-use super::output::{ExistingEntry, OutFile, Output, Place, under};
+use super::output::{ExistingEntry, Location, OutFile, Output, under};
 use super::plan::Symlink;
 use super::stale;
 use crate::StorageError;
@@ -91,11 +91,13 @@ impl Output {
         };
         let mut ops = Vec::new();
         for file in &mut self.files {
-            let Some(fingerprint) = file.fingerprint.filter(|_| file.place != Place::LeftOut)
+            let Some(fingerprint) = file
+                .fingerprint
+                .filter(|_| file.location != Location::LeftOut)
             else {
                 continue;
             };
-            file.place = Place::Final;
+            file.location = Location::Final;
             let record = FileRecord {
                 path: under(&self.out, &file.path),
                 stamp: fingerprint.stamp,
@@ -109,7 +111,10 @@ impl Output {
 
     /// Returns the bytes of all files that are not left out.
     pub(super) fn bytes(&self) -> u64 {
-        let included = self.files.iter().filter(|it| it.place != Place::LeftOut);
+        let included = self
+            .files
+            .iter()
+            .filter(|it| it.location != Location::LeftOut);
         included.map(OutFile::size).sum()
     }
 
@@ -152,7 +157,10 @@ impl Output {
     /// Flushes the files that were found under their final names. Another program may have just
     /// written them.
     fn flush_found(&self) -> Result<(), StorageError> {
-        let found = self.files.iter().filter(|file| file.place == Place::Final);
+        let found = self
+            .files
+            .iter()
+            .filter(|file| file.location == Location::Final);
         let found: Vec<_> = found.filter_map(|file| self.path_of(file)).collect();
         let flush = |path: &Path| -> io::Result<bool> {
             let file = open_for_sync(path)?;
@@ -321,12 +329,12 @@ impl Output {
                 false => self.put_in_place(&from, &to),
             };
             if let Err(error) = moved {
-                self.files[number].place = Place::LeftOut;
+                self.files[number].location = Location::LeftOut;
                 if !self.is_left_out(&subpath) {
                     self.refused(&subpath, "rename", &from, error)?;
                 }
             } else {
-                self.files[number].place = Place::Final;
+                self.files[number].location = Location::Final;
                 moved_any = true;
             }
         }

@@ -10,8 +10,8 @@ use std::io;
 use std::path::Path;
 
 use super::names::list;
-use super::open_file::Put;
-use super::output::{ExistingEntry, Output, Place, under};
+use super::open_file::WriteOutcome;
+use super::output::{ExistingEntry, Location, Output, under};
 use super::plan::Role;
 use super::{DownloadError, PartCheck};
 use crate::error::IoContext;
@@ -67,7 +67,7 @@ impl Output {
                 let offset = *offset;
                 let size = *size;
                 let open = self.file(*number)?;
-                if let Some(open) = open.filter(|open| open.place != Place::New) {
+                if let Some(open) = open.filter(|open| open.location != Location::New) {
                     let file = open.file.try_clone().doing("open", &open.path)?;
                     found.push(Leftover { file, offset, size });
                 }
@@ -96,8 +96,8 @@ impl Output {
     /// final name, which is never written to, the whole file counts as different.
     pub(super) fn differs(&mut self, role: &Role) -> Result<(), DownloadError> {
         match role {
-            Role::Part { file, .. } if self.files[*file as usize].place == Place::Final => {
-                self.placed(*file, 0, Put::Differs)
+            Role::Part { file, .. } if self.files[*file as usize].location == Location::Final => {
+                self.placed(*file, 0, WriteOutcome::Differs)
             }
             Role::Entry(role)
                 if role.path.as_os_str().is_empty()
@@ -112,7 +112,7 @@ impl Output {
     /// Returns whether the entry that `role` belongs to is not left out.
     pub(super) fn wants(&self, role: &Role) -> bool {
         match role {
-            Role::Part { file, .. } => self.files[*file as usize].place != Place::LeftOut,
+            Role::Part { file, .. } => self.files[*file as usize].location != Location::LeftOut,
             Role::Entry(role) => !self.is_left_out(&role.path),
             Role::Shard(role) => !self.is_left_out(&role.directory),
         }

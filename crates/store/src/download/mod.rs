@@ -23,7 +23,7 @@
 //! |---|---|
 //! | plan | the blocks that are known to be needed, numbered from 0 for the root |
 //! | role | one use of a block in the output: a file range (`Part`), an entry or a shard |
-//! | `Place` | a file's location: the `.part` (`New`, or `Old` if resumed) or its `Final` path |
+//! | `Location` | a file's location: the `.part` (`New`, or `Old` if resumed) or its `Final` path |
 //! | leftover | data that was on disk before this run, and may be reusable |
 //! | mark | the inode number and creation time by which the index recognises a `.part` |
 //! | fingerprint | a file's size, times, owner and mode, which reveal a later change |
@@ -34,7 +34,6 @@
 mod attributes;
 mod available;
 mod claim;
-mod copied;
 mod direct;
 pub(crate) mod error;
 mod fingerprint;
@@ -48,6 +47,7 @@ pub(crate) mod names;
 mod open_file;
 mod output;
 mod part;
+mod part_check;
 mod place;
 mod plan;
 mod single_block;
@@ -71,17 +71,17 @@ use crate::platform::read_exact_at;
 use crate::{BlockSource, Cid, DiskStore, Local, MAX_BLOCK};
 
 use claim::Claim;
-pub use copied::PartCheck;
 pub use error::DownloadError;
 pub(crate) use fingerprint::Fingerprint;
 pub use left_out::{LeftOut, Reason};
 #[doc(hidden)]
 pub use names::outputs_collide;
-pub(crate) use names::{Listed, canonical, is_one_entry, part_path, with_ending};
+pub(crate) use names::{ListingCache, canonical, is_same_entry, part_path, with_suffix};
 use open_file::OpenFile;
 use output::Output;
 #[doc(hidden)]
 pub use output::under;
+pub use part_check::PartCheck;
 #[doc(hidden)]
 pub use plan::Selection;
 use plan::{Extent, Plan, Role};
@@ -343,7 +343,7 @@ impl Download {
             },
         };
         let size = data.len() as u64;
-        let local = self.take(block, Block::trusted(*cid, data))?;
+        let local = self.place_all(block, Block::trusted(*cid, data))?;
         self.lock().progress.found += size;
         Ok(Some(local))
     }
@@ -373,7 +373,7 @@ impl Download {
     pub fn accept(&self, block: &Block) -> Result<Local, DownloadError> {
         let found = self.lock().plan.find(block.cid());
         match found {
-            Some(number) => self.take(number, block.clone()),
+            Some(number) => self.place_all(number, block.clone()),
             None => {
                 self.store.put(block)?;
                 Ok(Local::of(block.cid(), block.data()))

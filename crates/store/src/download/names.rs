@@ -30,28 +30,28 @@ const PART: &str = ".part";
 
 /// Returns `<output>.part`.
 pub(crate) fn part_path(out: &Path) -> PathBuf {
-    with_ending(out, PART)
+    with_suffix(out, PART)
 }
 
-/// Appends `ending` to the file name. If the result is too long for the file system, the name is
+/// Appends `suffix` to the file name. If the result is too long for the file system, the name is
 /// truncated, and a hash of the full name keeps it unique.
-pub(crate) fn with_ending(out: &Path, ending: &str) -> PathBuf {
+pub(crate) fn with_suffix(out: &Path, suffix: &str) -> PathBuf {
     let name = out.file_name().unwrap_or_default();
     let longest = longest_name(out.parent().unwrap_or(out));
     let mut long = name.to_owned();
-    if name.len() + ending.len() > longest {
+    if name.len() + suffix.len() > longest {
         let hash = HashKind::Blake3.digest(name.as_encoded_bytes());
-        let mark = HEXLOWER.encode(&hash[..8]);
-        let room = longest.saturating_sub(ending.len() + mark.len() + 1);
-        long = format!("{}~{mark}", beginning(&name.to_string_lossy(), room)).into();
+        let digest = HEXLOWER.encode(&hash[..8]);
+        let max_bytes = longest.saturating_sub(suffix.len() + digest.len() + 1);
+        long = format!("{}~{digest}", truncated(&name.to_string_lossy(), max_bytes)).into();
     }
-    long.push(ending);
+    long.push(suffix);
     out.with_file_name(long)
 }
 
-/// Returns the longest prefix of whole characters that fits into `room` bytes.
-fn beginning(name: &str, room: usize) -> &str {
-    let end = (0..=room.min(name.len())).rfind(|end| name.is_char_boundary(*end));
+/// Returns the longest prefix of whole characters that fits into `max_bytes` bytes.
+fn truncated(name: &str, max_bytes: usize) -> &str {
+    let end = (0..=max_bytes.min(name.len())).rfind(|end| name.is_char_boundary(*end));
     &name[..end.unwrap_or(0)]
 }
 
@@ -63,13 +63,13 @@ pub fn outputs_collide(earlier: &Path, later: &Path) -> bool {
     else {
         return false;
     };
-    is_one_entry(&earlier, &later)
-        || is_one_entry(&earlier, &part_path(&later))
-        || is_one_entry(&part_path(&earlier), &part_path(&later))
+    is_same_entry(&earlier, &later)
+        || is_same_entry(&earlier, &part_path(&later))
+        || is_same_entry(&part_path(&earlier), &part_path(&later))
 }
 
 /// Returns whether two names in one directory are the same entry on this disk.
-pub(crate) fn is_one_entry(one: &Path, other: &Path) -> bool {
+pub(crate) fn is_same_entry(one: &Path, other: &Path) -> bool {
     let (Some(directory), Some(a), Some(b)) = (one.parent(), one.file_name(), other.file_name())
     else {
         return false;
@@ -86,14 +86,14 @@ pub(crate) fn is_one_entry(one: &Path, other: &Path) -> bool {
 
 /// A cache of directory listings. Each directory is listed once.
 #[derive(Debug, Default)]
-pub(crate) struct Listed {
+pub(crate) struct ListingCache {
     /// The names of the entries, by directory.
     names: BTreeMap<PathBuf, BTreeSet<OsString>>,
     /// The first form in which the download has used each name that is not ASCII.
     forms: BTreeMap<PathBuf, OsString>,
 }
 
-impl Listed {
+impl ListingCache {
     /// Returns whether `path` resolves to an entry with a different name, which the file system
     /// treats as equal.
     pub(crate) fn is_collision(&mut self, path: &Path) -> bool {
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_temporary_name_is_never_longer_than_names_can_be() {
+    fn the_temporary_name_fits_the_length_limit() {
         let dir = tempfile::tempdir().unwrap();
         let part = |name: &str| {
             let part = part_path(&dir.path().join(name));
@@ -180,10 +180,10 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_name_that_is_listed_otherwise_is_another() {
+    fn a_name_listed_in_another_spelling_is_a_collision() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("ReadMe."), "").unwrap();
-        let mut listed = Listed::default();
+        let mut listed = ListingCache::default();
         let mut is_collision = |name| listed.is_collision(&dir.path().join(name));
         assert!(is_collision("readme") && is_collision("README. "));
         assert!(!is_collision("ReadMe.") && !is_collision("Read"));
@@ -193,11 +193,11 @@ mod tests {
 
     #[cfg(not(target_vendor = "apple"))]
     #[test]
-    fn of_two_unicode_forms_that_the_disk_lists_once_only_the_first_is_this_entry() {
+    fn a_second_unicode_form_of_one_entry_is_a_collision() {
         let dir = tempfile::tempdir().unwrap();
         let forms = ["caf\u{e9}", "cafe\u{301}"].map(|name| dir.path().join(name));
         let ask = |order: [usize; 3]| {
-            let mut listed = Listed::default();
+            let mut listed = ListingCache::default();
             order.map(|form| listed.is_collision(&forms[form]))
         };
         fs::write(&forms[0], "").unwrap();

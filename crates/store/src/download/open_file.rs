@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::direct::Direct;
 use super::flusher::Flusher;
-use super::output::Place;
+use super::output::Location;
 use crate::StorageError;
 use crate::error::IoContext;
 use crate::platform::{read_exact_at, write_all_at};
@@ -17,14 +17,14 @@ use crate::platform::{read_exact_at, write_all_at};
 pub(super) struct OpenFile {
     pub(super) file: File,
     pub(super) path: PathBuf,
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(super) flusher: Arc<Flusher>,
     pub(super) direct: Option<Direct>,
 }
 
 /// The outcome of putting bytes into a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Put {
+pub(super) enum WriteOutcome {
     Written,
     /// The file already had these bytes.
     Same,
@@ -40,21 +40,21 @@ impl OpenFile {
         data: &[u8],
         are_zero: bool,
         offset: u64,
-    ) -> Result<Put, StorageError> {
-        let is_present = match self.place {
+    ) -> Result<WriteOutcome, StorageError> {
+        let is_present = match self.location {
             // A new file is one hole, so zeroes need not be written.
-            Place::New => are_zero,
+            Location::New => are_zero,
             _ => {
                 let mut before = Vec::new();
                 read_exact_at(&self.file, &mut before, data.len(), offset).is_ok() && before == data
             }
         };
-        match self.place {
-            _ if is_present => Ok(Put::Same),
-            Place::Final | Place::LeftOut => Ok(Put::Differs),
-            Place::New | Place::Old => self
+        match self.location {
+            _ if is_present => Ok(WriteOutcome::Same),
+            Location::Final | Location::LeftOut => Ok(WriteOutcome::Differs),
+            Location::New | Location::Resumed => self
                 .write(data, offset)
-                .map(|()| Put::Written)
+                .map(|()| WriteOutcome::Written)
                 .doing("write", &self.path),
         }
     }

@@ -28,8 +28,8 @@ use super::fingerprint::{Exclusivity, Fingerprint};
 use super::flusher::Flusher;
 use super::free_space::check_free_space;
 use super::left_out::Reason;
-use super::names::{Listed, list, may_be_changed, part_path};
-use super::open_file::{OpenFile, Put};
+use super::names::{ListingCache, list, may_be_changed, part_path};
+use super::open_file::{OpenFile, WriteOutcome};
 use super::part;
 use super::single_block::SingleBlockFile;
 use super::stale::remove_symlinks;
@@ -75,11 +75,11 @@ impl ExistingEntry {
 
 /// The location of a file during the download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Location {
     /// In the `.part`, created by this run: unwritten ranges read as zeroes.
     New,
     /// In the `.part`, from an earlier run.
-    Old,
+    Resumed,
     /// Under the final name. It is compared and never written to.
     Final,
     /// Not written, because the entry is skipped.
@@ -92,11 +92,11 @@ pub(super) struct OutFile {
     pub(super) path: PathBuf,
     /// Its id in the index.
     pub(super) id: u64,
-    pub(super) place: Place,
+    pub(super) location: Location,
     size: u64,
     metadata: Metadata,
     /// Bytes that are still to be put or compared.
-    left: u64,
+    remaining_bytes: u64,
     /// Whether the download has written bytes to it, instead of finding them already there.
     written: bool,
     /// Evidence that the download is the file's only writer.
@@ -112,7 +112,7 @@ impl OutFile {
 
     /// Returns whether the file is still in the `.part`.
     pub(super) fn is_in_part(&self) -> bool {
-        matches!(self.place, Place::New | Place::Old)
+        matches!(self.location, Location::New | Location::Resumed)
     }
 }
 
@@ -143,12 +143,12 @@ pub(super) struct Output {
     /// Pending index changes, mostly removals of file records that are no longer valid.
     pub(super) pending_ops: Vec<Op>,
     /// Cached directory listings, which reveal name collisions.
-    pub(super) listed: Listed,
+    pub(super) listed: ListingCache,
     /// Detects, with inotify, other programs that open a file while it is written.
     watch: Watch,
     pub(super) flusher: Arc<Flusher>,
     /// Whether the index has the `.part`'s *mark*: its inode number and creation time.
-    pub(super) marked: bool,
+    pub(super) has_identity: bool,
     /// The parent directory, opened at the start so that a flush reports all later write errors.
     pub(super) disk: Option<File>,
     /// The lock that keeps other downloads out of the `.part`.
@@ -202,10 +202,10 @@ impl Output {
             replaced: Vec::new(),
             open: Vec::new(),
             pending_ops,
-            listed: Listed::default(),
+            listed: ListingCache::default(),
             watch: Watch::new(),
             flusher: Arc::default(),
-            marked: resumed && !is_unknown,
+            has_identity: resumed && !is_unknown,
             lock,
         };
         if is_unknown {
@@ -240,10 +240,10 @@ impl Output {
         self.attributes = Directories::default();
         self.left_out.clear();
         self.unavailable.clear();
-        self.listed = Listed::default();
+        self.listed = ListingCache::default();
         self.watch = Watch::new();
         self.resumed = self.part.symlink_metadata().is_ok();
-        self.marked = self.resumed;
+        self.has_identity = self.resumed;
         if self.resumed {
             remove_symlinks(&self.part)?;
         }
@@ -259,7 +259,7 @@ impl Output {
         if !std::mem::replace(&mut self.recorded, true) {
             ops.push(Op::Root(self.record.clone()));
         }
-        self.mark();
+        self.record_identity();
         ops.append(&mut self.pending_ops);
         match ops.is_empty() {
             true => Ok(()),
@@ -310,7 +310,7 @@ impl Output {
                     // This placeholder only checked that the path is writable. Clear its mark
                     // first, so that a kill here cannot leave a stale one.
                     store.commit(vec![Op::Part(path.clone(), None)])?;
-                    (self.marked, self.lock) = (false, None);
+                    (self.has_identity, self.lock) = (false, None);
                     fs::remove_file(&path).doing("remove", &path)?;
                 }
                 self.remove_other_kind(&subpath, true)?;
@@ -338,10 +338,10 @@ impl Output {
         self.files.push(OutFile {
             path: subpath,
             id: 0,
-            place: Place::LeftOut,
+            location: Location::LeftOut,
             size,
             metadata,
-            left: size,
+            remaining_bytes: size,
             written: false,
             exclusivity: Exclusivity::Unknown,
             fingerprint: None,
@@ -363,33 +363,33 @@ impl Output {
         if self.is_left_out(&subpath) {
             return Ok(None);
         }
-        let (file, path, place) = match self.find(&subpath, size)? {
-            Some(Place::Final) => {
+        let (file, path, location) = match self.find(&subpath, size)? {
+            Some(Location::Final) => {
                 let path = under(&self.out, &subpath);
                 (
                     open_for_reading(&path).doing("open", &path)?,
                     path,
-                    Place::Final,
+                    Location::Final,
                 )
             }
             Some(_) => return Ok(None),
             None => {
                 self.record(store)?;
-                let Some((file, place)) = self.create(&subpath, node, size)? else {
+                let Some((file, location)) = self.create(&subpath, node, size)? else {
                     return Ok(None);
                 };
                 let path = under(&self.part, &subpath);
                 restrict_if_private(&self.files[number as usize].metadata, &path);
-                (file, path, place)
+                (file, path, location)
             }
         };
         let fingerprint = Fingerprint::of(&file.metadata().doing("read", &path)?);
-        self.files[number as usize].place = place;
+        self.files[number as usize].location = location;
         // A second handle for direct I/O, which bypasses the page cache.
-        let direct = (place != Place::Final).then(|| Direct::open(&path, size));
+        let direct = (location != Location::Final).then(|| Direct::open(&path, size));
         self.keep_open(number, file, path.clone(), direct.flatten());
         let is_whole = matches!(node, Node::File { data, .. } if data.len() as u64 == size);
-        let exclusivity = match is_whole || place == Place::Final {
+        let exclusivity = match is_whole || location == Location::Final {
             true => Exclusivity::Certain,
             false => self
                 .watch
@@ -402,8 +402,8 @@ impl Output {
         if size == 0 {
             self.complete(number)?;
         }
-        let record = match place {
-            Place::Final => FileRecord {
+        let record = match location {
+            Location::Final => FileRecord {
                 path,
                 stamp: fingerprint.stamp,
                 growing: false,
@@ -424,7 +424,7 @@ impl Output {
         let id = store.inner.index.new_file();
         let path = under(&self.part, &single.subpath);
         let file = &mut self.files[number as usize];
-        (file.id, file.place, file.left) = (id, Place::New, 0);
+        (file.id, file.location, file.remaining_bytes) = (id, Location::New, 0);
         file.fingerprint = Some(single.fingerprint);
         let size = file.size;
         self.on_created(&path, &single.subpath)?;
@@ -437,7 +437,7 @@ impl Output {
     }
 
     /// Looks for a file under its final name. Returns `None` if it has to be created.
-    fn find(&mut self, subpath: &Path, size: u64) -> Result<Option<Place>, DownloadError> {
+    fn find(&mut self, subpath: &Path, size: u64) -> Result<Option<Location>, DownloadError> {
         if self.existing_entry == ExistingEntry::Nothing {
             return Ok(None);
         }
@@ -449,11 +449,13 @@ impl Output {
             Ok(found) if self.overwrite && (found.is_file() || found.is_symlink()) => {
                 return Ok(None);
             }
-            Ok(found) if found.is_file() && found.len() == size => return Ok(Some(Place::Final)),
+            Ok(found) if found.is_file() && found.len() == size => {
+                return Ok(Some(Location::Final));
+            }
             Ok(_) => Reason::Exists,
         };
         self.leave_out(subpath, why)?;
-        Ok(Some(Place::LeftOut))
+        Ok(Some(Location::LeftOut))
     }
 
     /// Creates a file of its final size in the `.part`, or opens that of an earlier run.
@@ -462,7 +464,7 @@ impl Output {
         subpath: &Path,
         node: &Node,
         size: u64,
-    ) -> Result<Option<(File, Place)>, DownloadError> {
+    ) -> Result<Option<(File, Location)>, DownloadError> {
         let path = under(&self.part, subpath);
         let is_root = subpath.as_os_str().is_empty();
         self.remove_other_kind(subpath, false)?;
@@ -471,14 +473,18 @@ impl Output {
         {
             return self.refused(subpath, "create", &path, error).map(|()| None);
         }
-        let (file, place) = match create_for_writing(&path) {
-            Ok(file) => (file, Place::New),
+        let (file, location) = match create_for_writing(&path) {
+            Ok(file) => (file, Location::New),
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 if !is_root && self.is_collision(&path) {
                     return self.leave_out(subpath, Reason::SameName).map(|()| None);
                 }
-                let place = if self.resumed { Place::Old } else { Place::New };
-                (open_for_writing(&path).doing("open", &path)?, place)
+                let location = if self.resumed {
+                    Location::Resumed
+                } else {
+                    Location::New
+                };
+                (open_for_writing(&path).doing("open", &path)?, location)
             }
             Err(error) => return self.refused(subpath, "create", &path, error).map(|()| None),
         };
@@ -490,20 +496,20 @@ impl Output {
         if !is_sized && let Err(error) = file.set_len(size) {
             return self.refused(subpath, "write", &path, error).map(|()| None);
         }
-        if place == Place::New {
+        if location == Location::New {
             self.on_created(&path, subpath)?;
         }
-        Ok(Some((file, place)).filter(|_| !self.left_out.contains_key(subpath)))
+        Ok(Some((file, location)).filter(|_| !self.left_out.contains_key(subpath)))
     }
 
     /// Queues the mark that distinguishes the `.part` from a later entry of the same name.
-    fn mark(&mut self) {
-        if !self.marked
-            && let Some(mark) = part::mark_of(&self.part)
+    fn record_identity(&mut self) {
+        if !self.has_identity
+            && let Some(identity) = part::identity_of(&self.part)
         {
-            self.marked = true;
+            self.has_identity = true;
             self.pending_ops
-                .push(Op::Part(self.part.clone(), Some(mark)));
+                .push(Op::Part(self.part.clone(), Some(identity)));
         }
     }
 
@@ -512,7 +518,7 @@ impl Output {
         if self.lock.is_none() && path == self.part {
             self.lock = part::lock_part(path, &self.out)?;
         }
-        self.mark();
+        self.record_identity();
         self.listed.add(path);
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Ok(());
@@ -540,7 +546,7 @@ impl Output {
         };
         let size = file.size;
         // A complete file needs no writes, and may be read-only by now.
-        let is_written_to = file.place != Place::Final && file.left > 0;
+        let is_written_to = file.location != Location::Final && file.remaining_bytes > 0;
         let open = || match is_written_to {
             false => open_for_reading(&path).map(|file| (file, None)),
             true => open_for_writing(&path).map(|file| (file, Direct::open(&path, size))),
@@ -569,7 +575,7 @@ impl Output {
         let file = Arc::new(OpenFile {
             file,
             path,
-            place: self.files[number as usize].place,
+            location: self.files[number as usize].location,
             flusher: Arc::clone(&self.flusher),
             direct,
         });
@@ -579,10 +585,10 @@ impl Output {
     }
 
     pub(super) fn path_of(&self, file: &OutFile) -> Option<PathBuf> {
-        match file.place {
-            Place::New | Place::Old => Some(under(&self.part, &file.path)),
-            Place::Final => Some(under(&self.out, &file.path)),
-            Place::LeftOut => None,
+        match file.location {
+            Location::New | Location::Resumed => Some(under(&self.part, &file.path)),
+            Location::Final => Some(under(&self.out, &file.path)),
+            Location::LeftOut => None,
         }
     }
 
@@ -591,18 +597,18 @@ impl Output {
         &mut self,
         number: u32,
         bytes: usize,
-        put: Put,
+        put: WriteOutcome,
     ) -> Result<(), DownloadError> {
         let file = &mut self.files[number as usize];
-        if put == Put::Differs {
-            file.place = Place::LeftOut;
+        if put == WriteOutcome::Differs {
+            file.location = Location::LeftOut;
             self.pending_ops.push(Op::RemoveFile(file.id));
             let path = file.path.clone();
             return self.leave_out(&path, Reason::Exists);
         }
-        file.written |= put == Put::Written;
-        file.left = file.left.saturating_sub(bytes as u64);
-        if file.left == 0 && file.place != Place::LeftOut {
+        file.written |= put == WriteOutcome::Written;
+        file.remaining_bytes = file.remaining_bytes.saturating_sub(bytes as u64);
+        if file.remaining_bytes == 0 && file.location != Location::LeftOut {
             self.complete(number)?;
         }
         Ok(())
@@ -626,7 +632,7 @@ impl Output {
         };
         let is_verified =
             (is_only_writer && file.written) || (!file.written && file.fingerprint == Some(now));
-        if file.place == Place::Final {
+        if file.location == Location::Final {
             file.metadata.modified = None;
         }
         let keeps_mode = apply_metadata(&file.metadata, &open.file);

@@ -31,7 +31,7 @@ pub(super) fn lock_part(part: &Path, out: &Path) -> Result<Option<Lock>, Downloa
 
 /// Returns the mark that distinguishes the file or directory at `part` from another of the same
 /// name. Returns `None` if the file system has no creation times; the name must then suffice.
-pub(super) fn mark_of(part: &Path) -> Option<Vec<u8>> {
+pub(super) fn identity_of(part: &Path) -> Option<Vec<u8>> {
     let found = part.symlink_metadata().ok()?;
     let (_, number) = identity(part, &found)?;
     if cfg!(windows) {
@@ -49,7 +49,7 @@ pub(super) fn is_empty(part: &Path) -> bool {
 }
 
 /// Returns whether nothing at `path` or below holds data: its files are empty, or holes.
-pub(super) fn is_blank(path: &Path) -> bool {
+pub(super) fn has_no_data(path: &Path) -> bool {
     let mut stack = vec![path.to_owned()];
     while let Some(path) = stack.pop() {
         let Ok(found) = path.symlink_metadata() else {
@@ -78,7 +78,7 @@ pub(super) fn may_take_over(
     if !is_of_any(others, part)? {
         return Ok(passes(PartCheck::new(download.cid, part)));
     }
-    Ok(overwrite || is_blank(part) || overlaps(part) || overlaps(&download.path))
+    Ok(overwrite || has_no_data(part) || overlaps(part) || overlaps(&download.path))
 }
 
 fn is_of_any(downloads: &[(DiskStore, Root)], part: &Path) -> Result<bool, StorageError> {
@@ -102,5 +102,5 @@ impl DiskStore {
 /// Returns whether `part` matches the mark in the index, or the index has no mark for it.
 pub(super) fn is_ours(store: &DiskStore, part: &Path) -> Result<bool, StorageError> {
     let known = store.inner.index.part(part)?;
-    Ok(known.is_none() || known == mark_of(part))
+    Ok(known.is_none() || known == identity_of(part))
 }

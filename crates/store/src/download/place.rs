@@ -4,7 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use super::output::Place;
+use super::output::Location;
 use super::plan::{Action, Extent, Plan};
 use super::single_block::SingleBlockFile;
 use super::{Download, DownloadError, Reason, State, read_extent};
@@ -30,7 +30,7 @@ struct Write {
 
 impl Download {
     /// Places a block in all its roles, then any present blocks that gained a role as a result.
-    pub(super) fn take(&self, number: u32, block: Block) -> Result<Local, DownloadError> {
+    pub(super) fn place_all(&self, number: u32, block: Block) -> Result<Local, DownloadError> {
         let guard = FailureGuard(self);
         self.place(number, &block)?;
         while let Some(reused) = { self.lock().plan.next_reused() } {
@@ -157,7 +157,7 @@ impl Download {
                 }
                 Action::Write { file, .. } if adopted == Some(file) => {}
                 Action::Write { file, offset } => {
-                    if state.output.files[file as usize].place != Place::LeftOut {
+                    if state.output.files[file as usize].location != Location::LeftOut {
                         extent.get_or_insert((file, offset));
                         writes.push(Write { file, offset });
                     }
@@ -198,7 +198,7 @@ impl Download {
             _ if block.data().len() > MAX_INLINE => {
                 // Commit its pending ancestors too, or garbage collection would find it
                 // unreachable.
-                let _not_collecting = self.store.not_collecting();
+                let _gc_guard = self.store.pause_gc();
                 let flat = self.store.write_flat(std::slice::from_ref(block))?;
                 state.ops.extend(flat);
                 self.store.commit(state.take_ops())?;

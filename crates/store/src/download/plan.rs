@@ -110,7 +110,7 @@ pub(super) enum Action {
 
 /// The state of one block of the download.
 #[derive(Debug)]
-struct Wanted {
+struct BlockState {
     cid: Cid,
     /// The roles that have not been processed yet.
     roles: Vec<Role>,
@@ -123,7 +123,7 @@ struct Wanted {
     extent: Option<Extent>,
 }
 
-impl Wanted {
+impl BlockState {
     const fn new(cid: Cid) -> Self {
         Self {
             cid,
@@ -160,7 +160,7 @@ pub(super) struct Symlink {
 
 #[derive(Debug)]
 pub(super) struct Plan {
-    blocks: Vec<Wanted>,
+    blocks: Vec<BlockState>,
     /// The position of each block in `blocks`. Never iterated, so hash order is harmless.
     index: HashMap<Cid, u32>,
     /// The number of roles added so far, which `MAX_ROLES` limits.
@@ -216,9 +216,9 @@ impl Plan {
     /// preserved.
     pub(super) fn reset(&mut self) {
         for block in &mut self.blocks {
-            *block = Wanted {
+            *block = BlockState {
                 present: true,
-                ..Wanted::new(block.cid)
+                ..BlockState::new(block.cid)
             };
         }
         (self.missing, self.first_missing) = (0, self.blocks.len());
@@ -251,7 +251,7 @@ impl Plan {
 
     /// Returns whether any block is still being placed.
     pub(super) fn is_writing(&self) -> bool {
-        self.missing > 0 && self.blocks.iter().any(Wanted::is_arriving)
+        self.missing > 0 && self.blocks.iter().any(BlockState::is_arriving)
     }
 
     /// Returns the block's unprocessed roles.
@@ -352,18 +352,23 @@ impl Plan {
         let mut actions = Vec::new();
         roles
             .into_iter()
-            .try_for_each(|role| self.act(role, node, &mut actions))
+            .try_for_each(|role| self.apply_role(role, node, &mut actions))
             .map_err(|why| match why {
-                Refused::Malformed(why) => DownloadError::Malformed {
+                PlanError::Malformed(why) => DownloadError::Malformed {
                     cid: self.cid(block),
                     why,
                 },
-                Refused::TooMany => DownloadError::TooManyBlocks,
+                PlanError::TooMany => DownloadError::TooManyBlocks,
             })?;
         Ok(actions)
     }
 
-    fn act(&mut self, role: Role, node: &Node, actions: &mut Vec<Action>) -> Result<(), Refused> {
+    fn apply_role(
+        &mut self,
+        role: Role,
+        node: &Node,
+        actions: &mut Vec<Action>,
+    ) -> Result<(), PlanError> {
         match (role, node) {
             (
                 Role::Part {
@@ -379,19 +384,19 @@ impl Plan {
                 },
             ) => {
                 if size != *actual || usize::from(level) > MAX_LEVELS {
-                    return Err(Refused::Malformed(
-                        "its size is not what the node above says",
+                    return Err(PlanError::Malformed(
+                        "its size is not what its parent declares",
                     ));
                 }
                 self.part(file, offset, level, data.len(), children, actions)
             }
-            (Role::Part { .. }, _) => Err(Refused::Malformed("a part of a file is not a file")),
+            (Role::Part { .. }, _) => Err(PlanError::Malformed("a part of a file is not a file")),
             (Role::Entry(role), node) => self.entry(*role, node, actions),
             (Role::Shard(role), Node::Shard(shard)) if shard.fanout == role.fanout => {
                 self.shard(*role, shard)
             }
-            (Role::Shard(_), _) => Err(Refused::Malformed(
-                "a part of a sharded directory is something else",
+            (Role::Shard(_), _) => Err(PlanError::Malformed(
+                "a sharded directory links to an invalid shard",
             )),
         }
     }
@@ -401,7 +406,7 @@ impl Plan {
         role: EntryRole,
         node: &Node,
         actions: &mut Vec<Action>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), PlanError> {
         let EntryRole { path, depth } = role;
         match node {
             Node::File {
@@ -452,7 +457,7 @@ impl Plan {
         data: usize,
         children: &[Chunk],
         actions: &mut Vec<Action>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), PlanError> {
         if data > 0 {
             actions.push(Action::Write { file, offset });
         }
@@ -478,16 +483,16 @@ impl Plan {
         depth: u16,
         entries: &[Entry],
         sharded: bool,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), PlanError> {
         if usize::from(depth) >= MAX_DEPTH {
-            return Err(Refused::Malformed("directories are nested too deeply"));
+            return Err(PlanError::Malformed("directories are nested too deeply"));
         }
         for entry in entries {
             let name = component(&entry.name);
             let path = directory.join(&name);
             self.path_bytes += path.as_os_str().len();
             if self.path_bytes > MAX_PATH_BYTES {
-                return Err(Refused::TooMany);
+                return Err(PlanError::TooMany);
             }
             if (self.only.as_ref()).is_some_and(|only| !only.paths.contains(&path)) {
                 continue;
@@ -496,7 +501,7 @@ impl Plan {
                 self.unstorable.push(path.clone());
             }
             if sharded && !self.sharded.insert(path.clone().into()) {
-                return Err(Refused::Malformed("a name stands twice in a directory"));
+                return Err(PlanError::Malformed("a directory has a duplicate name"));
             }
             self.checked_add(
                 entry.cid,
@@ -509,9 +514,9 @@ impl Plan {
         Ok(())
     }
 
-    fn shard(&mut self, role: ShardRole, shard: &Shard) -> Result<(), Refused> {
+    fn shard(&mut self, role: ShardRole, shard: &Shard) -> Result<(), PlanError> {
         if u32::from(role.level) >= shard.max_depth() && !shard.shards.is_empty() {
-            return Err(Refused::Malformed("a sharded directory is too deep"));
+            return Err(PlanError::Malformed("a sharded directory is too deep"));
         }
         self.entries(&role.directory, role.depth, &shard.entries, true)?;
         for link in &shard.shards {
@@ -527,9 +532,9 @@ impl Plan {
         Ok(())
     }
 
-    fn checked_add(&mut self, cid: Cid, role: Role) -> Result<(), Refused> {
+    fn checked_add(&mut self, cid: Cid, role: Role) -> Result<(), PlanError> {
         if self.roles >= MAX_ROLES {
-            return Err(Refused::TooMany);
+            return Err(PlanError::TooMany);
         }
         self.add(cid, role);
         Ok(())
@@ -540,9 +545,9 @@ impl Plan {
         let next = self.blocks.len() as u32;
         let block = *self.index.entry(cid).or_insert(next);
         if block == next {
-            self.blocks.push(Wanted {
+            self.blocks.push(BlockState {
                 roles: vec![role],
-                ..Wanted::new(cid)
+                ..BlockState::new(cid)
             });
             self.missing += 1;
             return;
@@ -559,7 +564,7 @@ impl Plan {
     }
 }
 
-enum Refused {
+enum PlanError {
     Malformed(&'static str),
     /// The content exceeds `MAX_ROLES` or `MAX_PATH_BYTES`.
     TooMany,

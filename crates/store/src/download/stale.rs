@@ -30,7 +30,7 @@ impl Output {
             return Ok(());
         }
         if path == self.part {
-            (self.marked, self.lock) = (false, None);
+            (self.has_identity, self.lock) = (false, None);
         }
         remove(&path).doing("remove", &path)
     }

@@ -25,7 +25,7 @@ impl Import<'_> {
             return Err(ImportError::Own(path.to_owned()));
         }
         let result = match fs::metadata(path).or_leave_out() {
-            Ok(stat) => self.any(path, stat.file_type(), 0),
+            Ok(stat) => self.entry(path, stat.file_type(), 0),
             Err(stop) => Err(stop),
         };
         result.map_err(|stop| match stop {
@@ -35,7 +35,7 @@ impl Import<'_> {
         })
     }
 
-    fn any(&mut self, path: &Path, kind: FileType, depth: usize) -> Result<Link, Stop> {
+    fn entry(&mut self, path: &Path, kind: FileType, depth: usize) -> Result<Link, Stop> {
         if kind.is_dir() {
             self.directory(path, depth)
         } else if kind.is_symlink() {
@@ -67,7 +67,7 @@ impl Import<'_> {
                 _ if backups.contains(&name) => Err(Stop::Skip(Why::Kept)),
                 _ if !self.options.hidden && is_hidden(&name) => Err(Stop::Skip(Why::Hidden)),
                 _ if !safe_name(&name) => Err(Stop::Skip(Why::Name)),
-                Ok(kind) => self.any(&path, kind, depth + 1),
+                Ok(kind) => self.entry(&path, kind, depth + 1),
                 Err(why) => Err(Stop::Skip(why)),
             };
             match result {

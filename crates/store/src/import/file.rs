@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use super::holes::Data;
+use super::holes::DataRanges;
 use super::layout::Layout;
 use super::left_out::{OrLeaveOut, Stop};
 use super::{Import, ImportError, Why};
@@ -77,7 +77,7 @@ impl Import<'_> {
         source: &SourceFile,
         layout: &mut Layout,
     ) -> Result<(), Stop> {
-        let data = Data::of(file, stat);
+        let data = DataRanges::of(file, stat);
         let zeroes = OnceLock::new();
         let chunking = Chunking {
             file,
@@ -86,7 +86,7 @@ impl Import<'_> {
             hash: self.options.hash,
             data: &data,
             zeroes: &zeroes,
-            wanted: self.sink.wants_bytes(),
+            wants_bytes: self.sink.wants_bytes(),
         };
         let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(MAX_THREADS));
         if threads == 1 || chunking.count() < MIN_CHUNKS {
@@ -192,11 +192,11 @@ struct Chunking<'a> {
     /// The size of a full chunk, in bytes.
     chunk: u64,
     hash: HashKind,
-    data: &'a Data,
+    data: &'a DataRanges,
     /// The CID of a chunk of zeroes, computed on first use.
     zeroes: &'a OnceLock<Cid>,
     /// Whether the sink wants bytes. If not, holes are not materialised.
-    wanted: bool,
+    wants_bytes: bool,
 }
 
 impl Chunking<'_> {
@@ -218,7 +218,7 @@ impl Chunking<'_> {
             return Ok(cid_of(RAW, self.hash, buffer));
         }
         buffer.clear();
-        if self.wanted {
+        if self.wants_bytes {
             buffer.resize(length, 0);
         }
         let hash_zeroes = || cid_of(RAW, self.hash, &vec![0; length]);
@@ -236,7 +236,7 @@ type Hashed = std::io::Result<(Cid, Vec<u8>)>;
 struct Hasher {
     done: Receiver<Hashed>,
     /// Returns used buffers to the thread.
-    spare: SyncSender<Vec<u8>>,
+    recycled: SyncSender<Vec<u8>>,
 }
 
 impl Hasher {
@@ -247,10 +247,10 @@ impl Hasher {
         step: usize,
     ) -> Self {
         let (sender, done) = sync_channel::<Hashed>(1);
-        let (spare, spares) = sync_channel::<Vec<u8>>(4);
+        let (recycled, buffers) = sync_channel::<Vec<u8>>(4);
         scope.spawn(move || {
             for index in (first..chunking.count()).step_by(step) {
-                let mut buffer = spares.try_recv().unwrap_or_default();
+                let mut buffer = buffers.try_recv().unwrap_or_default();
                 let hashed = chunking.hash(index, &mut buffer).map(|cid| (cid, buffer));
                 let failed = hashed.is_err();
                 if sender.send(hashed).is_err() || failed {
@@ -258,7 +258,7 @@ impl Hasher {
                 }
             }
         });
-        Self { done, spare }
+        Self { done, recycled }
     }
 
     fn next(&self) -> Hashed {
@@ -269,6 +269,6 @@ impl Hasher {
 
     fn recycle(&self, buffer: Vec<u8>) {
         // A full channel only means that there are enough spare buffers.
-        let _ = self.spare.try_send(buffer);
+        let _ = self.recycled.try_send(buffer);
     }
 }

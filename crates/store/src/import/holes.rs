@@ -8,37 +8,37 @@ use std::ops::Range;
 
 /// Maximum number of data ranges. The rest of the file is treated as one range of data.
 #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
-const MAX_PIECES: usize = 1 << 20;
+const MAX_RANGES: usize = 1 << 20;
 
 /// The ranges of a file that hold data.
 #[derive(Debug)]
-pub(super) struct Data {
+pub(super) struct DataRanges {
     /// Sorted and disjoint.
-    pieces: Vec<Range<u64>>,
+    ranges: Vec<Range<u64>>,
 }
 
-impl Data {
+impl DataRanges {
     /// Queries the file system if the file is sparse; otherwise the whole file is data.
     pub(super) fn of(file: &File, stat: &Metadata) -> Self {
         let everything = 0..stat.len();
-        let pieces = if is_sparse(stat) {
-            pieces(file, stat.len())
+        let ranges = if is_sparse(stat) {
+            ranges(file, stat.len())
         } else {
             None
         };
         Self {
-            pieces: pieces.unwrap_or_else(|| vec![everything]),
+            ranges: ranges.unwrap_or_else(|| vec![everything]),
         }
     }
 
     /// Returns whether `part` lies entirely in a hole.
     pub(super) fn is_hole(&self, part: &Range<u64>) -> bool {
-        let next = self.pieces.partition_point(|piece| piece.end <= part.start);
+        let next = self.ranges.partition_point(|range| range.end <= part.start);
         !part.is_empty()
             && self
-                .pieces
+                .ranges
                 .get(next)
-                .is_none_or(|piece| piece.start >= part.end)
+                .is_none_or(|range| range.start >= part.end)
     }
 }
 
@@ -54,10 +54,10 @@ fn is_sparse(stat: &Metadata) -> bool {
 
 /// Returns the data ranges, or `None` if the file system cannot report them.
 #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
-fn pieces(file: &File, size: u64) -> Option<Vec<Range<u64>>> {
+fn ranges(file: &File, size: u64) -> Option<Vec<Range<u64>>> {
     use rustix::fs::{SeekFrom, seek};
     use rustix::io::Errno;
-    let mut pieces = Vec::new();
+    let mut ranges = Vec::new();
     let mut at = 0;
     while at < size {
         let start = match seek(file, SeekFrom::Data(at)) {
@@ -66,18 +66,18 @@ fn pieces(file: &File, size: u64) -> Option<Vec<Range<u64>>> {
             Err(Errno::NXIO) => break,
             Err(_) => return None,
         };
-        at = if pieces.len() == MAX_PIECES {
+        at = if ranges.len() == MAX_RANGES {
             size
         } else {
             seek(file, SeekFrom::Hole(start)).ok()?
         };
-        pieces.push(start..at);
+        ranges.push(start..at);
     }
-    Some(pieces)
+    Some(ranges)
 }
 
 #[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
-fn pieces(_: &File, _: u64) -> Option<Vec<Range<u64>>> {
+fn ranges(_: &File, _: u64) -> Option<Vec<Range<u64>>> {
     None
 }
 
@@ -87,8 +87,8 @@ mod tests {
 
     #[test]
     fn a_part_is_a_hole_when_no_data_touches_it() {
-        let data = Data {
-            pieces: vec![10..20, 30..40],
+        let data = DataRanges {
+            ranges: vec![10..20, 30..40],
         };
         for (part, hole) in [
             (0..10, true),

@@ -11,6 +11,6 @@ pub(crate) fn original_name(name: &[u8]) -> Option<&[u8]> {
         Some(at) if at + 1 < name.len() && name[at] == b'-' => &name[..at],
         _ => name,
     };
-    let mut endings = [CHANGED, DAMAGED].into_iter();
-    endings.find_map(|ending| name.strip_suffix(ending.as_bytes()))
+    let mut suffixes = [CHANGED, DAMAGED].into_iter();
+    suffixes.find_map(|suffix| name.strip_suffix(suffix.as_bytes()))
 }

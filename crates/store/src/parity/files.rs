@@ -28,7 +28,7 @@ pub(super) struct Part {
 
 /// An entry without file data.
 #[derive(Clone, Debug)]
-pub(super) enum Bare {
+pub(super) enum Dataless {
     /// A symbolic link with this target.
     Symlink(PathBuf),
     EmptyDirectory,
@@ -37,7 +37,7 @@ pub(super) enum Bare {
 /// The entries below a root.
 pub(super) struct Contents {
     pub(super) files: Vec<Entry>,
-    pub(super) bare: Vec<(Entry, Bare)>,
+    pub(super) dataless: Vec<(Entry, Dataless)>,
     /// Entries that cannot be read, and may have files in them.
     pub(super) lost: Vec<Entry>,
 }
@@ -45,7 +45,7 @@ pub(super) struct Contents {
 /// Lists all entries below `root`, recursively.
 pub(super) fn contents(source: &dyn BlockSource, root: &Cid) -> Contents {
     let mut files = Vec::new();
-    let mut bare = Vec::new();
+    let mut dataless = Vec::new();
     let mut lost = Vec::new();
     let first = Entry {
         path: PathBuf::new(),
@@ -61,7 +61,7 @@ pub(super) fn contents(source: &dyn BlockSource, root: &Cid) -> Contents {
             Ok(Node::File { .. }) => files.push(entry),
             Ok(Node::Symlink(target)) => {
                 let target = name_from_bytes(&target).unwrap_or_default();
-                bare.push((entry, Bare::Symlink(target.into())));
+                dataless.push((entry, Dataless::Symlink(target.into())));
             }
             Ok(Node::Directory(_) | Node::Shard(_)) if depth < MAX_DEPTH => {
                 let Ok(entries) = list(source, &entry.cid) else {
@@ -69,7 +69,7 @@ pub(super) fn contents(source: &dyn BlockSource, root: &Cid) -> Contents {
                     continue;
                 };
                 if entries.is_empty() {
-                    bare.push((entry, Bare::EmptyDirectory));
+                    dataless.push((entry, Dataless::EmptyDirectory));
                     continue;
                 }
                 for below in entries.iter().rev() {
@@ -81,7 +81,11 @@ pub(super) fn contents(source: &dyn BlockSource, root: &Cid) -> Contents {
             _ => lost.push(entry),
         }
     }
-    Contents { files, bare, lost }
+    Contents {
+        files,
+        dataless,
+        lost,
+    }
 }
 
 /// Returns a file's size and its parts in order. `size` is used if the file is one raw block.
@@ -130,6 +134,6 @@ pub(super) fn parts(
 fn unreadable(error: ExportError) -> ParityError {
     match error {
         ExportError::Read(error) => error.into(),
-        _ => ParityError::Malformed("a block is no part of a file"),
+        _ => ParityError::Malformed("a block of a file is not valid UnixFS"),
     }
 }

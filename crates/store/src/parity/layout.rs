@@ -9,7 +9,7 @@ use super::error::ParityError;
 use crate::{Cid, Link, ReadError};
 
 /// Shard sizes are rounded up to a multiple of this many bytes, the unit of the code.
-const PIECE: usize = 64;
+const SHARD_ALIGNMENT: usize = 64;
 
 /// The shards of some content. The layout is derived from the leaves, so it is not stored.
 #[derive(Debug)]
@@ -20,17 +20,20 @@ pub(super) struct Layout {
     /// The leaves in each shard.
     shards: Vec<Vec<Link>>,
     /// The shard index of each leaf.
-    places: BTreeMap<Cid, usize>,
+    shard_of: BTreeMap<Cid, usize>,
 }
 
 impl Layout {
     /// Assigns each distinct leaf to a shard. `leaves` must be in DAG order.
     pub(super) fn new(code: Code, leaves: &[Link]) -> Self {
         let largest = leaves.iter().map(|leaf| leaf.size as usize).max();
-        let shard = largest.unwrap_or_default().max(1).next_multiple_of(PIECE);
+        let shard = largest
+            .unwrap_or_default()
+            .max(1)
+            .next_multiple_of(SHARD_ALIGNMENT);
         let (mut shards, mut used): (Vec<Vec<Link>>, _) = (Vec::new(), 0);
         let mut seen = BTreeSet::new();
-        let mut places = BTreeMap::new();
+        let mut shard_of = BTreeMap::new();
         for leaf in leaves.iter().filter(|leaf| seen.insert(leaf.cid)) {
             used += leaf.size as usize;
             match shards.last_mut() {
@@ -40,13 +43,13 @@ impl Layout {
                     shards.push(vec![leaf.clone()]);
                 }
             }
-            places.insert(leaf.cid, shards.len() - 1);
+            shard_of.insert(leaf.cid, shards.len() - 1);
         }
         Self {
             shard,
             code,
             shards,
-            places,
+            shard_of,
         }
     }
 
@@ -63,13 +66,13 @@ impl Layout {
 
     /// Returns the size of a leaf in bytes.
     pub(super) fn size_of(&self, leaf: &Cid) -> Option<u64> {
-        let shard = &self.shards[*self.places.get(leaf)?];
+        let shard = &self.shards[*self.shard_of.get(leaf)?];
         Some(shard.iter().find(|link| link.cid == *leaf)?.size)
     }
 
     /// Returns the stripe that contains this leaf.
     pub(super) fn find(&self, leaf: &Cid) -> Option<usize> {
-        Some(self.places.get(leaf)? / self.code.data())
+        Some(self.shard_of.get(leaf)? / self.code.data())
     }
 
     /// Builds a shard from these leaves, padded with zeroes.
@@ -83,7 +86,7 @@ impl Layout {
             let data = read(&leaf.cid)?;
             if data.len() as u64 != leaf.size {
                 return Err(ParityError::Malformed(
-                    "its author gave a block another size than it has",
+                    "a block does not have its declared size",
                 ));
             }
             shard.extend_from_slice(&data);
@@ -105,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn small_leaves_share_a_shard_and_repeated_ones_lie_in_one() {
+    fn small_leaves_share_a_shard_and_duplicates_are_assigned_once() {
         let leaves = [
             leaf(1, 100),
             leaf(2, 60),

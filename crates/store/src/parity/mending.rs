@@ -139,21 +139,24 @@ impl Mending {
         let Parity {
             code,
             layout,
-            shards: spare,
+            shards: parity_shards,
             ..
         } = parity;
         let leaves: Vec<_> = layout.stripe(stripe).collect();
         let read = |cid: &Cid| self.store.read_only(cid);
         let shards = leaves.iter().map(|leaves| layout.fill(leaves, read).ok());
         let shards: Vec<Option<Vec<u8>>> = shards.collect();
-        let spare = spare.iter().skip(stripe * code.spare()).take(code.spare());
-        let spare: Vec<Option<Bytes>> = spare.map(|cid| read(cid).ok()).collect();
-        let present = shards.iter().flatten().count() + spare.iter().flatten().count();
+        let parity_shards = parity_shards
+            .iter()
+            .skip(stripe * code.spare())
+            .take(code.spare());
+        let parity_shards: Vec<Option<Bytes>> = parity_shards.map(|cid| read(cid).ok()).collect();
+        let present = shards.iter().flatten().count() + parity_shards.iter().flatten().count();
         if present < code.data() {
             return Ok(Err(code.data() + code.spare() - present));
         }
         let mut restored = BTreeMap::new();
-        let decoded = code.decode(&shards, &spare, layout.shard);
+        let decoded = code.decode(&shards, &parity_shards, layout.shard);
         for (number, shard) in decoded.ok_or(ParityError::Malformed("its shards differ in size"))? {
             let shard = Bytes::from(shard);
             let mut at = 0;
@@ -161,7 +164,7 @@ impl Mending {
                 let data = shard.slice(at..at + leaf.size as usize);
                 at += data.len();
                 verify(&leaf.cid, &data)
-                    .map_err(|_| ParityError::Malformed("it is for something else"))?;
+                    .map_err(|_| ParityError::Malformed("it does not match the content"))?;
                 restored.insert(leaf.cid, data);
             }
         }

@@ -83,7 +83,7 @@ impl DiskStore {
         code: Code,
         progress: Progress<'_>,
     ) -> Result<Protection, ParityError> {
-        let _not_collecting = self.not_collecting();
+        let _gc_guard = self.pause_gc();
         // Earlier parity reconstructs the blocks of files that were changed or deleted since.
         let source = Mending::open(self, root)?;
         let (mut tree, content, layout) = plan(&source, root, code)?;
@@ -183,7 +183,7 @@ impl Shards<'_> {
             }
         }
         let parity = self.code.encode(&shards, self.layout.shard);
-        self.parity_buffer = parity.ok_or(ParityError::Malformed("a shard has another size"))?;
+        self.parity_buffer = parity.ok_or(ParityError::Malformed("a shard has the wrong size"))?;
         self.at = 0;
         self.stripe += 1;
         Ok(())

@@ -18,13 +18,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::backup::{CHANGED, DAMAGED};
-use super::files::{Bare, Part, parts};
+use super::files::{Dataless, Part, parts};
 use super::{Damage, Damaged, Mending, ParityError, Report};
 use crate::access::Access;
 use crate::disk::index::Op;
 use crate::disk::record::FileRecord;
 use crate::disk::{Root, RootKind};
-use crate::download::{Finished, part_path, with_ending};
+use crate::download::{Finished, part_path, with_suffix};
 use crate::error::IoContext;
 use crate::hash::Block;
 use crate::import::Progress;
@@ -32,13 +32,13 @@ use crate::platform::{open_no_follow, rename, rename_new, resolve, symlink, sync
 use crate::{Cid, DiskStore, Download, DownloadError, Stamp, StorageError, private};
 
 /// The extension of the repaired copy of a damaged file.
-const COPY: &str = "mended";
+const COPY_EXTENSION: &str = "mended";
 
 impl Damaged {
     /// Returns the path at which the repaired copy is built.
     #[must_use]
     pub fn copy_path(&self) -> PathBuf {
-        with_ending(&self.place(), &format!(".{COPY}"))
+        with_suffix(&self.target_path(), &format!(".{COPY_EXTENSION}"))
     }
 
     /// Returns a symbolic link that has replaced a shared folder above the file, if there is one.
@@ -52,17 +52,17 @@ impl Damaged {
     /// Returns the path to repair. For a file corrupted by the disk, links are resolved so that
     /// they are preserved. Otherwise a link may have replaced the file, and lead to one that was
     /// never shared.
-    fn place(&self) -> PathBuf {
-        let place = match self.damage {
+    fn target_path(&self) -> PathBuf {
+        let target_path = match self.damage {
             Damage::Decayed => resolve(&self.path),
             _ => Ok(self.path.clone()),
         };
-        place.unwrap_or_else(|_| self.path.clone())
+        target_path.unwrap_or_else(|_| self.path.clone())
     }
 
     /// Returns the owner and mode of the existing file, unless a link or directory has replaced it.
     fn existing_access(&self) -> Option<Access> {
-        let metadata = self.place().symlink_metadata().ok();
+        let metadata = self.target_path().symlink_metadata().ok();
         Access::of(&metadata.filter(|metadata| metadata.is_file())?)
     }
 }
@@ -87,8 +87,8 @@ impl DiskStore {
         if let Some(parent) = copy.parent() {
             self.restore_directories(parent)?;
         }
-        if let Some(bare) = &damaged.bare {
-            return Ok(self.restore_bare(damaged, bare)?);
+        if let Some(dataless) = &damaged.dataless {
+            return Ok(self.restore_dataless(damaged, dataless)?);
         }
         let download = Download::begin(self, damaged.cid, &copy, false, when)?;
         if damaged.existing_access().or(damaged.access).is_some() {
@@ -103,23 +103,23 @@ impl DiskStore {
 
     /// Recreates a symbolic link or an empty directory. Returns the new path of the entry that it
     /// replaces.
-    fn restore_bare(
+    fn restore_dataless(
         &self,
         damaged: &Damaged,
-        bare: &Bare,
+        dataless: &Dataless,
     ) -> Result<Option<PathBuf>, StorageError> {
         let path = &damaged.path;
-        let backup = match bare {
+        let backup = match dataless {
             // Creating the link will fail on this system, so a copy at its path must stay.
-            Bare::Symlink(_) if !cfg!(unix) => None,
+            Dataless::Symlink(_) if !cfg!(unix) => None,
             _ => back_up(path, Damage::Changed)?,
         };
         if backup.is_some() && path.symlink_metadata().is_ok() {
             fs::remove_file(path).doing("replace", path)?;
         }
-        match bare {
-            Bare::Symlink(target) => symlink(target.as_os_str(), path).doing("link", path)?,
-            Bare::EmptyDirectory => self.restore_directories(path)?,
+        match dataless {
+            Dataless::Symlink(target) => symlink(target.as_os_str(), path).doing("link", path)?,
+            Dataless::EmptyDirectory => self.restore_directories(path)?,
         }
         if let Some(parent) = path.parent() {
             sync_directory(parent).doing("flush", parent)?;
@@ -188,7 +188,7 @@ impl DiskStore {
     pub fn give_up_copies(&self, path: &Path) -> Result<(), DownloadError> {
         self.give_up(|root| {
             let file = root.path.with_extension("");
-            root.path.extension() == Some(COPY.as_ref()) && file.starts_with(path)
+            root.path.extension() == Some(COPY_EXTENSION.as_ref()) && file.starts_with(path)
         })?;
         Ok(())
     }
@@ -199,7 +199,7 @@ impl DiskStore {
     /// The copy gets the owner, group and mode of that file; if it cannot, nothing is replaced. A
     /// file that was deleted gets those that it was shared with, as far as this user may set them.
     pub fn take_place(&self, damaged: &Damaged) -> Result<Option<PathBuf>, StorageError> {
-        let path = damaged.place();
+        let path = damaged.target_path();
         let copy = damaged.copy_path();
         let file = open_no_follow(&copy).doing("open", &copy)?;
         if let Some(modified) = damaged.modified.and_then(time) {
@@ -324,14 +324,14 @@ fn complete(download: &Download, mending: &Mending) -> Result<(), ParityError> {
 
 /// Preserves the entry at `path` under a backup name, and returns that name.
 fn back_up(path: &Path, damage: Damage) -> Result<Option<PathBuf>, StorageError> {
-    let ending = match damage {
+    let suffix = match damage {
         Damage::Changed => CHANGED,
         _ => DAMAGED,
     };
     for number in 1.. {
         let backup = match number {
-            1 => with_ending(path, ending),
-            _ => with_ending(path, &format!("{ending}-{number}")),
+            1 => with_suffix(path, suffix),
+            _ => with_suffix(path, &format!("{suffix}-{number}")),
         };
         // A hard link keeps the original name valid throughout. Some file systems have none.
         let linked = match fs::hard_link(path, &backup) {

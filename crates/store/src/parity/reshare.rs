@@ -46,11 +46,15 @@ impl DiskStore {
         let new: BTreeMap<_, _> = new.map(|it| (full_path(root, &it.path), it.cid)).collect();
         let mut suspects = Vec::new();
         for known in &earlier {
-            let decayed = self.decayed(known, |path, cid| {
+            let corrupt_files = self.corrupt_files(known, |path, cid| {
                 path.starts_with(&root.path) && new.get(path) != Some(cid)
             })?;
             let earlier = known.cid;
-            suspects.extend(decayed.into_iter().map(|path| Suspect { path, earlier }));
+            suspects.extend(
+                corrupt_files
+                    .into_iter()
+                    .map(|path| Suspect { path, earlier }),
+            );
         }
         Ok(suspects)
     }

@@ -47,7 +47,7 @@ impl Tree {
 
     /// Parses the output of [`Tree::to_car`].
     pub(super) fn from_car(mut car: &[u8]) -> Result<Self, ParityError> {
-        let damaged = || ParityError::Malformed("the copy of the inner nodes is no CAR");
+        let damaged = || ParityError::Malformed("the CAR of the inner nodes is invalid");
         let mut nodes = BTreeMap::new();
         let mut is_header = true;
         while !car.is_empty() {

@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use super::files::{Bare, Contents, Entry, Part, contents, parts};
+use super::files::{Contents, Dataless, Entry, Part, contents, parts};
 use super::{Code, Mending, ParityError};
 use crate::access::Access;
 use crate::cid::RAW;
@@ -80,7 +80,7 @@ pub struct Damaged {
     /// The path of the share that contains it.
     pub(super) root: PathBuf,
     /// The expected entry, if it is not a regular file.
-    pub(super) bare: Option<Bare>,
+    pub(super) dataless: Option<Dataless>,
 }
 
 impl Damaged {
@@ -94,20 +94,20 @@ impl Damaged {
             modified: None,
             access: None,
             root: root.path.clone(),
-            bare: None,
+            dataless: None,
         }
     }
 
     /// Compares a symbolic link or an empty directory with what is at its path.
-    fn of_bare(root: &Root, entry: &Entry, bare: Bare) -> Option<Self> {
+    fn of_dataless(root: &Root, entry: &Entry, dataless: Dataless) -> Option<Self> {
         let path = full_path(root, &entry.path);
-        let is_intact = match &bare {
+        let is_intact = match &dataless {
             // Paths compare equal in spite of a trailing slash, which changes a link's meaning.
-            Bare::Symlink(target) => {
+            Dataless::Symlink(target) => {
                 let found = path.read_link();
                 found.is_ok_and(|found| found.as_os_str() == target.as_os_str())
             }
-            Bare::EmptyDirectory => path.is_dir(),
+            Dataless::EmptyDirectory => path.is_dir(),
         };
         let damage = match path.symlink_metadata() {
             _ if is_intact => return None,
@@ -115,7 +115,7 @@ impl Damaged {
             Err(error) => Damage::of_error(&error),
         };
         Some(Self {
-            bare: Some(bare),
+            dataless: Some(dataless),
             ..Self::new(root, entry, damage)
         })
     }
@@ -123,7 +123,7 @@ impl Damaged {
     /// Returns whether it was a regular file, and not a symbolic link or an empty directory.
     #[must_use]
     pub fn is_file(&self) -> bool {
-        self.bare.is_none()
+        self.dataless.is_none()
     }
 }
 
@@ -157,16 +157,20 @@ impl DiskStore {
     pub fn verify(&self, root: &Root, progress: Progress<'_>) -> Result<Report, ParityError> {
         let mending = Mending::open(self, &root.cid)?;
         let mut verifier = Verifier::new(self, root, &mending, progress)?;
-        let Contents { files, bare, lost } = contents(&mending, &root.cid);
+        let Contents {
+            files,
+            dataless,
+            lost,
+        } = contents(&mending, &root.cid);
         let mut damaged = Vec::new();
         for entry in &files {
             damaged.extend(verifier.file(root, entry)?);
         }
         if root.kind.is_in_place() {
-            let compare = |(entry, bare)| Damaged::of_bare(root, &entry, bare);
-            damaged.extend(bare.into_iter().filter_map(compare));
+            let compare = |(entry, dataless)| Damaged::of_dataless(root, &entry, dataless);
+            damaged.extend(dataless.into_iter().filter_map(compare));
         }
-        let spare = verifier.spare(&root.cid)?;
+        let spare = verifier.parity(&root.cid)?;
         let bytes = verifier.bytes;
         // For these entries, not even the names of the files in them are known.
         damaged.extend(lost.iter().map(|it| Damaged::new(root, it, Damage::Copy)));
@@ -182,7 +186,7 @@ impl DiskStore {
 
     /// Returns the paths of those `chosen` files of `root` that are [`Damage::Decayed`]. Files with
     /// another modification time are not read.
-    pub(super) fn decayed(
+    pub(super) fn corrupt_files(
         &self,
         root: &Root,
         chosen: impl Fn(&Path, &Cid) -> bool,
@@ -190,19 +194,19 @@ impl DiskStore {
         let mending = Mending::open(self, &root.cid)?;
         let mut progress = unwatched;
         let mut verifier = Verifier::new(self, root, &mending, &mut progress)?;
-        let mut decayed = Vec::new();
+        let mut corrupt_files = Vec::new();
         for entry in contents(&mending, &root.cid).files {
             let path = full_path(root, &entry.path);
             if !chosen(&path, &entry.cid) || !verifier.has_known_time(&path) {
                 continue;
             }
             match verifier.file(root, &entry) {
-                Ok(Some(file)) if file.damage == Damage::Decayed => decayed.push(path),
+                Ok(Some(file)) if file.damage == Damage::Decayed => corrupt_files.push(path),
                 Err(ParityError::Storage(error)) => return Err(error),
                 _ => {}
             }
         }
-        Ok(decayed)
+        Ok(corrupt_files)
     }
 }
 
@@ -369,7 +373,7 @@ impl<'a> Verifier<'a> {
     }
 
     /// Verifies the parity.
-    fn spare(&mut self, root: &Cid) -> Result<Option<Spare>, ParityError> {
+    fn parity(&mut self, root: &Cid) -> Result<Option<Spare>, ParityError> {
         let Some((_, manifest)) = self.store.manifest_of(root)? else {
             let code = Code::default();
             let blocks = 1;

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn escaped_names_stay_apart_and_are_not_stored() {
+    fn escaped_names_are_distinct_and_not_storable() {
         let names = [&br"..\a"[..], b"..<5C>a", b"c:\xff"].map(escaped);
         assert_eq!(names, ["..<5C>a", "..<3C>5C>a", "c<3A><FF>"]);
         assert!(!names.iter().any(|name| suits_windows(name)));

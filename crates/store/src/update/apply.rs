@@ -10,15 +10,15 @@ use std::path::{Path, PathBuf};
 
 use super::plan::{Update, UpdateError, is_reachable};
 use super::record::is_within;
-use super::scan::{KnownContent, is_at};
+use super::scan::{KnownContent, matches_entry};
 use super::tree::{Entry, Kind};
-use crate::download::{LeftOut, Reason, part_path, under, with_ending};
+use crate::download::{LeftOut, Reason, part_path, under, with_suffix};
 use crate::error::IoContext;
 use crate::platform::{rename, rename_new, sync_directory, sync_disk};
 use crate::{Download, StorageError, private};
 
 /// The label added to the name of a receiver's entry that is renamed in a conflict.
-const YOURS: &str = "your version";
+const CONFLICT_LABEL: &str = "your version";
 /// Maximum length of a suffix that counts as an extension.
 const MAX_EXTENSION: usize = 16;
 /// With more directories than this, their whole file system is flushed instead.
@@ -56,11 +56,11 @@ pub struct Outcome {
 
 impl Update {
     /// Changes the destination, except at and below the paths that the download has `skipped`.
-    /// `watch` is called before each step, and can stop the update as a kill would.
+    /// `check_cancelled` is called before each step, and can stop the update as a kill would.
     pub fn apply(
         &mut self,
         skipped: &[PathBuf],
-        watch: &mut dyn FnMut() -> ControlFlow<()>,
+        check_cancelled: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<Outcome, UpdateError> {
         let is_skipped = is_within(skipped);
         let mut wanted = std::mem::take(&mut self.wanted);
@@ -76,9 +76,11 @@ impl Update {
         let is_directory = |path: &&PathBuf| self.record.entries[*path].is_directory();
         let (directories, files): (Vec<_>, Vec<_>) = gone.iter().partition(is_directory);
         for path in files.into_iter().filter(|path| !moved.contains(path)) {
-            watch().continue_value().ok_or(UpdateError::Cancelled)?;
+            check_cancelled()
+                .continue_value()
+                .ok_or(UpdateError::Cancelled)?;
             let removed = self.remove(path);
-            self.tolerate(path, "remove", removed)?;
+            self.skip_on_error(path, "remove", removed)?;
         }
         // Remove empty directories now, as they may be in the way, and again after the moves.
         self.remove_if_empty(&directories);
@@ -86,16 +88,20 @@ impl Update {
             self.record.entries.remove(*path);
         }
         for (path, source) in &wanted {
-            watch().continue_value().ok_or(UpdateError::Cancelled)?;
+            check_cancelled()
+                .continue_value()
+                .ok_or(UpdateError::Cancelled)?;
             if !path.ancestors().any(|up| self.left_out.contains_key(up)) {
                 let placed = self.place(path, source.as_deref());
-                self.tolerate(path, "replace", placed)?;
+                self.skip_on_error(path, "replace", placed)?;
             }
         }
         let is_unused = |path: &&PathBuf| !self.tree.entries.contains_key(*path);
         self.remove_if_empty(&Vec::from_iter(directories.into_iter().filter(is_unused)));
         self.flush()?;
-        watch().continue_value().ok_or(UpdateError::Cancelled)?;
+        check_cancelled()
+            .continue_value()
+            .ok_or(UpdateError::Cancelled)?;
         self.record.intents.clear();
         self.record.save_as(&self.tree)?;
         let left_out = self.left_out.iter().map(|(subpath, why)| LeftOut {
@@ -143,7 +149,7 @@ impl Update {
         if is_reachable(&self.out, subpath) && exists(&path)? {
             if self.matches_sender(subpath)? {
                 fs::remove_file(&path)?;
-                self.record.seen.remove(subpath);
+                self.record.cached.remove(subpath);
                 self.changes.insert(subpath.to_owned(), Change::Removed);
             } else if !self.is_in_the_way(subpath) {
                 self.changes.insert(subpath.to_owned(), Change::Kept);
@@ -192,8 +198,8 @@ impl Update {
         if !is_reachable(&self.out, source) || !exists(&from)? {
             return Err(ErrorKind::NotFound.into());
         }
-        let seen = self.record.seen.remove(source);
-        let is_unchanged = seen.is_some_and(|seen| seen.is_current(&from));
+        let cached = self.record.cached.remove(source);
+        let is_unchanged = cached.is_some_and(|cached| cached.is_current(&from));
         self.rename_to(&from, subpath, Change::Moved(source.to_owned()))?;
         self.record.entries.remove(source);
         if is_unchanged {
@@ -250,10 +256,10 @@ impl Update {
             self.tree.entries.get(subpath),
         ];
         for entry in versions.into_iter().flatten() {
-            match is_at(&path, entry) {
+            match matches_entry(&path, entry) {
                 Ok(false) => {}
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
-                is_at => return is_at,
+                result => return result,
             }
         }
         Ok(false)
@@ -269,8 +275,8 @@ impl Update {
         };
         for number in 1.. {
             let aside = match number {
-                1 => with_ending(&stem, &format!(" ({YOURS}){extension}")),
-                _ => with_ending(&stem, &format!(" ({YOURS} {number}){extension}")),
+                1 => with_suffix(&stem, &format!(" ({CONFLICT_LABEL}){extension}")),
+                _ => with_suffix(&stem, &format!(" ({CONFLICT_LABEL} {number}){extension}")),
             };
             let name = PathBuf::from(aside.file_name().unwrap_or_default());
             if !self
@@ -280,7 +286,7 @@ impl Update {
                 && !exists(&aside)?
             {
                 rename_new(&path, &aside)?;
-                self.record.seen.remove(subpath);
+                self.record.cached.remove(subpath);
                 self.changes
                     .insert(subpath.to_owned(), Change::Conflict(name));
                 break;
@@ -290,13 +296,13 @@ impl Update {
     }
 
     fn record_content(&mut self, subpath: &Path, entry: &Entry) {
-        let seen = KnownContent::delivered(&under(&self.out, subpath), entry);
-        let seen = seen.map(|seen| (subpath.to_owned(), seen));
-        self.record.seen.extend(seen);
+        let cached = KnownContent::delivered(&under(&self.out, subpath), entry);
+        let cached = cached.map(|cached| (subpath.to_owned(), cached));
+        self.record.cached.extend(cached);
     }
 
     /// Leaves out one entry on an error, unless the error affects all, as a full disk does.
-    fn tolerate(
+    fn skip_on_error(
         &mut self,
         subpath: &Path,
         doing: &'static str,

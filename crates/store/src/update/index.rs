@@ -24,14 +24,17 @@ impl Update {
             let Ok(found) = path.symlink_metadata() else {
                 continue;
             };
-            let (record, pieces) = match (&entry.kind, self.record.seen.get(subpath)) {
+            let (record, pieces) = match (&entry.kind, self.record.cached.get(subpath)) {
                 (Kind::Directory { .. }, _) if found.is_dir() => {
                     (FileRecord::of_directory(path), &[][..])
                 }
-                (Kind::File { pieces, .. }, Some(seen))
-                    if are_same(&seen.pieces, pieces) && seen.is_current(&path) =>
+                (Kind::File { pieces, .. }, Some(cached))
+                    if are_same(&cached.pieces, pieces) && cached.is_current(&path) =>
                 {
-                    (FileRecord::of_file(path, Stamp::of(&found)), &*seen.pieces)
+                    (
+                        FileRecord::of_file(path, Stamp::of(&found)),
+                        &*cached.pieces,
+                    )
                 }
                 _ => continue,
             };
@@ -57,7 +60,7 @@ impl Update {
     pub fn index(&self, when: u64) -> Result<(), StorageError> {
         let store = &self.store;
         let cid = self.tree.root;
-        let _not_collecting = store.not_collecting();
+        let _gc_guard = store.pause_gc();
         self.index_files(&|_| true)?;
         let mut nodes = Vec::new();
         for (cid, data) in &self.tree.nodes {

@@ -15,7 +15,7 @@ use super::spare::{Hashed, Spare};
 use super::staging::Staging;
 use super::tree::{Entry, Tree};
 use crate::download::{
-    Listed, Reason, Scope, Selection, canonical, is_one_entry, part_path, under,
+    ListingCache, Reason, Scope, Selection, canonical, is_same_entry, part_path, under,
 };
 use crate::error::IoContext;
 use crate::platform::names::is_storable;
@@ -101,16 +101,22 @@ impl Update {
             scope: None,
         };
         update.follow_case_renames();
-        let seen = &update.record.seen;
+        let cached = &update.record.cached;
         let hash = update.tree.hash();
-        let scan = Scan::new(&update.out, &update.staging.directory, seen, hash, progress);
+        let scan = Scan::new(
+            &update.out,
+            &update.staging.directory,
+            cached,
+            hash,
+            progress,
+        );
         let mut scan = scan.ok_or(UpdateError::Cancelled)?;
         update.recover(&mut scan);
         update.compare(&mut scan);
         update.find_moves(&mut scan);
         update.scope = update.prepare_download(&scan, progress)?;
         let files = scan.files();
-        update.record.seen = files.map(|(at, it)| (at.clone(), it.clone())).collect();
+        update.record.cached = files.map(|(at, it)| (at.clone(), it.clone())).collect();
         Ok(update)
     }
 
@@ -147,7 +153,7 @@ impl Update {
                 continue;
             }
             if from != to {
-                if !is_one_entry(&from, &to) {
+                if !is_same_entry(&from, &to) {
                     continue;
                 }
                 // If this fails, the entry keeps its old spelling.
@@ -187,7 +193,7 @@ impl Update {
         };
         let gone = base.iter().filter(is_gone);
         self.gone = gone.map(|(path, _)| path.clone()).collect();
-        let mut names = Names::default();
+        let mut collisions = CollisionDetector::default();
         for (path, entry) in new {
             if path.ancestors().any(|up| self.left_out.contains_key(up)) {
                 continue;
@@ -217,7 +223,7 @@ impl Update {
             };
             if !is_wanted {
                 self.record.entries.insert(path.clone(), entry.clone());
-            } else if let Some(why) = self.obstacle(path, scan, &mut names) {
+            } else if let Some(why) = self.name_conflict(path, scan, &mut collisions) {
                 self.left_out.insert(path.clone(), why);
             } else {
                 self.wanted.insert(path.clone(), None);
@@ -226,7 +232,12 @@ impl Update {
     }
 
     /// Returns why nothing can be put at `subpath`.
-    fn obstacle(&self, subpath: &Path, scan: &Scan, names: &mut Names) -> Option<Reason> {
+    fn name_conflict(
+        &self,
+        subpath: &Path,
+        scan: &Scan,
+        collisions: &mut CollisionDetector,
+    ) -> Option<Reason> {
         let path = under(&self.out, subpath);
         let is_staging = folded(&path) == folded(&self.staging.directory);
         if is_staging || subpath.file_name().is_some_and(|name| !is_storable(name)) {
@@ -235,8 +246,8 @@ impl Update {
         let is_alias = !scan.found.contains_key(subpath)
             && matches!(scan.found.get(subpath.parent()?), Some(Found::Directory))
             && path.symlink_metadata().is_ok()
-            && names.listed.is_collision(&path);
-        (is_alias && names.has_collision(subpath, &self.tree)).then_some(Reason::SameName)
+            && collisions.listed.is_collision(&path);
+        (is_alias && collisions.has_collision(subpath, &self.tree)).then_some(Reason::SameName)
     }
 
     /// Detects moves: wanted files that exist unchanged at a path that the new version lacks. They
@@ -277,14 +288,14 @@ impl Update {
         }
         let mut spare = Spare::default();
         spare.add_nodes(Arc::new(self.tree.nodes.clone()));
-        for (subpath, seen) in scan.files() {
-            spare.add_file(under(&self.out, subpath), &seen.pieces);
+        for (subpath, cached) in scan.files() {
+            spare.add_file(under(&self.out, subpath), &cached.pieces);
         }
         let earlier = self.staging.prepare(&self.store, self.tree.root)?;
         for leftover in [earlier, part_path(&self.out)] {
-            let watch = &mut |bytes| progress(bytes, bytes);
+            let on_read = &mut |bytes| progress(bytes, bytes);
             if !leftover.is_symlink()
-                && let Ok(hashed) = Hashed::read(&leftover, self.tree.hash(), watch)
+                && let Ok(hashed) = Hashed::read(&leftover, self.tree.hash(), on_read)
             {
                 spare.add(&hashed);
             }
@@ -300,13 +311,13 @@ impl Update {
 
 /// State for recognizing names that the file system treats as equal.
 #[derive(Default)]
-struct Names {
-    listed: Listed,
+struct CollisionDetector {
+    listed: ListingCache,
     /// The number of entries of the new version with each folded path, once that is needed.
     spellings: Option<BTreeMap<String, usize>>,
 }
 
-impl Names {
+impl CollisionDetector {
     fn has_collision(&mut self, path: &Path, tree: &Tree) -> bool {
         let spellings = self.spellings.get_or_insert_with(|| {
             let mut spellings = BTreeMap::new();

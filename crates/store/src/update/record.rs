@@ -53,7 +53,7 @@ pub struct Record {
     /// The entries that an update was about to put in place or remove.
     pub(super) intents: BTreeMap<PathBuf, Option<Entry>>,
     /// The files of the destination, as they were when they were last hashed or written.
-    pub(super) seen: BTreeMap<PathBuf, KnownContent>,
+    pub(super) cached: BTreeMap<PathBuf, KnownContent>,
     /// The inner nodes of `root`.
     nodes: Arc<Nodes>,
 }
@@ -159,10 +159,12 @@ impl Record {
         for (path, entry) in tree.entries().filter(|(path, _)| !is_skipped(path)) {
             self.entries.insert(path.to_owned(), entry.clone());
             self.intents.remove(path);
-            let seen = KnownContent::delivered(&under(&out, path), entry);
-            self.seen.extend(seen.map(|seen| (path.to_owned(), seen)));
+            let cached = KnownContent::delivered(&under(&out, path), entry);
+            self.cached
+                .extend(cached.map(|cached| (path.to_owned(), cached)));
         }
-        self.seen.retain(|path, _| self.entries.contains_key(path));
+        self.cached
+            .retain(|path, _| self.entries.contains_key(path));
         self.save_as(tree)
     }
 
@@ -188,7 +190,7 @@ impl Record {
             root: None,
             entries: BTreeMap::new(),
             intents: BTreeMap::new(),
-            seen: BTreeMap::new(),
+            cached: BTreeMap::new(),
             nodes: Arc::default(),
         }
     }
@@ -205,10 +207,10 @@ impl Record {
         for (path, entry) in &self.intents {
             put_bytes_field(&mut out, 4, &encode_entry(path, entry.as_ref()));
         }
-        for (path, seen) in &self.seen {
+        for (path, cached) in &self.cached {
             let mut file = encode_entry(path, None);
-            put_bytes_field(&mut file, 2, &seen.fingerprint);
-            put_bytes_field(&mut file, 6, &encode_pieces(&seen.pieces));
+            put_bytes_field(&mut file, 2, &cached.fingerprint);
+            put_bytes_field(&mut file, 6, &encode_pieces(&cached.pieces));
             put_bytes_field(&mut out, 5, &file);
         }
         for (cid, data) in &*self.nodes {
@@ -250,7 +252,7 @@ impl Record {
             5 => {
                 let fingerprint = fields.bytes(2)?.try_into().ok()?;
                 let pieces = fields.pieces()?;
-                self.seen.insert(
+                self.cached.insert(
                     path()?,
                     KnownContent {
                         fingerprint,

@@ -63,12 +63,12 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Lists `out` without `ignored`, and hashes the files whose fingerprints do not match `seen`.
+    /// Lists `out` without `ignored`, and hashes the files whose fingerprints do not match `cached`.
     /// Returns `None` if `progress` stops it.
     pub(super) fn new(
         out: &Path,
         ignored: &Path,
-        seen: &BTreeMap<PathBuf, KnownContent>,
+        cached: &BTreeMap<PathBuf, KnownContent>,
         hash: HashKind,
         progress: Progress<'_>,
     ) -> Option<Self> {
@@ -88,14 +88,14 @@ impl Scan {
                 Ok(stat) if stat.is_symlink() => target_of(&path).map_or(Found::Other, Found::Link),
                 Ok(stat) if stat.is_file() => {
                     let fingerprint = Fingerprint::of(&stat).digest();
-                    let Some(seen) = seen
+                    let Some(cached) = cached
                         .get(&subpath)
-                        .filter(|seen| seen.fingerprint == fingerprint)
+                        .filter(|cached| cached.fingerprint == fingerprint)
                     else {
                         unknown.push((subpath, fingerprint, stat.len()));
                         continue;
                     };
-                    Found::File(seen.clone())
+                    Found::File(cached.clone())
                 }
                 _ => Found::Other,
             };
@@ -104,8 +104,8 @@ impl Scan {
         let mut done = 0;
         let total = unknown.iter().map(|(_, _, size)| size).sum();
         for (subpath, fingerprint, size) in unknown {
-            let watch = &mut |bytes| progress(done + bytes, total);
-            let hashed = Hashed::read(&under(out, &subpath), hash, watch).ok();
+            let on_read = &mut |bytes| progress(done + bytes, total);
+            let hashed = Hashed::read(&under(out, &subpath), hash, on_read).ok();
             let pieces = hashed.and_then(|mut hashed| hashed.files.pop_first());
             let file = pieces.map(|(_, pieces)| KnownContent {
                 fingerprint,
@@ -119,22 +119,22 @@ impl Scan {
         Some(Self { out, found })
     }
 
-    /// Returns whether `entry` was found at `subpath`. The scan may be stale: check with [`is_at`]
+    /// Returns whether `entry` was found at `subpath`. The scan may be stale: check with [`matches_entry`]
     /// before deleting or overwriting it.
     pub(super) fn holds(&mut self, subpath: &Path, entry: &Entry) -> bool {
         match (self.found.get_mut(subpath), &entry.kind) {
             (Some(Found::Directory), Kind::Directory { .. }) => true,
             (Some(Found::Link(found)), Kind::Link(target)) => found == target,
-            (Some(Found::File(seen)), Kind::File { pieces, .. }) => {
-                if are_same(&seen.pieces, pieces) {
+            (Some(Found::File(cached)), Kind::File { pieces, .. }) => {
+                if are_same(&cached.pieces, pieces) {
                     return true;
                 }
                 // Other software chunks files differently, and a sender may change the hash
                 // function.
-                let holds = !are_comparable(&seen.pieces, pieces)
-                    && is_at(&under(&self.out, subpath), entry).unwrap_or(false);
+                let holds = !are_comparable(&cached.pieces, pieces)
+                    && matches_entry(&under(&self.out, subpath), entry).unwrap_or(false);
                 if holds {
-                    seen.pieces = sized(pieces, bytes(&seen.pieces));
+                    cached.pieces = sized(pieces, bytes(&cached.pieces));
                 }
                 holds
             }
@@ -145,14 +145,14 @@ impl Scan {
     /// Returns the files with their content.
     pub(super) fn files(&self) -> impl Iterator<Item = (&PathBuf, &KnownContent)> {
         self.found.iter().filter_map(|(path, found)| match found {
-            Found::File(seen) => Some((path, seen)),
+            Found::File(cached) => Some((path, cached)),
             _ => None,
         })
     }
 }
 
 /// Returns whether the file or link at `path` matches `entry` now. A file is hashed.
-pub(super) fn is_at(path: &Path, entry: &Entry) -> io::Result<bool> {
+pub(super) fn matches_entry(path: &Path, entry: &Entry) -> io::Result<bool> {
     let found = path.symlink_metadata()?;
     let pieces = match &entry.kind {
         Kind::Link(target) => return Ok(target_of(path).as_ref() == Some(target)),

@@ -38,7 +38,7 @@ impl Hashed {
 
     /// Reads all of `path`.
     pub fn read(path: &Path, hash: HashKind, progress: Progress<'_>) -> Result<Self, ImportError> {
-        let mut sink = Collect::default();
+        let mut sink = PieceCollector::default();
         let imported = import_path(path, &Self::options(hash), &mut sink, progress)?;
         Ok(Self {
             root: imported.root,
@@ -65,12 +65,12 @@ pub(super) fn are_same(one: &[Piece], other: &[Piece]) -> bool {
 }
 
 #[derive(Default)]
-struct Collect {
+struct PieceCollector {
     files: BTreeMap<PathBuf, Vec<Piece>>,
     nodes: Nodes,
 }
 
-impl BlockSink for Collect {
+impl BlockSink for PieceCollector {
     fn wants_bytes(&self) -> bool {
         false
     }

@@ -13,12 +13,12 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::disk::index::Op;
-use crate::download::{part_path, remove, with_ending};
+use crate::download::{part_path, remove, with_suffix};
 use crate::error::IoContext;
 use crate::platform::{Lock, identity};
 use crate::{Cid, DiskStore, Download, DownloadError, StorageError};
 
-const ENDING: &str = ".peerglass-update";
+const SUFFIX: &str = ".peerglass-update";
 
 /// The staging directory of one destination. Its lock excludes other updates of that destination.
 pub(super) struct Staging {
@@ -35,10 +35,10 @@ impl Staging {
         let is_mount_point = out.is_dir() && out.parent().is_none_or(|up| disk(up) != disk(out));
         match (!is_mount_point).then(|| Self::at(beside, out)) {
             Some(Err(DownloadError::Storage(StorageError::Denied { .. }))) if out.is_dir() => {
-                Self::at(out.join(ENDING), out)
+                Self::at(out.join(SUFFIX), out)
             }
             Some(opened) => opened,
-            None => Self::at(out.join(ENDING), out),
+            None => Self::at(out.join(SUFFIX), out),
         }
     }
 
@@ -111,13 +111,13 @@ impl Drop for Staging {
 /// Returns whether `path` is the output to which an update of `out` downloads.
 #[must_use]
 pub fn is_staged_for(path: &Path, out: &Path) -> bool {
-    (path.parent()).is_some_and(|it| it == beside(out) || it == out.join(ENDING))
+    (path.parent()).is_some_and(|it| it == beside(out) || it == out.join(SUFFIX))
 }
 
 fn beside(out: &Path) -> PathBuf {
     let mut hidden = OsString::from(".");
     hidden.push(out.file_name().unwrap_or_default());
-    with_ending(&out.with_file_name(hidden), ENDING)
+    with_suffix(&out.with_file_name(hidden), SUFFIX)
 }
 
 fn discard(path: &Path) -> Result<(), StorageError> {

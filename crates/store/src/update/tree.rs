@@ -242,7 +242,7 @@ impl Walk {
                 Ok(step.level > 0 || self.add(step, directory())?)
             }
             _ if step.level > 0 => {
-                let why = "a part of a sharded directory is something else";
+                let why = "a sharded directory links to an invalid shard";
                 Err(malformed(cid, why))
             }
             Node::Directory(entries) => {
@@ -291,7 +291,7 @@ impl Walk {
         }
         let entries = &mut self.tree.entries;
         match entries.insert(step.path.clone(), Entry { cid, kind }) {
-            Some(_) => Err(malformed(cid, "a name stands twice in a directory")),
+            Some(_) => Err(malformed(cid, "a directory has a duplicate name")),
             None => Ok(true),
         }
     }

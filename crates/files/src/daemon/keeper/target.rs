@@ -10,7 +10,7 @@ use peerglass_store::update::Records;
 
 use super::Keeper;
 use crate::error::{Code, Error};
-use crate::places::{is_vacant, make_folder};
+use crate::output_paths::{is_vacant, make_folder};
 use crate::raw_path::RawPath;
 use crate::source::Source;
 use crate::tasks::blocking;
@@ -23,13 +23,13 @@ impl Keeper {
             // The task tries again.
             let _ = tokio::time::timeout(time, self.resolve_target(&source)).await;
         }
-        self.check_holder().await.err()
+        self.check_owner().await.err()
     }
 
     /// Fails unless the target may be written, and ends the downloads that this one replaces.
     pub(super) async fn claim_target(&self, source: &Source) -> Result<(), Error> {
         self.resolve_target(source).await?;
-        self.check_holder().await?;
+        self.check_owner().await?;
         let record = self.record();
         let service = &self.service;
         let id = self.id;
@@ -93,14 +93,14 @@ impl Keeper {
     }
 
     /// Fails if another kept download has the target.
-    async fn check_holder(&self) -> Result<(), Error> {
+    async fn check_owner(&self) -> Result<(), Error> {
         let record = self.record();
         let saved = self.service.saved.clone();
         let id = self.id;
         blocking(move || {
             let target = record.target();
-            let holder = saved.read()?.holder(&target);
-            if record.request.file_name.is_some() || holder.is_none_or(|it| it == id) {
+            let owner = saved.read()?.owner(&target);
+            if record.request.file_name.is_some() || owner.is_none_or(|it| it == id) {
                 return Ok(());
             }
             let why = "another download is kept there: give another path with -o, or add --update \

@@ -69,8 +69,8 @@ impl Collector {
             reporter,
             running: AtomicUsize::new(0),
         });
-        let obstacle = receiver.admit(0).await.err();
-        if let Some(why) = obstacle.and_then(|it| it.for_owner()) {
+        let refusal = receiver.admit(0).await.err();
+        if let Some(why) = refusal.and_then(|it| it.for_owner()) {
             let reporter = &receiver.reporter;
             reporter.warn(format_args!("every upload will fail, because {why}"));
         }

@@ -26,7 +26,7 @@ use super::options::Upload;
 use super::refusal::{FRAMING, Refusal};
 use crate::report::Reporter;
 use crate::web::response::{Response, empty, not_allowed};
-use crate::web::server::{Answer, Pages, STALL_TIMEOUT};
+use crate::web::server::{Answer, Handler, STALL_TIMEOUT};
 
 /// The state that the connections of one link share.
 pub(super) struct Receiver {
@@ -38,18 +38,18 @@ pub(super) struct Receiver {
     pub(super) running: AtomicUsize,
 }
 
-impl Pages for Receiver {
+impl Handler for Receiver {
     async fn answer(
         self: &Arc<Self>,
         browser: IpAddr,
-        names: Vec<String>,
+        segments: Vec<String>,
         request: Request<Incoming>,
     ) -> Answer {
         let response = match *request.method() {
-            _ if !names.is_empty() => empty(StatusCode::NOT_FOUND),
+            _ if !segments.is_empty() => empty(StatusCode::NOT_FOUND),
             Method::GET | Method::HEAD => {
-                let obstacle = self.admit(0).await.err();
-                form::page(StatusCode::OK, &self.folder, &[], obstacle.as_ref())
+                let refusal = self.admit(0).await.err();
+                form::page(StatusCode::OK, &self.folder, &[], refusal.as_ref())
             }
             Method::POST => self.post(browser, request).await,
             _ => not_allowed("GET, HEAD, POST"),

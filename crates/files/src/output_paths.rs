@@ -13,13 +13,13 @@ pub(crate) fn is_vacant(target: &Path) -> bool {
 }
 
 /// Returns whether two paths, which need not exist, lead to the same name in the same directory.
-pub(crate) fn is_same_place(one: &Path, other: &Path) -> bool {
-    let place = |path: &Path| {
+pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
+    let location = |path: &Path| {
         let path = std::path::absolute(path).ok()?;
         let beside = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
         path.canonicalize().ok().or_else(beside)
     };
-    one == other || place(one).is_some_and(|one| Some(one) == place(other))
+    one == other || location(one).is_some_and(|one| Some(one) == location(other))
 }
 
 /// Returns whether `out` is a directory or ends with a separator.
