@@ -29,7 +29,7 @@ const SCRUB_RATE: f64 = 20e6;
 /// The maximum sleep before the clock is read again, because it may have been set.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Republishes, and scrubs at the interval `interval` unless it is zero, until the result is dropped.
+/// Republishes, and scrubs every `interval` unless it is zero, until the result is dropped.
 pub(super) fn start(service: &Service, interval: Duration) -> Box<dyn Send> {
     let node = service.node.clone();
     let reporter = service.reporter.clone();

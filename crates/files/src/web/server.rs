@@ -49,7 +49,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// A response, and what to call once the browser has read all of it.
 pub(super) type Answer = (Response, Option<Box<dyn Fn() + Send + Sync>>);
 
-/// The pages that a link serves.
+/// The request handler of a link.
 pub(super) trait Handler: Send + Sync + 'static {
     /// Answers a request that has the token. `segments` are the rest of its path, decoded.
     fn answer(

@@ -84,7 +84,7 @@ pub(crate) enum Op {
     Suspects(Root, Vec<Suspect>),
     /// Maps content to the manifest of its parity.
     Parity(Cid, Cid),
-    /// Sets or, with `None`, clears the mark (inode number and creation time) that identifies a
+    /// Sets or, with `None`, clears the identity (inode number and creation time) of a
     /// download's `.part`.
     Part(PathBuf, Option<Vec<u8>>),
     /// Records the data directory's location, for which the indexed paths are valid.
@@ -486,7 +486,7 @@ impl Index {
         })
     }
 
-    /// Returns the mark that identifies the temporary file at `path`, if one is recorded.
+    /// Returns the identity of the temporary file at `path`, if one is recorded.
     pub(crate) fn part(&self, path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
         self.read(|transaction| {
             let identity = transaction

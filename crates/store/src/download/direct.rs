@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!   block, 1 MiB ──aligned?──yes──────────────────────▶ disk
-//!                     └──no──▶ copy into a spare buffer ──▶ disk
+//!                     └──no──▶ copy into a pooled buffer ─▶ disk
 //!   the short last block, small blocks, small files ──▶ page cache
 //! ```
 //!

@@ -77,7 +77,7 @@ impl Download {
         let left_out = state.output.left_out_entries();
         let is_whole = left_out.is_empty() && state.output.unavailable.is_empty();
         if !state.output.keeps_part() {
-            // An incomplete download stays recorded. An empty mark (file identity, see `part`)
+            // An incomplete download stays recorded. An empty identity (see `part`)
             // matches no file, so a later file with the temporary name is not mistaken for its
             // `.part`.
             let identity = (!is_whole).then(Vec::new);

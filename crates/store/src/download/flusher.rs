@@ -1,9 +1,9 @@
 //! Background flushing, so that a long download reaches the disk while it is still running.
 //!
 //! The last step of a download makes everything durable. By default the kernel keeps dirty pages in
-//! memory until then, and the user waits for the whole file to be written. So after every [`FLUSH_BYTES`]
-//! bytes a background thread flushes the file, one flush at a time. After every [`FLUSH_FILES`] small
-//! files it flushes their file system.
+//! memory until then, and the user waits for the whole file to be written. So after every
+//! [`FLUSH_BYTES`] bytes a background thread flushes the file, one flush at a time. After every
+//! [`FLUSH_FILES`] small files it flushes their file system.
 
 use std::fs::File;
 use std::io;

@@ -23,9 +23,9 @@
 //! |---|---|
 //! | plan | the blocks that are known to be needed, numbered from 0 for the root |
 //! | role | one use of a block in the output: a file range (`Part`), an entry or a shard |
-//! | `Location` | a file's location: the `.part` (`New`, or `Old` if resumed) or its `Final` path |
+//! | `Location` | where a file is: the `.part` (`New` or `Resumed`) or its `Final` path |
 //! | leftover | data that was on disk before this run, and may be reusable |
-//! | mark | the inode number and creation time by which the index recognises a `.part` |
+//! | identity | the inode number and creation time by which the index recognises a `.part` |
 //! | fingerprint | a file's size, times, owner and mode, which reveal a later change |
 //! | collision | two different names that the file system treats as equal |
 //! | `may_add` | whether entries may be added to an existing output directory |

@@ -147,7 +147,7 @@ pub(super) struct Output {
     /// Detects, with inotify, other programs that open a file while it is written.
     watch: Watch,
     pub(super) flusher: Arc<Flusher>,
-    /// Whether the index has the `.part`'s *mark*: its inode number and creation time.
+    /// Whether the index has the `.part`'s *identity*: its inode number and creation time.
     pub(super) has_identity: bool,
     /// The parent directory, opened at the start so that a flush reports all later write errors.
     pub(super) disk: Option<File>,
@@ -217,7 +217,7 @@ impl Output {
             return Ok(output);
         }
         if recorded {
-            // The earlier `.part` is gone, so its mark is stale.
+            // The earlier `.part` is gone, so its identity is stale.
             store.commit(vec![Op::Part(output.part.clone(), None)])?;
         }
         if existing_entry == ExistingEntry::Nothing {
@@ -307,7 +307,7 @@ impl Output {
             ExistingEntry::Nothing => {
                 let path = under(&self.part, &subpath);
                 if is_root && path.is_file() {
-                    // This placeholder only checked that the path is writable. Clear its mark
+                    // This placeholder only checked that the path is writable. Clear its identity
                     // first, so that a kill here cannot leave a stale one.
                     store.commit(vec![Op::Part(path.clone(), None)])?;
                     (self.has_identity, self.lock) = (false, None);
@@ -502,7 +502,7 @@ impl Output {
         Ok(Some((file, location)).filter(|_| !self.left_out.contains_key(subpath)))
     }
 
-    /// Queues the mark that distinguishes the `.part` from a later entry of the same name.
+    /// Queues the identity that distinguishes the `.part` from a later entry of the same name.
     fn record_identity(&mut self) {
         if !self.has_identity
             && let Some(identity) = part::identity_of(&self.part)

@@ -1,9 +1,9 @@
 //! Decides whether an existing `.part` was left by one of this store's downloads.
 //!
 //! The name alone is not enough: the user may have removed the `.part` and created an unrelated
-//! file with that name. So the index also stores a *mark*: the file's inode number and creation
-//! time. Editing or truncating the file changes neither. A file copied there by another program has
-//! another mark, and is judged by its content ([`PartCheck`]).
+//! file with that name. So the index also stores an *identity*: the file's inode number and
+//! creation time. Editing or truncating the file changes neither. A file copied there by another
+//! program has another identity, and is judged by its content ([`PartCheck`]).
 
 use std::fs::TryLockError;
 use std::path::Path;
@@ -29,7 +29,7 @@ pub(super) fn lock_part(part: &Path, out: &Path) -> Result<Option<Lock>, Downloa
     }
 }
 
-/// Returns the mark that distinguishes the file or directory at `part` from another of the same
+/// Returns the identity that distinguishes the file or directory at `part` from another of the same
 /// name. Returns `None` if the file system has no creation times; the name must then suffice.
 pub(super) fn identity_of(part: &Path) -> Option<Vec<u8>> {
     let found = part.symlink_metadata().ok()?;
@@ -99,7 +99,7 @@ impl DiskStore {
     }
 }
 
-/// Returns whether `part` matches the mark in the index, or the index has no mark for it.
+/// Returns whether `part` matches the identity in the index, or the index has no identity for it.
 pub(super) fn is_ours(store: &DiskStore, part: &Path) -> Result<bool, StorageError> {
     let known = store.inner.index.part(part)?;
     Ok(known.is_none() || known == identity_of(part))

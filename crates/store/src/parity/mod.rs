@@ -29,7 +29,7 @@
 //! | `reshare` | keeps parity, and notices corrupt files, when a path is shared again |
 //!
 //! Public names use `spare` for parity shards, `mend` for repair, and `Decayed` for silent
-//! corruption. A *bare* entry has no file data: it is a symbolic link or an empty directory.
+//! corruption. A *dataless* entry is a symbolic link or an empty directory.
 
 pub(crate) mod backup;
 mod code;

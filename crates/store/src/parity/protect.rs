@@ -163,7 +163,7 @@ struct Shards<'a> {
     code: Code,
     /// The index of the next stripe to encode.
     stripe: usize,
-    /// The parity of the current stripe, and the read position in it.
+    /// The parity of the current stripe.
     parity_buffer: Vec<u8>,
     /// The read position in `parity_buffer`.
     at: usize,

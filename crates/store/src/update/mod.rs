@@ -23,7 +23,7 @@
 //! * Without a record the base is empty, so every file of the destination counts as the receiver's.
 //!
 //! An *intent* is a change that is recorded before it is made, as in a write-ahead log. A file's
-//! *pieces* are the CIDs and sizes of its chunks. `Record::cached` caches them with the file's
+//! *pieces* are the CIDs and sizes of its chunks. `Record::cached` holds them with the file's
 //! *fingerprint* (size, times, owner and mode). *Spare* blocks exist locally and need not be
 //! fetched.
 //!

@@ -63,7 +63,7 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Lists `out` without `ignored`, and hashes the files whose fingerprints do not match `cached`.
+    /// Lists `out` without `ignored`, and hashes the files whose fingerprints are not `cached`.
     /// Returns `None` if `progress` stops it.
     pub(super) fn new(
         out: &Path,
@@ -119,8 +119,8 @@ impl Scan {
         Some(Self { out, found })
     }
 
-    /// Returns whether `entry` was found at `subpath`. The scan may be stale: check with [`matches_entry`]
-    /// before deleting or overwriting it.
+    /// Returns whether `entry` was found at `subpath`. The scan may be stale: check with
+    /// [`matches_entry`] before deleting or overwriting it.
     pub(super) fn holds(&mut self, subpath: &Path, entry: &Entry) -> bool {
         match (self.found.get_mut(subpath), &entry.kind) {
             (Some(Found::Directory), Kind::Directory { .. }) => true,

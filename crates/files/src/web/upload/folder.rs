@@ -142,7 +142,7 @@ pub(super) struct Unfinished {
     file: Arc<File>,
     path: TempPath,
     bytes: u64,
-    /// The latest flush, and the size at which it began.
+    /// The latest flush.
     flush: Option<JoinHandle<io::Result<()>>>,
     /// The value of `bytes` when the last flush began.
     flushed: u64,
