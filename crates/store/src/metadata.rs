@@ -232,7 +232,10 @@ mod tests {
         }
 
         #[test]
-        fn times_round_trip_through_system_time(seconds in -1i64 << 40..1 << 40, nanoseconds in 0..1_000_000_000u32) {
+        fn times_round_trip_through_system_time(
+            seconds in -1i64 << 40..1 << 40,
+            nanoseconds in 0..1_000_000_000u32
+        ) {
             // Windows counts steps of 100 ns, from the year 1601 on.
             #[cfg(windows)]
             let (seconds, nanoseconds) = (seconds >> 7, nanoseconds / 100 * 100);

@@ -370,7 +370,7 @@ fn holes_stay_holes_and_a_file_with_holes_may_be_larger_than_the_disk() {
 }
 
 #[test]
-fn names_as_long_as_disks_take_can_be_fetched_and_resumed() {
+fn names_of_maximum_length_can_be_fetched_and_resumed() {
     let world = World::new();
     let bytes = noise("long", 5000);
     let root = world.import(&bytes);
@@ -392,7 +392,7 @@ fn names_as_long_as_disks_take_can_be_fetched_and_resumed() {
 
 #[cfg(unix)]
 #[test]
-fn programs_arrive_as_programs_and_setuid_does_not_arrive() {
+fn execute_bits_are_kept_and_setuid_is_dropped() {
     let world = World::new();
     // A file node with a text in it, and in field 7 the mode 0o4755.
     let data = NodeData {

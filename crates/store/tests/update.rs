@@ -305,7 +305,7 @@ fn links_in_place_of_the_destination_or_its_staging_are_refused() {
 }
 
 #[test]
-fn names_that_leave_the_folder_and_content_without_end_are_refused() {
+fn path_traversal_and_unbounded_content_are_refused() {
     let world = World::new();
     let file = world.import(b"x");
     let is_refused = |root| Walk::new(root, None).run(&world.source).is_err();

@@ -33,9 +33,9 @@ input{padding:1em;border:2px dashed #888;border-radius:.4em}\
 .bad{border-color:#d93025}";
 
 /// Advice for users of Chrome, which blocks most downloads over HTTP; no page can prevent that.
-const CHROME_HINT: &str = "<p>If Chrome says that a file cannot be downloaded securely, or blocks it, \
-choose <b>Keep</b> in its message or its list of downloads. It asks because this connection is \
-not encrypted.</p>";
+const CHROME_HINT: &str = "<p>If Chrome says that a file cannot be downloaded securely, or \
+blocks it, choose <b>Keep</b> in its message or its list of downloads. It asks because this \
+connection is not encrypted.</p>";
 
 /// Returns a page with one sentence.
 pub(super) fn notice(text: &str) -> String {

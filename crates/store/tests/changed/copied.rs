@@ -57,7 +57,7 @@ fn a_copied_part_resumes_with_or_without_its_index() {
 }
 
 #[test]
-fn a_part_with_anything_of_its_own_is_refused_and_unchanged() {
+fn a_part_with_foreign_data_is_refused_and_unchanged() {
     let bytes = noise("content", 20_500);
     let longer = [&bytes[..], b"more"].concat();
     let cases: [&[(&str, &[u8])]; 5] = [

@@ -135,7 +135,7 @@ fn a_new_version_reuses_the_part_and_inherits_none_of_its_entries() {
 }
 
 #[test]
-fn the_part_of_a_folder_gives_way_to_a_file_only_when_asked() {
+fn a_file_replaces_the_part_of_a_folder_only_with_overwrite() {
     let world = World::new();
     let folder = world.directory(&[("x", world.import(&noise("x", 2500)))]);
     drop(fetch_what_there_is(&world, folder));
@@ -177,7 +177,7 @@ fn a_file_that_takes_the_temporary_name_after_an_incomplete_delivery_is_left_alo
 }
 
 #[test]
-fn a_part_without_data_gives_way_unasked() {
+fn a_part_without_data_is_replaced_without_overwrite() {
     let world = World::new();
     let old = world.import(&noise("old", 2500));
     world.begin(old).unwrap().accept(&world.block(old)).unwrap();
@@ -187,7 +187,7 @@ fn a_part_without_data_gives_way_unasked() {
 }
 
 #[test]
-fn a_common_file_opens_a_folder_only_if_that_is_an_incomplete_download() {
+fn a_common_file_allows_merging_only_into_an_incomplete_download() {
     for is_download in [false, true] {
         let mut world = World::new();
         let common = world.import(b"common");
