@@ -265,9 +265,7 @@ impl Protocol for Chord {
                 }
             }
             Message::Noted { thing } => {
-                if let Some(number) = self.provided.acknowledge(thing) {
-                    cx.emit(Event::Announced { number });
-                }
+                self.provided.acknowledge(thing, cx);
             }
         }
     }
@@ -506,8 +504,8 @@ impl Chord {
                 for owner in owners {
                     if owner != cx.me() {
                         cx.send(owner, Message::Announce { thing });
-                    } else if let Some(number) = self.provided.acknowledge(thing) {
-                        cx.emit(Event::Announced { number });
+                    } else {
+                        self.provided.acknowledge(thing, cx);
                     }
                 }
             }

@@ -397,11 +397,8 @@ impl Cyclon {
         if self.announce(cx.me(), things, reach, cx) == 0 {
             return;
         }
-        for number in things
-            .iter()
-            .filter_map(|thing| self.provided.acknowledge(*thing))
-        {
-            cx.emit(Event::Announced { number });
+        for thing in things {
+            self.provided.acknowledge(*thing, cx);
         }
     }
 

@@ -6,7 +6,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Key, Peer, Time};
+use peerglass_core::{Cx, Key, Peer, Time};
+
+use crate::discovery::{Discovery, Event};
+
+/// The maximum number of unacknowledged `Announce` requests for one item.
+const MAX_REQUESTS: usize = 100;
 
 /// The providers of each item, with the time of their last announcement.
 #[derive(Clone, Debug, Default)]
@@ -69,22 +74,26 @@ impl Index {
 pub(crate) struct Provided(BTreeMap<Key, Announcement>);
 
 /// The announcement state of one item.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Announcement {
     /// The time of the last announcement.
     at: Time,
-    /// The id of the `Announce` request, until it is acknowledged.
-    request: Option<u64>,
+    /// The ids of the unacknowledged `Announce` requests, oldest first.
+    requests: Vec<u64>,
 }
 
 impl Provided {
     /// Adds an item announced by request `number`. Returns false if it is new and there are already
-    /// `limit` items.
+    /// `limit` items, or if it has `MAX_REQUESTS` pending requests.
     pub(crate) fn add(&mut self, item: Key, number: u64, at: Time, limit: u32) -> bool {
-        let has_room = self.0.len() < limit as usize || self.has(item);
+        let has_room = match self.0.get(&item) {
+            Some(known) => known.requests.len() < MAX_REQUESTS,
+            None => self.0.len() < limit as usize,
+        };
         if has_room {
-            let request = Some(number);
-            self.0.insert(item, Announcement { at, request });
+            let announcement = self.0.entry(item).or_default();
+            announcement.at = at;
+            announcement.requests.push(number);
         }
         has_room
     }
@@ -93,18 +102,31 @@ impl Provided {
         self.0.contains_key(&item)
     }
 
-    /// Marks an item's announcement as acknowledged. Returns the id of its pending request, if any.
-    pub(crate) fn acknowledge(&mut self, item: Key) -> Option<u64> {
-        self.0
-            .get_mut(&item)
-            .and_then(|announcement| announcement.request.take())
+    pub(crate) fn items(&self) -> impl ExactSizeIterator<Item = Key> {
+        self.0.keys().copied()
+    }
+
+    pub(crate) fn is_unacknowledged(&self, item: Key) -> bool {
+        self.0.get(&item).is_some_and(|it| !it.requests.is_empty())
+    }
+
+    /// Marks an item's announcement as acknowledged, and ends each of its pending requests.
+    pub(crate) fn acknowledge<P: Discovery>(&mut self, item: Key, cx: &mut Cx<'_, P>) {
+        for number in self.take_requests(item) {
+            cx.emit(Event::Announced { number });
+        }
+    }
+
+    fn take_requests(&mut self, item: Key) -> Vec<u64> {
+        let announcement = self.0.get_mut(&item);
+        announcement.map_or_else(Vec::new, |it| core::mem::take(&mut it.requests))
     }
 
     /// Returns up to `limit` items to re-announce, and marks them as announced now. An item is due
     /// if it is unacknowledged or was last announced at least `refresh` ago.
     pub(crate) fn due(&mut self, now: Time, refresh: Duration, limit: usize) -> Vec<Key> {
         let is_due = |announcement: &Announcement| {
-            announcement.request.is_some() || now.since(announcement.at) >= refresh
+            !announcement.requests.is_empty() || now.since(announcement.at) >= refresh
         };
         let due = self
             .0
@@ -146,6 +168,18 @@ mod tests {
     }
 
     #[test]
+    fn the_pending_requests_of_an_item_are_bounded() {
+        let mut provided = Provided::default();
+        let item = Key::of(b"film");
+        let limit = MAX_REQUESTS as u64;
+        for number in 0..=limit {
+            assert_eq!(provided.add(item, number, Time::ZERO, 1), number < limit);
+        }
+        assert_eq!(provided.take_requests(item), Vec::from_iter(0..limit));
+        assert!(provided.add(item, limit, Time::ZERO, 1));
+    }
+
+    #[test]
     fn items_beyond_the_limit_of_one_round_are_reannounced_in_turn() {
         let mut provided = Provided::default();
         for item in 0..6 {
@@ -165,12 +199,12 @@ mod tests {
             |provided: &mut Provided, secs| provided.due(at(secs), Duration::from_secs(100), 9);
         assert!(provided.add(item, 7, at(0), 1) && !provided.add(Key::of(b"song"), 8, at(0), 1));
         assert_eq!(
-            (due(&mut provided, 5), provided.acknowledge(item)),
-            (vec![item], Some(7))
+            (due(&mut provided, 5), provided.take_requests(item)),
+            (vec![item], vec![7])
         );
         assert_eq!(
-            (due(&mut provided, 50), provided.acknowledge(item)),
-            (vec![], None)
+            (due(&mut provided, 50), provided.take_requests(item)),
+            (vec![], vec![])
         );
         assert_eq!(due(&mut provided, 105), [item]);
         assert_eq!(due(&mut provided, 106), []);

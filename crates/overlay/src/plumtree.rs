@@ -433,11 +433,8 @@ impl Plumtree {
         if self.view.iter().next().is_none() {
             return;
         }
-        for number in things
-            .iter()
-            .filter_map(|thing| self.provided.acknowledge(*thing))
-        {
-            cx.emit(Event::Announced { number });
+        for thing in &things {
+            self.provided.acknowledge(*thing, cx);
         }
         let nonce = cx.rng().bits();
         let me = cx.me();

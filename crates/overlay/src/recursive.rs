@@ -253,9 +253,7 @@ impl Protocol for Recursive {
                 }
             }
             Message::Noted { thing } => {
-                if let Some(number) = self.provided.acknowledge(thing) {
-                    cx.emit(Event::Announced { number });
-                }
+                self.provided.acknowledge(thing, cx);
             }
         }
     }

@@ -38,6 +38,7 @@ use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Show, Time};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, refuse};
+use crate::index::Provided;
 use crate::wire::{add_peer, put_key, put_peers, take_key};
 
 /// The protocol's parameters, shared by all peers.
@@ -78,8 +79,7 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Tracker {
     finds: Finds<()>,
-    /// The items that this peer provides, each with its request id until the tracker acknowledges.
-    provided: BTreeMap<Key, Option<u64>>,
+    provided: Provided,
     /// At the tracker: the providers of each item, with the time of their last announcement.
     index: BTreeMap<Key, BTreeMap<Peer, Time>>,
 }
@@ -183,9 +183,7 @@ impl Protocol for Tracker {
                 cx.send(from, Message::Answer { find, holders });
             }
             Message::Noted { thing } if from == tracker => {
-                if let Some(number) = self.provided.get_mut(&thing).and_then(Option::take) {
-                    cx.emit(Event::Announced { number });
-                }
+                self.provided.acknowledge(thing, cx);
             }
             Message::Answer { find, holders } if from == tracker => {
                 if holders.is_empty() {
@@ -205,14 +203,14 @@ impl Protocol for Tracker {
             Timer::Refresh => {
                 cx.wake_in(cx.config().refresh, Timer::Refresh);
                 self.expire_providers(cx);
-                let things: Vec<Key> = self.provided.keys().copied().collect();
+                let things: Vec<Key> = self.provided.items().collect();
                 for thing in things {
                     self.announce(thing, 1, cx);
                 }
             }
             // After `tries` attempts, the next refresh retries.
             Timer::NotNoted { thing, tried } => {
-                let is_unacknowledged = self.provided.get(&thing).is_some_and(Option::is_some);
+                let is_unacknowledged = self.provided.is_unacknowledged(thing);
                 if is_unacknowledged && tried < cx.config().tries {
                     self.announce(thing, tried + 1, cx);
                 }
@@ -226,10 +224,8 @@ impl Protocol for Tracker {
             // The tracker is configured, so no bootstrap contacts are needed.
             Command::Join { .. } => {}
             Command::Announce { number, thing } => {
-                if self.provided.len() < cx.config().things as usize
-                    || self.provided.contains_key(&thing)
-                {
-                    self.provided.insert(thing, Some(number));
+                let limit = cx.config().things;
+                if self.provided.add(thing, number, cx.now(), limit) {
                     self.announce(thing, 1, cx);
                 } else {
                     refuse(number, cx);
@@ -240,7 +236,7 @@ impl Protocol for Tracker {
                 let Some(find) = self.finds.begin((number, thing), (), limit, cx) else {
                     return;
                 };
-                let known = if self.provided.contains_key(&thing) {
+                let known = if self.provided.has(thing) {
                     vec![cx.me()]
                 } else {
                     self.providers(thing, cx.config().holders)
@@ -272,7 +268,7 @@ impl Protocol for Tracker {
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {
         show.optional_role("role", self.shown_role(show.me(), config));
-        show.value("items", self.provided.len());
+        show.value("items", self.provided.items().len());
         if show.me() == config.tracker {
             show.value("indexed", self.index.len());
         }
@@ -287,9 +283,7 @@ impl Tracker {
         } = *cx.config();
         if cx.me() == tracker {
             self.add_provider(thing, tracker, cx);
-            if let Some(number) = self.provided.get_mut(&thing).and_then(Option::take) {
-                cx.emit(Event::Announced { number });
-            }
+            self.provided.acknowledge(thing, cx);
             return;
         }
         cx.send(tracker, Message::Announce { thing });

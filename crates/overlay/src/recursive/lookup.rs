@@ -3,7 +3,7 @@
 use peerglass_core::{Cx, Key, Peer};
 
 use super::{Config, Message, Question, Recursive, Timer};
-use crate::discovery::{Event, operation};
+use crate::discovery::operation;
 use crate::position::Position;
 
 /// The reason for a lookup.
@@ -131,8 +131,8 @@ impl Recursive {
         for peer in near {
             if peer != me {
                 cx.send(peer, Message::Announce { thing });
-            } else if let Some(number) = self.provided.acknowledge(thing) {
-                cx.emit(Event::Announced { number });
+            } else {
+                self.provided.acknowledge(thing, cx);
             }
         }
     }

@@ -26,6 +26,11 @@ macro_rules! conformance_tests {
             }
 
             #[test]
+            fn concurrent_announcements_of_one_item_all_end() {
+                announces_twice::<$protocol>();
+            }
+
+            #[test]
             fn search_traffic_stops_when_all_searches_have_ended() {
                 falls_silent::<$protocol>();
             }
@@ -94,6 +99,30 @@ fn refuses<D: Discovery>(limit: fn(&mut D::Config)) {
     ];
     let outcomes: Vec<Event> = outcomes(&sim).into_values().collect();
     assert_eq!(outcomes, expected, "{}", D::NAME);
+}
+
+fn announces_twice<D: Discovery>() {
+    let mut sim = world::<D>(PEERS, 1, D::Config::default());
+    run(&mut sim, 60);
+    // Before a peer has joined, Cyclon and Plumtree have to keep its requests pending too.
+    sim.fault_now(Peer(4), PeerFault::Crash).unwrap();
+    let fresh = Some(Box::default());
+    sim.fault_now(Peer(4), PeerFault::Restart { fresh })
+        .unwrap();
+    for (number, peer) in [(1, 3), (2, 3), (3, 4), (4, 4)] {
+        let thing = thing(1);
+        let command = Command::Announce { number, thing };
+        sim.command_at(sim.now(), Peer(peer), command).unwrap();
+    }
+    let contacts = vec![Peer(0), Peer(1), Peer(2)];
+    sim.command_at(sim.now(), Peer(4), Command::Join { contacts })
+        .unwrap();
+    run(&mut sim, 120);
+    let outcomes: Vec<Event> = outcomes(&sim).into_values().collect();
+    assert_eq!(
+        outcomes,
+        [1, 2, 3, 4].map(|number| Event::Announced { number })
+    );
 }
 
 /// The number of peers, all on one LAN.
