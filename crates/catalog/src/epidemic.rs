@@ -166,3 +166,25 @@ fn call(message: &Call, default_fanout: u32, cx: &mut Cx<'_, Site>) {
         cx.send(Peer(other + u32::from(other >= cx.me().0)), message.clone());
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use peerglass_check::native::{Input, Life, Place};
+    use peerglass_core::{Effect, Peer, Time};
+
+    use super::{Call, Config, Site};
+
+    #[test]
+    fn a_peer_narrates_in_the_model_checker() {
+        let config = Config::default();
+        let place = Place::<Site> {
+            config: &config,
+            me: Peer(1),
+            now: Time::ZERO,
+            dice: 0,
+        };
+        let rumour = Input::Message(Peer(0), Call::Rumour);
+        let effects = Life::new(Site::Susceptible).befall(rumour, &place);
+        assert!(matches!(&effects[0], Effect::Step(it) if it.step.name == "learns"));
+    }
+}

@@ -125,7 +125,7 @@ fn explain<P: Protocol>(
 /// Records a sentence for replays: the peer's name, followed by `says`. It belongs to no traced
 /// operation. A real node omits it, because it only repeats an event or a message.
 fn narrate<P: Protocol>(cx: &mut Cx<'_, P>, name: &'static str, says: impl Display) {
-    if matches!(cx.acquaintances(), Acquaintances::Known(_)) {
+    if matches!(cx.acquaintances(), Acquaintances::Known(table) if !table.is_simulated()) {
         return;
     }
     let protocol = "decisions";

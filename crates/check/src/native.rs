@@ -194,6 +194,10 @@ impl Known for Keys {
         self.were_read.set(true);
         Key::derived(0, peer)
     }
+
+    fn is_simulated(&self) -> bool {
+        true
+    }
 }
 
 /// A system of peers that run a Rust protocol, with the requests of their applications.

@@ -352,6 +352,11 @@ pub trait Known {
     fn group(&self, _peer: Peer) -> Group {
         Group::NONE
     }
+    /// Returns whether the table belongs to the simulator or the model checker.
+    #[doc(hidden)]
+    fn is_simulated(&self) -> bool {
+        false
+    }
 }
 
 /// An address group: peers that one operator may control, such as an IPv4 /16, an IPv6 /32 or an

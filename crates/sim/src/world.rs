@@ -281,6 +281,10 @@ impl Known for ChosenKeys {
     fn key(&self, peer: Peer) -> Key {
         self.chosen(peer).unwrap_or_else(|| self.seed.key(peer))
     }
+
+    fn is_simulated(&self) -> bool {
+        true
+    }
 }
 
 impl<P: Protocol> Clone for World<P> {
