@@ -489,7 +489,9 @@ impl Codec for Wire {
                 holder,
                 hops,
             }),
-            _ => Err(WireError::Invalid("neither a question nor an answer")),
+            _ => Err(WireError::Invalid(
+                "the message is neither a query nor a hit",
+            )),
         }
     }
 }

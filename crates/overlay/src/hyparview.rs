@@ -625,7 +625,7 @@ impl Message {
             (Some(6), Some(asker)) => Message::Shuffle { asker, others, ttl },
             (Some(7), _) => Message::Shuffled { others },
             (Some(8), _) => Message::Ping,
-            _ => return Err(WireError::Invalid("no message of HyParView")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

@@ -371,7 +371,7 @@ impl Codec for Wire {
             match field {
                 1 => kind = Some(value.varint()?),
                 2 if things.len() >= MOST_THINGS => {
-                    return Err(WireError::Invalid("more things than a packet may name"));
+                    return Err(WireError::Invalid("the message has too many items"));
                 }
                 2 => things.push(take_key(value.bytes()?)?),
                 _ => {}
@@ -381,7 +381,7 @@ impl Codec for Wire {
             (Some(0), _) => Message::Here { things },
             (Some(1), [thing]) => Message::Wanted { thing: *thing },
             (Some(2), [thing]) => Message::Answer { thing: *thing },
-            _ => return Err(WireError::Invalid("no message of a LAN")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

@@ -389,7 +389,7 @@ impl Message {
             Some(1) => Message::Accept { others },
             Some(2) => Message::Refuse { others },
             Some(3) => Message::Ping { others },
-            _ => return Err(WireError::Invalid("no message between neighbours")),
+            _ => return Err(WireError::Invalid("unknown message kind")),
         })
     }
 }

@@ -455,7 +455,7 @@ impl Codec for Wire {
             (Some(1), Some(thing)) => Message::Noted { thing },
             (Some(2), Some(thing)) => Message::Ask { find, thing },
             (Some(3), _) => Message::Answer { find, holders },
-            _ => return Err(WireError::Invalid("no message of a tracker's")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

@@ -528,7 +528,7 @@ impl Codec for Wire {
             (Some(1), Some(walker), _) => Message::Check(walker),
             (Some(2), Some(walker), _) => Message::GoOn(walker),
             (Some(3), _, _) => Message::Hit { find, hops },
-            _ => return Err(WireError::Invalid("no message of a walk")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

@@ -12,9 +12,10 @@ pub(crate) fn put_key(out: &mut Vec<u8>, number: u32, key: Key) {
 /// Decodes a key written by [`put_key`].
 pub(crate) fn take_key(bytes: &[u8]) -> Result<Key, WireError> {
     let bytes = bytes.try_into();
-    bytes.map_or(Err(WireError::Invalid("a key has 32 bytes")), |bytes| {
-        Ok(Key::from_bytes(bytes))
-    })
+    bytes.map_or(
+        Err(WireError::Invalid("a key is not 32 bytes long")),
+        |bytes| Ok(Key::from_bytes(bytes)),
+    )
 }
 
 /// Writes each of `list` as a field `number`.
@@ -32,7 +33,7 @@ pub(crate) fn add_peer(
     peers: &mut dyn Directory,
 ) -> Result<(), WireError> {
     if list.len() >= limit {
-        return Err(WireError::Invalid("more peers than a message may name"));
+        return Err(WireError::Invalid("the message has too many peers"));
     }
     list.push(take_peer(body, peers)?);
     Ok(())

@@ -140,7 +140,7 @@ impl Codec for Wire {
             Some(5) => Body::Propose {
                 command: bytes.into(),
             },
-            _ => return Err(WireError::Invalid("no message of Raft")),
+            _ => return Err(WireError::Invalid("unknown message kind")),
         };
         Ok(match (pre_vote_term, &body) {
             (Some(term), Body::RequestVote { .. } | Body::Vote { .. }) => {

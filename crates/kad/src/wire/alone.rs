@@ -71,7 +71,7 @@ impl Codec for Alone {
             REQUEST => return request(message, id, peers),
             RESPONSE => response(message, peers)?,
             REJECTION => Response::Rejected,
-            _ => return Err(WireError::Invalid("it neither asks nor answers")),
+            _ => return Err(WireError::Invalid("unknown message role")),
         };
         Ok(Message::Response { id, response })
     }
@@ -105,7 +105,7 @@ fn request(message: WireMessage, id: u64, peers: &mut dyn Directory) -> Result<M
     });
     request.map_err(|error| match error {
         TranslateError::Wire(error) => error,
-        _ => WireError::Invalid("no question that Kademlia knows"),
+        _ => WireError::Invalid("invalid Kademlia request"),
     })
 }
 
@@ -121,7 +121,7 @@ fn response(message: WireMessage, peers: &mut dyn Directory) -> Result<Response,
             closer,
         },
         (Kind::PutValue, Some(record)) => Response::Stored { record },
-        _ => return Err(WireError::Invalid("no answer that Kademlia knows")),
+        _ => return Err(WireError::Invalid("invalid Kademlia response")),
     })
 }
 

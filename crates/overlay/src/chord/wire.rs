@@ -226,7 +226,7 @@ impl Codec for Wire {
             },
             (Some(6), Some(thing)) => Message::Announce { thing },
             (Some(7), Some(thing)) => Message::Noted { thing },
-            _ => return Err(WireError::Invalid("no message between peers on a ring")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

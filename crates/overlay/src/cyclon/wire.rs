@@ -214,7 +214,7 @@ impl Codec for Wire {
             match field {
                 1 => kind = Some(value.varint()?),
                 2 | 5 if entries.len().max(things.len()) >= MAX_LIST_LEN => {
-                    return Err(WireError::Invalid("more than a message may name"));
+                    return Err(WireError::Invalid("a list in the message is too long"));
                 }
                 2 => entries.push(take_entry(value.bytes()?, peers)?),
                 3 => asker = Some(take_peer(value.bytes()?, peers)?),
@@ -246,8 +246,7 @@ impl Codec for Wire {
                 holders,
                 hops,
             },
-            // The kind is unknown, or its fields do not fit it.
-            _ => return Err(WireError::Invalid("no message between changing views")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }
@@ -263,6 +262,6 @@ fn take_entry(body: &[u8], peers: &mut dyn Directory) -> Result<Entry, WireError
             _ => {}
         }
     }
-    let peer = peer.ok_or(WireError::Invalid("an entry names nobody"))?;
+    let peer = peer.ok_or(WireError::Invalid("a view entry has no peer"))?;
     Ok(Entry { peer, age })
 }

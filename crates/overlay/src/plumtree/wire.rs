@@ -223,7 +223,7 @@ impl Codec for Wire {
                 _ => {}
             }
             if numbers.len().max(holders.len()).max(things.len()) > MAX_LIST_LEN {
-                return Err(WireError::Invalid("more than a message may name"));
+                return Err(WireError::Invalid("a list in the message is too long"));
             }
         }
         Ok(match (kind, &numbers[..], &holders[..], &things[..]) {
@@ -243,7 +243,7 @@ impl Codec for Wire {
                 thing: *thing,
             },
             (Some(5), ..) => Message::Answer { find, holders },
-            _ => return Err(WireError::Invalid("no message of a broadcast tree")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

@@ -253,7 +253,7 @@ impl Codec for Wire {
             },
             (Some(4), Some(thing), _) => Message::Announce { thing },
             (Some(5), Some(thing), _) => Message::Noted { thing },
-            _ => return Err(WireError::Invalid("no message of a recursive Kademlia")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
     }
 }

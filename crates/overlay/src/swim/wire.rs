@@ -81,7 +81,7 @@ impl Codec for Wire {
                 3 => number = value.varint()? as u32,
                 4 => peer = Some(take_peer(value.bytes()?, peers)?),
                 5 if news.len() >= MOST_NEWS => {
-                    return Err(WireError::Invalid("more news than a message may have"));
+                    return Err(WireError::Invalid("the message has too many updates"));
                 }
                 5 => news.push(take_news(value.bytes()?, peers)?),
                 6 => members = value.varint()? as u32,
@@ -94,7 +94,7 @@ impl Codec for Wire {
             (Some(2), Some(target)) => Body::PingRequest { target, number },
             (Some(3), _) => Body::Join,
             (Some(4), _) => Body::Members,
-            _ => return Err(WireError::Invalid("no message of SWIM")),
+            _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         };
         Ok(Message {
             body,
@@ -122,12 +122,12 @@ fn take_news(body: &[u8], peers: &mut dyn Directory) -> Result<News, WireError> 
         0 => Status::Alive,
         1 => Status::Suspect,
         2 => Status::Dead,
-        _ => return Err(WireError::Invalid("a member is alive, suspect or dead")),
+        _ => return Err(WireError::Invalid("unknown member status")),
     };
     let belief = Belief {
         incarnation,
         status,
     };
-    let peer = peer.ok_or(WireError::Invalid("news of nobody"))?;
+    let peer = peer.ok_or(WireError::Invalid("a membership update has no peer"))?;
     Ok(News { peer, belief })
 }
