@@ -34,7 +34,7 @@ use crate::{explain, narrate};
 /// Maximum number of lookups that a node remembers, or has pending.
 const MAX_LOOKUPS: usize = 256;
 /// The lowest number that the lookup of a joining node can have.
-const JOINS: u64 = 1 << 32;
+const FIRST_JOIN_LOOKUP: u64 = 1 << 32;
 
 /// The keys of `[can]`. `docs/reference/protocols.md` lists them.
 #[derive(Clone, Deserialize)]
@@ -325,14 +325,14 @@ impl Node {
                 owner,
                 hops,
             });
-        } else if number >= JOINS && self.zone.is_none() && self.donor.is_none() {
+        } else if number >= FIRST_JOIN_LOOKUP && self.zone.is_none() && self.donor.is_none() {
             self.donor = Some(owner);
             self.try_to_join(cx);
         }
     }
 
     fn take_pending(&mut self, number: u64) -> bool {
-        let place = self.pending.iter().position(|own| *own == number);
-        place.map(|place| self.pending.remove(place)).is_some()
+        let index = self.pending.iter().position(|own| *own == number);
+        index.map(|index| self.pending.remove(index)).is_some()
     }
 }

@@ -279,11 +279,13 @@ impl Tally {
         let mut seconds = Vec::new();
         let mut duplicates = 0;
         for peer in &seen.peers {
-            let mut had = BTreeSet::new();
+            let mut delivered = BTreeSet::new();
             for (at, event) in peer.events {
                 let number = text(event).and_then(Label::parse).map(|label| label.number);
                 match number.and_then(|number| sent.get(&number)) {
-                    Some(sent) if had.insert(number) => seconds.push(at.since(*sent).as_secs_f64()),
+                    Some(sent) if delivered.insert(number) => {
+                        seconds.push(at.since(*sent).as_secs_f64())
+                    }
                     Some(_) => duplicates += 1,
                     None => {}
                 }

@@ -180,7 +180,7 @@ impl Protocol for Miner {
             }
             Packet::Payment { coin } => {
                 self.payment = self.payment.max(coin);
-                self.trade(cx);
+                self.deliver_if_confirmed(cx);
             }
             Packet::Goods { coin } => {
                 if let Some(attacker) = &mut self.attacker {
@@ -300,11 +300,11 @@ impl Miner {
                 cx.emit(Event::DoubleSpent { coin });
             }
         }
-        self.trade(cx);
+        self.deliver_if_confirmed(cx);
     }
 
     /// Makes the merchant deliver the goods, once the payment has enough confirmations.
-    fn trade(&mut self, cx: &mut Cx<'_, Self>) {
+    fn deliver_if_confirmed(&mut self, cx: &mut Cx<'_, Self>) {
         let coin = self.payment;
         let to = MERCHANT;
         if cx.me() != MERCHANT || coin == 0 || self.accepted.contains(&coin) {

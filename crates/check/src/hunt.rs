@@ -7,7 +7,7 @@
 //! simulated time of the user's scenario. A run ends by *settling*: faults stop, and messages and
 //! timers are handled on time. A *tick* is a timer that only sets another timer and sends nothing.
 //! A timer is *timely* if its delay passes at all peers, not only at its own. Messages *circulate*
-//! if they keep arriving without leading to a new state. A `Flight` is a message in flight, and its
+//! if they keep arriving without leading to a new state. A `InFlight` is a message in flight, and its
 //! `Origin` names the cue that sent it.
 //!
 //! | module | contents |
@@ -55,7 +55,7 @@ const MAX_CALLS: usize = 300_000;
 const MAX_STATES: usize = 1_500_000;
 
 /// Makes random runs of `system` until one violates `always` or `at_rest`, and shrinks that run.
-/// After each run, `go_on` gets the number of runs so far, and ends the search by returning
+/// After each run, `should_continue` gets the number of runs so far, and ends the search by returning
 /// `false`.
 ///
 /// A search that finds nothing proves nothing. It has a gap if it cuts a tenth of its runs at a
@@ -70,20 +70,22 @@ pub fn hunt<'l, S: System>(
     options: &Hunt,
     always: Law<'l, S>,
     at_rest: Option<Law<'l, S>>,
-    go_on: &mut dyn FnMut(u64) -> Result<bool, S::Error>,
+    should_continue: &mut dyn FnMut(u64) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut runner = Runner::new(system, options, always, at_rest);
-    search(&mut runner, &mut |runner| go_on(runner.totals.runs))
+    search(&mut runner, &mut |runner| {
+        should_continue(runner.totals.runs)
+    })
 }
 
 /// Tries a few thousand events with the faults of `limits`, for a search that may never reach them.
-/// It ends early if `go_on` returns `false` after a run.
+/// It ends early if `should_continue` returns `false` after a run.
 pub(crate) fn probe<S: System>(
     system: &S,
     model: Model,
     limits: &Limits,
     always: Law<'_, S>,
-    go_on: &mut dyn FnMut() -> Result<bool, S::Error>,
+    should_continue: &mut dyn FnMut() -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     const STEPS: u64 = 5000;
     let options = Hunt {
@@ -96,7 +98,7 @@ pub(crate) fn probe<S: System>(
     };
     let mut runner = Runner::new(system, &options, always, None);
     let found = search(&mut runner, &mut |runner| {
-        Ok(runner.totals.steps < STEPS && go_on()?)
+        Ok(runner.totals.steps < STEPS && should_continue()?)
     });
     system.forget();
     found
@@ -126,18 +128,19 @@ pub fn follow<'l, S: System>(
     Ok(explored)
 }
 
-type GoOn<'a, S> = &'a mut dyn FnMut(&Runner<'_, '_, S>) -> Result<bool, <S as System>::Error>;
+type ShouldContinue<'a, S> =
+    &'a mut dyn FnMut(&Runner<'_, '_, S>) -> Result<bool, <S as System>::Error>;
 
 fn search<S: System>(
     runner: &mut Runner<'_, '_, S>,
-    go_on: GoOn<'_, S>,
+    should_continue: ShouldContinue<'_, S>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let system = runner.world.system;
     let seed = runner.options.seed;
     let mut explorer = Explorer::new(seed);
     let mut timelines = Timelines::new(seed);
     loop {
-        let ended = explorer.run(runner).or_else(|stop| runner.note_cut(stop));
+        let ended = explorer.run(runner).or_else(|stop| runner.record_cut(stop));
         runner.count_run();
         let ended = ended.and_then(|()| timelines.run_if_due(runner));
         if !system.reads_clock() && runner.world.gaps.contains(&Gap::Clock) {
@@ -147,7 +150,7 @@ fn search<S: System>(
             let (stop, cues) = shrink::shrink(runner, stop);
             return conclude(runner, Some(stop), cues);
         }
-        match go_on(runner) {
+        match should_continue(runner) {
             Ok(true) => {}
             ended => return conclude(runner, ended.err().map(Stop::Failed), Vec::new()),
         }

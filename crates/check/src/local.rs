@@ -17,7 +17,7 @@ pub(crate) struct Local<S: System> {
     /// The number of requests that the peer's application has made.
     pub(crate) asked: usize,
     /// Set if one of those requests came while the peer was down.
-    pub(crate) has_missed_ask: bool,
+    pub(crate) has_missed_request: bool,
     /// The peer's clock. Always zero unless handlers read it.
     pub(crate) clock: Duration,
 }
@@ -31,7 +31,7 @@ impl<S: System> Local<S> {
             timers: Timers::new(),
             told: Vec::new(),
             asked: 0,
-            has_missed_ask: false,
+            has_missed_request: false,
             clock: Duration::ZERO,
         }
     }
@@ -44,7 +44,7 @@ impl<S: System> Local<S> {
     }
 
     fn fields(&self) -> impl Eq + Hash {
-        let plain = (self.up, self.asked, self.has_missed_ask, self.clock);
+        let plain = (self.up, self.asked, self.has_missed_request, self.clock);
         (plain, &self.state, &self.timers, &self.told)
     }
 }

@@ -50,7 +50,7 @@ impl Row {
     /// Creates a row with these peer states and no message in flight.
     pub(crate) fn of(peers: Vec<u32>) -> Self {
         Self {
-            sum: of_peers(&peers),
+            sum: hash_peers(&peers),
             peers,
             packets: Vec::new(),
             partition: 0,
@@ -82,31 +82,32 @@ impl Row {
     }
 
     /// Sets the index of the state of `peer`.
-    pub(crate) fn change(&mut self, peer: u32, local: u32) {
+    pub(crate) fn set_peer(&mut self, peer: u32, local: u32) {
         let old = core::mem::replace(&mut self.peers[peer as usize], local);
         self.sum = self
             .sum
-            .wrapping_sub(of_peer(peer, old))
-            .wrapping_add(of_peer(peer, local));
+            .wrapping_sub(hash_peer(peer, old))
+            .wrapping_add(hash_peer(peer, local));
     }
 
     /// Sets the number of the current partition; 0 heals it.
-    pub(crate) fn split(&mut self, partition: u32) {
+    pub(crate) fn set_partition(&mut self, partition: u32) {
         let old = core::mem::replace(&mut self.partition, partition);
-        self.sum = (self.sum.wrapping_sub(of_partition(old))).wrapping_add(of_partition(partition));
+        self.sum =
+            (self.sum.wrapping_sub(hash_partition(old))).wrapping_add(hash_partition(partition));
     }
 
     pub(crate) fn remove(&mut self, packet: u32) {
         if let Ok(at) = self.packets.binary_search(&packet) {
             self.packets.remove(at);
-            self.sum = self.sum.wrapping_sub(of_packet(packet));
+            self.sum = self.sum.wrapping_sub(hash_packet(packet));
         }
     }
 
     pub(crate) fn add(&mut self, packet: u32) {
         let at = self.packets.partition_point(|other| *other < packet);
         self.packets.insert(at, packet);
-        self.sum = self.sum.wrapping_add(of_packet(packet));
+        self.sum = self.sum.wrapping_add(hash_packet(packet));
     }
 
     /// Returns whether more than `limit` equal messages are in flight.
@@ -117,7 +118,7 @@ impl Row {
 
     /// Returns the fingerprint of the peer states alone.
     pub(crate) fn peers_key(&self) -> Fingerprint {
-        key_of(of_peers(&self.peers))
+        key_of(hash_peers(&self.peers))
     }
 }
 
@@ -125,20 +126,22 @@ fn key_of(sum: u128) -> Fingerprint {
     [sum as u32, (sum >> 32) as u32, (sum >> 64) as u32]
 }
 
-fn of_peers(peers: &[u32]) -> u128 {
-    let terms = (0..).zip(peers).map(|(peer, local)| of_peer(peer, *local));
+fn hash_peers(peers: &[u32]) -> u128 {
+    let terms = (0..)
+        .zip(peers)
+        .map(|(peer, local)| hash_peer(peer, *local));
     terms.fold(0, u128::wrapping_add)
 }
 
-fn of_peer(peer: u32, local: u32) -> u128 {
+fn hash_peer(peer: u32, local: u32) -> u128 {
     mix(u64::from(peer) << 32 | u64::from(local))
 }
 
-fn of_packet(packet: u32) -> u128 {
+fn hash_packet(packet: u32) -> u128 {
     mix(u64::from(u32::MAX) << 32 | u64::from(packet))
 }
 
-fn of_partition(partition: u32) -> u128 {
+fn hash_partition(partition: u32) -> u128 {
     match partition {
         0 => 0,
         _ => mix(u64::from(u32::MAX - 1) << 32 | u64::from(partition)),

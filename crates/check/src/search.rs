@@ -98,9 +98,15 @@ pub fn check<S: System>(
     system: &S,
     limits: &Limits,
     laws: Laws<'_, S, S::Error>,
-    go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+    should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Report<S>, Failed<S>> {
-    let explored = explore(system, limits, laws.always, Some(laws.at_rest), go_on);
+    let explored = explore(
+        system,
+        limits,
+        laws.always,
+        Some(laws.at_rest),
+        should_continue,
+    );
     let mut explored = explored.map_err(|aborted| aborted.failed)?;
     if explored.is_sampled() {
         (explored.report.covered, explored.report.events) = (None, None);
@@ -109,7 +115,7 @@ pub fn check<S: System>(
 }
 
 /// Searches the runs of `system` within `limits` for one that violates `always` or `at_rest` (see
-/// [`Laws`]). `go_on` is called periodically with the number of states, and stops the search by
+/// [`Laws`]). `should_continue` is called periodically with the number of states, and stops the search by
 /// returning `false`.
 ///
 /// # Errors
@@ -120,9 +126,16 @@ pub fn explore<'l, S: System>(
     limits: &Limits,
     always: Law<'l, S>,
     at_rest: Option<Law<'l, S>>,
-    go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+    should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
-    explore_under(system, Model::default(), limits, always, at_rest, go_on)
+    explore_under(
+        system,
+        Model::default(),
+        limits,
+        always,
+        at_rest,
+        should_continue,
+    )
 }
 
 /// Does the same as [`explore`] under the assumptions of `model`.
@@ -136,7 +149,7 @@ pub fn explore_under<'l, S: System>(
     limits: &Limits,
     always: Law<'l, S>,
     at_rest: Option<Law<'l, S>>,
-    go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+    should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut search = Search {
         world: World::new(system, model).with_partitions(),
@@ -157,7 +170,7 @@ pub fn explore_under<'l, S: System>(
         always,
         at_rest,
     };
-    let explored = search.run(go_on).map_err(|why| {
+    let explored = search.run(should_continue).map_err(|why| {
         // The steps to this state have succeeded once, so their replay cannot fail.
         Aborted::after(search.trace(search.at, &[]).unwrap_or_default(), why)
     })?;
@@ -218,7 +231,7 @@ struct Search<'s, 'l, S: System> {
 impl<S: System> Search<'_, '_, S> {
     fn run(
         &mut self,
-        go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+        should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
     ) -> Result<Exploration<S>, S::Error> {
         let max_faults = self.limits.surprises;
         let mut first = self.begin()?;
@@ -232,7 +245,7 @@ impl<S: System> Search<'_, '_, S> {
         let mut cycle = None;
         for faults in 0..=max_faults {
             self.has_later_rounds = faults < max_faults;
-            let end = self.round(core::mem::take(&mut first), &mut visited, go_on);
+            let end = self.round(core::mem::take(&mut first), &mut visited, should_continue);
             match end.or_else(|why| self.interrupted(why))? {
                 End::Covered if faults > 0 && visited.is_empty() => {
                     (covered, is_closed) = (Some(max_faults), true);
@@ -363,7 +376,7 @@ impl<S: System> Search<'_, '_, S> {
         &mut self,
         first: Vec<Queued>,
         visited: &mut Vec<Visited>,
-        go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+        should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
     ) -> Result<End, S::Error> {
         let mut before = core::mem::take(visited).into_iter().peekable();
         let mut frontier = first;
@@ -386,7 +399,7 @@ impl<S: System> Search<'_, '_, S> {
             let mut next = Vec::new();
             for Queued { row: packed, node } in frontier {
                 let number = self.nodes.len() as u32;
-                if let Some(gap) = self.stop(go_on)? {
+                if let Some(gap) = self.stop(should_continue)? {
                     self.world.gaps.insert(gap);
                     return Ok(End::Stopped { depth });
                 }
@@ -419,20 +432,27 @@ impl<S: System> Search<'_, '_, S> {
     /// Returns why the search must stop before the next state, if it must.
     fn stop(
         &mut self,
-        go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+        should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
     ) -> Result<Option<Gap>, S::Error> {
         let visited = self.nodes.len();
         let gap = if visited - self.revisits >= self.limits.states {
             Some(Gap::StateLimit)
         } else {
-            (visited.is_multiple_of(1024) && !go_on(visited)?).then_some(Gap::Interrupted)
+            (visited.is_multiple_of(1024) && !should_continue(visited)?).then_some(Gap::Interrupted)
         };
         let is_due = visited == PROBE_AT || gap == Some(Gap::StateLimit);
         if is_due && self.has_later_rounds && self.probed.is_none() {
             let mut is_interrupted = false;
-            let go_on = &mut || go_on(visited).inspect(|goes_on| is_interrupted = !goes_on);
+            let should_continue =
+                &mut || should_continue(visited).inspect(|continues| is_interrupted = !continues);
             let system = self.world.system;
-            let probed = hunt::probe(system, self.model, &self.limits, self.always, go_on);
+            let probed = hunt::probe(
+                system,
+                self.model,
+                &self.limits,
+                self.always,
+                should_continue,
+            );
             is_interrupted |= (probed.as_ref()).is_ok_and(|it| it.gaps.contains(&Gap::Interrupted));
             self.probed = Some(probed);
             return Ok(gap.or(is_interrupted.then_some(Gap::Interrupted)));
@@ -458,7 +478,7 @@ impl<S: System> Search<'_, '_, S> {
             return Ok(None);
         }
         if self.expand(row, number, false, next)? && row.packets.is_empty() {
-            self.has_rested |= !self.world.has_missed_ask(row);
+            self.has_rested |= !self.world.has_missed_request(row);
             return self.evaluate_at_rest(row);
         }
         Ok(None)
@@ -468,7 +488,9 @@ impl<S: System> Search<'_, '_, S> {
     /// complete a request that it never received.
     fn evaluate_at_rest(&mut self, row: &Row) -> Result<Option<String>, S::Error> {
         match &mut self.at_rest {
-            Some(invariant) if !self.world.has_missed_ask(row) => invariant(&self.world.views(row)),
+            Some(invariant) if !self.world.has_missed_request(row) => {
+                invariant(&self.world.views(row))
+            }
             _ => Ok(None),
         }
     }
@@ -524,7 +546,7 @@ impl<S: System> Search<'_, '_, S> {
         }
         let mut all = self.world.actions(row, &self.limits.kinds);
         all.retain(|action| action.fault().is_some());
-        all.extend(self.world.splits(row));
+        all.extend(self.world.partition_actions(row));
         all
     }
 

@@ -1,6 +1,6 @@
 //! [`World`]: the interned values behind the indices of a [`Row`], and the transition relation.
 //!
-//! A packet's `place` is its position in the queue of a FIFO link or a stream.
+//! A packet's `position` is its position in the queue of a FIFO link or a stream.
 
 mod fifo;
 mod moments;
@@ -55,18 +55,18 @@ pub(crate) struct Packet<M> {
     pub(crate) to: usize,
     pub(crate) message: M,
     /// Set if the packet returns to its sender `to`, as the notice that `from` is unreachable.
-    pub(crate) is_returned: bool,
+    pub(crate) is_notice: bool,
     /// Set if the packet travels on a stream ([`System::is_streamed`]).
     pub(crate) is_streamed: bool,
     /// The number of packets ahead of this one on a FIFO link or a stream; otherwise 0.
-    place: u32,
+    position: u32,
 }
 
 impl<M> Packet<M> {
     /// Returns whether it can be lost or duplicated. A message to oneself crosses no link. An
     /// unreachable notice is optional anyway, and the driver gives at most one for a message.
     pub(crate) fn can_fail(&self) -> bool {
-        !self.is_returned && !self.is_streamed && self.from != self.to
+        !self.is_notice && !self.is_streamed && self.from != self.to
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) enum Action {
         peer: u32,
     },
     /// The partition with this number replaces the current one.
-    Split {
+    Partition {
         number: u32,
         is_lasting: bool,
     },
@@ -154,7 +154,7 @@ fn is_sampled(effects: &[Effect]) -> bool {
 /// The changes that one event makes to a system state.
 pub(crate) struct Step {
     /// The message that is no longer in flight.
-    gone: Option<u32>,
+    removed: Option<u32>,
     /// The packets that move up on a FIFO link, before and after.
     moved: Vec<(u32, u32)>,
     /// The peer whose handler was called. `effects` has one entry for each random outcome.
@@ -190,18 +190,18 @@ impl Step {
     /// Writes to `next` the successor of `row` for one outcome.
     pub(crate) fn take(&self, row: &Row, outcome: usize, next: &mut Row) {
         next.clone_from(row);
-        if let Some(packet) = self.gone {
+        if let Some(packet) = self.removed {
             next.remove(packet);
         }
         if let Some(partition) = self.partition {
-            next.split(partition);
+            next.set_partition(partition);
         }
         for (before, after) in &self.moved {
             next.remove(*before);
             next.add(*after);
         }
         if let Some(effect) = self.effects.as_ref().map(|effects| &effects[outcome]) {
-            next.change(self.peer, effect.local);
+            next.set_peer(self.peer, effect.local);
             effect.sent.iter().for_each(|packet| next.add(*packet));
         }
     }
@@ -215,9 +215,9 @@ pub(crate) struct World<'s, S: System> {
     partitions: Vec<Partition>,
     locals: Interner<Local<S>>,
     packets: Interner<Packet<S::Message>>,
-    /// For FIFO links: `places` maps a packet at place 0 and a queue position to the packet at that
+    /// For FIFO links: `positions` maps a packet at place 0 and a queue position to the packet at that
     /// position, and `heads` maps back.
-    places: HashMap<(u32, u32), u32, FastHash>,
+    positions: HashMap<(u32, u32), u32, FastHash>,
     heads: HashMap<u32, u32, FastHash>,
     /// Set once any packet has been sent on a stream.
     has_streams: bool,
@@ -248,7 +248,7 @@ impl<'s, S: System> World<'s, S> {
             partitions: Vec::new(),
             locals: Interner::new(),
             packets: Interner::new(),
-            places: HashMap::default(),
+            positions: HashMap::default(),
             heads: HashMap::default(),
             has_streams: false,
             calls: HashMap::default(),
@@ -325,24 +325,24 @@ impl<'s, S: System> World<'s, S> {
             let mut local = self.local(row.peers[peer as usize]).clone();
             local.clock += elapsed;
             local.timers.wait(elapsed);
-            row.change(peer, self.locals.intern(local));
+            row.set_peer(peer, self.locals.intern(local));
         }
     }
 
     /// Returns whether a peer has missed a request while it was down, or has crashed permanently
     /// before its last request.
-    pub(crate) fn has_missed_ask(&self, row: &Row) -> bool {
+    pub(crate) fn has_missed_request(&self, row: &Row) -> bool {
         row.peers.iter().enumerate().any(|(peer, number)| {
             let local = self.local(*number);
-            let is_gone = self.model.permanent_crashes && !local.up;
-            local.has_missed_ask || (is_gone && local.asked < self.system.asks(peer))
+            let is_crash_stopped = self.model.permanent_crashes && !local.up;
+            local.has_missed_request || (is_crash_stopped && local.asked < self.system.asks(peer))
         })
     }
 
     /// Returns the size limit that a state exceeds, if any.
     pub(crate) fn exceeded_limit(&self, row: &Row) -> Option<Gap> {
         let plain = (self.has_queues() && row.packets.len() > MAX_EQUAL_MESSAGES)
-            .then(|| self.without_places(row));
+            .then(|| self.without_positions(row));
         if plain
             .as_ref()
             .unwrap_or(row)
@@ -399,7 +399,7 @@ impl<'s, S: System> World<'s, S> {
                 all.push(Action::CutOff { packet });
             }
             // Losing a packet further back is equivalent to losing it once it is first.
-            if self.packet(packet).place > 0 {
+            if self.packet(packet).position > 0 {
                 continue;
             }
             all.push(Action::Deliver {
@@ -451,7 +451,7 @@ impl<'s, S: System> World<'s, S> {
         (self.model.permanent_crashes || self.has_streams) && {
             let packet = self.packet(number);
             (self.model.permanent_crashes || packet.is_streamed)
-                && !(packet.is_returned || self.local(row.peers[packet.from]).up)
+                && !(packet.is_notice || self.local(row.peers[packet.from]).up)
         }
     }
 
@@ -484,20 +484,20 @@ impl<'s, S: System> World<'s, S> {
         action: Action,
         salt: u32,
     ) -> Result<Step, S::Error> {
-        let only = |gone| Step {
-            gone,
+        let only = |removed| Step {
+            removed,
             moved: Vec::new(),
             peer: 0,
             effects: None,
             partition: None,
         };
-        let split = |number| Step {
+        let with_partition = |number| Step {
             partition: Some(number),
             ..only(None)
         };
-        let (peer, call, gone) = match action {
-            Action::Split { number, .. } => return Ok(split(number)),
-            Action::Heal => return Ok(split(0)),
+        let (peer, call, removed) = match action {
+            Action::Partition { number, .. } => return Ok(with_partition(number)),
+            Action::Heal => return Ok(with_partition(0)),
             Action::Lose { packet } | Action::CutOff { packet } | Action::Drop { packet } => {
                 return Ok(Step {
                     peer: self.packet(packet).to as u32,
@@ -509,15 +509,15 @@ impl<'s, S: System> World<'s, S> {
                 let Packet {
                     from,
                     to,
-                    is_returned,
+                    is_notice,
                     ..
                 } = *self.packet(packet);
-                let gone = (!copy).then_some(packet);
-                let can_return = self.system.handles_unreachable() && !is_returned && from != to;
+                let removed = (!copy).then_some(packet);
+                let can_return = self.system.handles_unreachable() && !is_notice && from != to;
                 if !self.local(row.peers[to]).up && !can_return {
-                    return Ok(only(gone));
+                    return Ok(only(removed));
                 }
-                (to as u32, Call::Message(packet), gone)
+                (to as u32, Call::Message(packet), removed)
             }
             Action::Start { peer } => (peer, Call::Start(peer), None),
             Action::Ask { peer } => (peer, Call::Ask(peer), None),
@@ -535,7 +535,7 @@ impl<'s, S: System> World<'s, S> {
         Ok(Step {
             peer,
             effects: Some(effects),
-            ..only(gone)
+            ..only(removed)
         })
     }
 
@@ -593,7 +593,7 @@ impl<'s, S: System> World<'s, S> {
             Call::Ask(_) => {
                 next.asked += 1;
                 if !local.up {
-                    next.has_missed_ask = true;
+                    next.has_missed_request = true;
                     return Ok(vec![self.effect_without_messages(next)]);
                 }
                 handle(now, Event::Ask(local.asked), gaps)?
@@ -604,7 +604,7 @@ impl<'s, S: System> World<'s, S> {
                 let message = &packet.message;
                 match state.filter(|_| local.up) {
                     None => return Ok(self.refuse(number, &packet)),
-                    Some(state) if packet.is_returned => {
+                    Some(state) if packet.is_notice => {
                         system.unreachable(peer, state, now, from, gaps)?
                     }
                     Some(_) => {
@@ -646,9 +646,9 @@ impl<'s, S: System> World<'s, S> {
             from: other,
             to: peer,
             message: message.clone(),
-            is_returned: true,
+            is_notice: true,
             is_streamed: false,
-            place: 0,
+            position: 0,
         })
     }
 
@@ -665,9 +665,9 @@ impl<'s, S: System> World<'s, S> {
                 from,
                 to,
                 message,
-                is_returned: false,
+                is_notice: false,
                 is_streamed,
-                place: 0,
+                position: 0,
             })
         });
         let sent = sent.collect();

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_word_of_a_derived_key_can_be_had_alone() {
+    fn the_high_word_can_be_derived_without_the_full_key() {
         assert!((0..100).all(|i| KeySeed::new(7).high(Peer(i)) == Key::derived(7, Peer(i)).high()));
     }
 

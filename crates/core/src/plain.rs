@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_cannot_begin_a_line_but_a_text_keeps_its_own() {
+    fn only_one_line_escapes_line_breaks() {
         let text = "one\n\ttwo\u{2028}";
         assert_eq!(one_line(text).to_string(), r"one\n\ttwo\u{2028}");
         assert_eq!(lines(text).to_string(), "one\n\ttwo\\u{2028}");

@@ -89,45 +89,45 @@ pub fn address(address: &str) -> String {
         _ => 0,
     };
     let (scheme, rest) = address.split_at(start);
-    let Some((login, place)) = rest.rsplit_once('@') else {
+    let Some((userinfo, endpoint)) = rest.rsplit_once('@') else {
         return text(format_args!("{scheme}{}", host_and_port(rest)));
     };
     // In the forms without `@`, the `@` is a part of the password, and so is the text after it.
-    let mut fields = login.split(':');
+    let mut fields = userinfo.split(':');
     let begins_with_port = fields.nth(1).is_some_and(is_port) && fields.next().is_some();
-    if begins_with_port || split_host(place).1.matches(':').count() > 1 {
+    if begins_with_port || split_host(endpoint).1.matches(':').count() > 1 {
         return text(format_args!("{scheme}{HIDDEN}"));
     }
-    text(format_args!("{scheme}{HIDDEN}@{}", host_and_port(place)))
+    text(format_args!("{scheme}{HIDDEN}@{}", host_and_port(endpoint)))
 }
 
-/// Splits `place` before the colon that ends its host, which may be an IPv6 address.
+/// Splits `endpoint` before the colon that ends its host, which may be an IPv6 address.
 #[must_use]
-pub fn split_host(place: &str) -> (&str, &str) {
+pub fn split_host(endpoint: &str) -> (&str, &str) {
     let is_ipv6 = |host: &str| {
         let mut without_zone = host.trim_matches(['[', ']']).split('%');
         without_zone
             .next()
             .is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
     };
-    let end = match place.rfind(':') {
-        Some(last) if is_ipv6(&place[..last]) => Some(last),
-        _ => place.find(':'),
+    let end = match endpoint.rfind(':') {
+        Some(last) if is_ipv6(&endpoint[..last]) => Some(last),
+        _ => endpoint.find(':'),
     };
-    place.split_at(end.unwrap_or(place.len()))
+    endpoint.split_at(end.unwrap_or(endpoint.len()))
 }
 
 /// Keeps the host, and the rest only if it is a port with an optional path.
-fn host_and_port(place: &str) -> String {
-    if place.starts_with('/') {
+fn host_and_port(endpoint: &str) -> String {
+    if endpoint.starts_with('/') {
         // A multiaddr.
-        return place.to_owned();
+        return endpoint.to_owned();
     }
-    let (host, rest) = split_host(place);
+    let (host, rest) = split_host(endpoint);
     let rest = rest.strip_prefix(':').unwrap_or(rest);
     let has_port = rest.split('/').next().is_some_and(is_port) && !rest.contains(':');
     let shown = match rest.is_empty() || has_port {
-        true => place.to_owned(),
+        true => endpoint.to_owned(),
         false => format!("{host}:{HIDDEN}"),
     };
     hide(&shown, |shown| path_after(shown, 0))

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn edges_are_exact() {
+    fn boundary_arguments_give_exact_results() {
         let mut rng = Rng::new(1);
         assert_eq!(rng.below(0), 0);
         assert_eq!(rng.below(1), 0);

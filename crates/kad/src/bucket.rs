@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn stamps_last_beyond_the_century_and_then_stop() {
+    fn timestamps_saturate_after_the_year_2100() {
         assert_eq!(
             Contact::new(Peer(1), Time::from_secs(4_000_000_000)).seen(),
             Time::from_secs(4_000_000_000)

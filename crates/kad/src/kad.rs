@@ -221,7 +221,7 @@ impl Protocol for Kad {
             Message::Request { id, request } => self.serve(from, id, request, cx),
             Message::Response { id, response } => {
                 // Drop late, duplicate and forged responses: they match no outstanding request.
-                let Some(request) = self.requests.settle(id, from) else {
+                let Some(request) = self.requests.complete(id, from) else {
                     return;
                 };
                 self.update_table(from, &response, request.purpose, cx);

@@ -153,8 +153,8 @@ impl Kad {
     /// Sends `peer` a FIND_NODE for its own key, unless one is pending or a limit on probes or
     /// requests is reached.
     pub(crate) fn probe(&mut self, peer: Peer, purpose: Purpose, cx: &mut Cx<'_, Self>) {
-        let (probes, asked) = self.requests.probes(peer);
-        if asked
+        let (probes, is_pending) = self.requests.probes(peer);
+        if is_pending
             || probes >= cx.config().probes
             || self.requests.len() >= cx.config().outstanding
             || peer == cx.me()

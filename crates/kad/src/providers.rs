@@ -210,8 +210,8 @@ impl Kad {
         if self.is_providing(key) && !providers.contains(&cx.me()) {
             // A requester uses only the first few, and all peers of a full list may have left.
             let is_full = providers.len() >= cx.config().providers_per_key;
-            let place = if is_full { 0 } else { providers.len() };
-            providers.insert(place, cx.me());
+            let position = if is_full { 0 } else { providers.len() };
+            providers.insert(position, cx.me());
         }
         providers.retain(|peer| *peer != from);
         providers

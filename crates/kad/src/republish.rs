@@ -112,7 +112,7 @@ impl Sweep {
     /// Records that a lookup for `key`, in the subtree of `prefix` bits, returned `found`. The
     /// sibling subtrees from depth `prefix` down to the common prefix of `key` and the farthest
     /// result may hold more peers, so those with a known peer are marked as unexplored.
-    fn learn(&mut self, key: Key, prefix: u32, found: &[Candidate], cx: &Cx<'_, Kad>) {
+    fn record_lookup(&mut self, key: Key, prefix: u32, found: &[Candidate], cx: &Cx<'_, Kad>) {
         self.lookups += 1;
         self.near.extend(found.iter().map(|c| c.peer));
         self.near.sort_unstable();
@@ -423,7 +423,7 @@ impl Kad {
             };
             inside = sweep.prefix;
         }
-        sweep.learn(running.key, inside, &found, cx);
+        sweep.record_lookup(running.key, inside, &found, cx);
         let has_several_keys = published
             .region(sweep.center, sweep.prefix, now, config.republish_interval)
             .nth(1)

@@ -78,7 +78,7 @@ impl Requests {
     }
 
     /// Removes and returns the request `id`, if it was sent to `peer`.
-    pub(crate) fn settle(&mut self, id: u64, peer: Peer) -> Option<Outstanding> {
+    pub(crate) fn complete(&mut self, id: u64, peer: Peer) -> Option<Outstanding> {
         let at = self
             .queue
             .binary_search_by_key(&id, |request| request.id)
@@ -105,8 +105,8 @@ impl Requests {
 
     /// Returns whether a lookup is waiting for a response from `peer`.
     pub(crate) fn has_query_to(&self, peer: Peer) -> bool {
-        let mut asked = self.queue.iter().filter(|request| request.peer == peer);
-        asked.any(|request| matches!(request.purpose, Purpose::Lookup(_)))
+        let mut to_peer = self.queue.iter().filter(|request| request.peer == peer);
+        to_peer.any(|request| matches!(request.purpose, Purpose::Lookup(_)))
     }
 
     /// Removes and returns all requests to `peer`.
@@ -142,8 +142,8 @@ impl Requests {
             .queue
             .iter()
             .filter(|request| matches!(request.purpose, Purpose::Probe | Purpose::Check));
-        probes.fold((0, false), |(count, asked), request| {
-            (count + 1, asked || request.peer == peer)
+        probes.fold((0, false), |(count, is_pending), request| {
+            (count + 1, is_pending || request.peer == peer)
         })
     }
 
@@ -166,13 +166,15 @@ mod tests {
     fn an_answer_counts_once_and_only_from_the_peer_that_was_asked() {
         let mut requests = Requests::default();
         let id = requests.push(Peer(4), Time::from_secs(10), Purpose::Probe);
-        assert_eq!(requests.settle(id, Peer(5)), None);
-        assert_eq!(requests.settle(id + 1, Peer(4)), None);
+        assert_eq!(requests.complete(id, Peer(5)), None);
+        assert_eq!(requests.complete(id + 1, Peer(4)), None);
         assert_eq!(
-            requests.settle(id, Peer(4)).map(|request| request.purpose),
+            requests
+                .complete(id, Peer(4))
+                .map(|request| request.purpose),
             Some(Purpose::Probe)
         );
-        assert_eq!(requests.settle(id, Peer(4)), None);
+        assert_eq!(requests.complete(id, Peer(4)), None);
     }
 
     #[test]
@@ -181,7 +183,7 @@ mod tests {
         let ids: Vec<u64> = (1..=3)
             .map(|i| requests.push(Peer(i), Time::from_secs(u64::from(i)), Purpose::Check))
             .collect();
-        requests.settle(ids[1], Peer(2));
+        requests.complete(ids[1], Peer(2));
         assert_eq!(requests.next_deadline(), Some(Time::from_secs(1)));
         assert_eq!(
             requests

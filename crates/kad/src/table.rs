@@ -16,7 +16,7 @@
 //!
 //! All contacts are in one list, bucket after bucket, and in insertion order within a bucket. A
 //! bucket consists of its end position and a *sketch*: a bit-sliced index of a few key bits of each
-//! of its first `SKETCHED` contacts (`table/sketch.rs`). A contact's `place` is its index within
+//! of its first `SKETCHED` contacts (`table/sketch.rs`). A contact's `slot` is its index within
 //! its bucket. A contact is *healthy* if no request has failed since it was last seen. The list and
 //! the sketches share one allocation that grows by a few entries at a time (`table/contacts.rs`).
 //!
@@ -373,9 +373,9 @@ impl Table {
         }
         contact.fail();
         self.contacts.set(at, contact);
-        let place = at - self.range_of(bucket).start;
+        let slot = at - self.range_of(bucket).start;
         self.contacts
-            .change(bucket, |sketch| sketch.set_healthy(place, false));
+            .change(bucket, |sketch| sketch.set_healthy(slot, false));
         Failure::Demoted {
             wanted: self.newest_replacement(bucket).is_some(),
         }
@@ -501,7 +501,7 @@ impl Table {
             & first(end - start);
         let is_peer = |at: &usize| self.contacts.peer(*at) == peer;
         set_bits(matching)
-            .map(|place| start + place)
+            .map(|slot| start + slot)
             .find(is_peer)
             .or_else(|| (start + SKETCHED..end).find(is_peer))
     }
@@ -510,9 +510,9 @@ impl Table {
     fn mark_seen(&mut self, bucket: usize, at: usize, now: Time) {
         self.contacts
             .set(at, Contact::new(self.contacts.peer(at), now));
-        let place = at - self.range_of(bucket).start;
+        let slot = at - self.range_of(bucket).start;
         self.contacts
-            .change(bucket, |sketch| sketch.set_healthy(place, true));
+            .change(bucket, |sketch| sketch.set_healthy(slot, true));
     }
 
     fn can_split(&self, config: &Config) -> bool {
@@ -540,20 +540,19 @@ impl Table {
         self.sketch(last + 1, 0, acquaintances);
     }
 
-    /// Rebuilds the sketch of `bucket` for its contacts from position `place` on.
-    fn sketch(&mut self, bucket: usize, place: usize, acquaintances: Acquaintances<'_>) {
+    /// Rebuilds the sketch of `bucket` for its contacts from position `slot` on.
+    fn sketch(&mut self, bucket: usize, slot: usize, acquaintances: Acquaintances<'_>) {
         let shared = self.shared_bits(bucket);
-        for (place, at) in self
+        for (slot, at) in self
             .range_of(bucket)
             .enumerate()
-            .skip(place)
-            .take_while(|(place, _)| *place < SKETCHED)
+            .skip(slot)
+            .take_while(|(slot, _)| *slot < SKETCHED)
         {
             let contact = self.contacts.get(at);
             let key = acquaintances.key_high(contact.peer) << shared;
-            self.contacts.change(bucket, |sketch| {
-                sketch.set(place, key, contact.is_healthy())
-            });
+            self.contacts
+                .change(bucket, |sketch| sketch.set(slot, key, contact.is_healthy()));
         }
     }
 
@@ -583,8 +582,8 @@ impl Table {
     ) -> Option<Peer> {
         self.contacts.remove(at);
         self.ends[bucket..].iter_mut().for_each(|end| *end -= 1);
-        let place = at - self.range_of(bucket).start;
-        self.contacts.change(bucket, |sketch| sketch.remove(place));
+        let slot = at - self.range_of(bucket).start;
+        self.contacts.change(bucket, |sketch| sketch.remove(slot));
         self.sketch(bucket, SKETCHED - 1, acquaintances);
         let replacement = self.replacements.remove(self.newest_replacement(bucket)?);
         let group = acquaintances.group(replacement.peer);

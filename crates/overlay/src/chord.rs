@@ -407,7 +407,7 @@ impl Chord {
             None => self.table.route(key, Position::of(cx)),
         };
         let mut lookup = Lookup::new(key, purpose, cx.config().successors);
-        lookup.learn(way, (cx.me(), 0), copies, Position::of(cx));
+        lookup.on_response(way, (cx.me(), 0), copies, Position::of(cx));
         self.last_lookup = self.last_lookup.wrapping_add(1);
         self.lookups.insert(self.last_lookup, lookup);
         self.advance_lookup(self.last_lookup, cx);
@@ -437,7 +437,7 @@ impl Chord {
             self.lookups.remove(&id);
             return self.finds.found(find, holders, step.hops, cx);
         }
-        lookup.learn(way, (from, step.hops), copies, position);
+        lookup.on_response(way, (from, step.hops), copies, position);
         self.advance_lookup(id, cx);
     }
 

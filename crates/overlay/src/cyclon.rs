@@ -206,12 +206,12 @@ impl Protocol for Cyclon {
         match message {
             Message::Shuffle { entries } => {
                 let back = self.view.sample(entries.len().min(MAX_LIST_LEN), cx.rng());
-                self.swap(&entries, &back, cx);
+                self.merge(&entries, &back, cx);
                 cx.send(from, Message::Shuffled { entries: back });
             }
             Message::Shuffled { entries } => {
                 if let Some((_, sent)) = self.partner.take_if(|(partner, _)| *partner == from) {
-                    self.swap(&entries, &sent, cx);
+                    self.merge(&entries, &sent, cx);
                     if self.fast_shuffles > 0 && self.view.len() < cx.config().swapped() {
                         self.fast_shuffles -= 1;
                         self.shuffle(cx);
@@ -244,7 +244,7 @@ impl Protocol for Cyclon {
                 if holders.is_empty() {
                     let reach = reach.saturating_sub(1);
                     let hops = hops.saturating_add(1);
-                    self.ask((asker, find), thing, reach, hops, cx);
+                    self.send_query((asker, find), thing, reach, hops, cx);
                 } else {
                     let answer = Message::Answer {
                         find,
@@ -337,10 +337,10 @@ impl Cyclon {
         change(&mut self.view, operation::<Self>(0), cx, edit)
     }
 
-    fn swap(&mut self, offered: &[Entry], sent: &[Entry], cx: &mut Cx<'_, Self>) {
+    fn merge(&mut self, offered: &[Entry], sent: &[Entry], cx: &mut Cx<'_, Self>) {
         let limit = cx.config().view as usize;
         let me = cx.me();
-        self.edit(cx, |view| view.swap(offered, sent, limit, me));
+        self.edit(cx, |view| view.merge(offered, sent, limit, me));
     }
 
     fn on_period(&mut self, cx: &mut Cx<'_, Self>) {
@@ -350,7 +350,7 @@ impl Cyclon {
         cx.wake_in(period, Timer::Period);
         self.shuffle(cx);
         let now = cx.now();
-        self.index.forget(now, refresh.saturating_mul(3));
+        self.index.expire(now, refresh.saturating_mul(3));
         let due = self.provided.due(now, refresh, MAX_LIST_LEN);
         if !due.is_empty() {
             self.send_announcement(&due, cx);
@@ -366,7 +366,7 @@ impl Cyclon {
                 peer: *peer,
                 age: 0,
             });
-            self.swap(&contacts.collect::<Vec<_>>(), &[], cx);
+            self.merge(&contacts.collect::<Vec<_>>(), &[], cx);
         }
         let Some(partner) = self.edit(cx, View::age_and_pop_oldest) else {
             return;
@@ -424,7 +424,7 @@ impl Cyclon {
         }
         find.way += 1;
         let thing = find.thing;
-        let asked = self.ask((cx.me(), id), thing, reach, 1, cx);
+        let asked = self.send_query((cx.me(), id), thing, reach, 1, cx);
         if let Some(find) = self.finds.get_mut(id) {
             find.asked += asked;
         }
@@ -434,7 +434,7 @@ impl Cyclon {
         cx.wake_in(timeout, Timer::Late { find: id });
     }
 
-    fn ask(
+    fn send_query(
         &self,
         (asker, find): (Peer, u32),
         thing: Key,

@@ -292,7 +292,7 @@ impl Flood {
             remembered,
             ..
         } = *cx.config();
-        self.seen.forget(cx.now(), step.saturating_mul(ttl));
+        self.seen.expire(cx.now(), step.saturating_mul(ttl));
         let is_new = self.seen.get(question).is_none();
         self.seen.insert(question, from, cx.now(), remembered);
         is_new

@@ -54,7 +54,7 @@ impl Index {
     }
 
     /// Removes the records that have not been refreshed within `lifetime`.
-    pub(crate) fn forget(&mut self, now: Time, lifetime: Duration) {
+    pub(crate) fn expire(&mut self, now: Time, lifetime: Duration) {
         self.items.retain(|_, providers| {
             providers.retain(|_, at| now.since(*at) < lifetime);
             !providers.is_empty()
@@ -160,10 +160,10 @@ mod tests {
         assert!(index.add_provider(item, Peer(1), Time::from_secs(5), 2));
         assert_eq!(index.providers(item, 9), [Peer(1), Peer(2)]);
         assert_eq!(index.providers(item, 1), [Peer(1)]);
-        index.forget(Time::from_secs(12), lifetime);
+        index.expire(Time::from_secs(12), lifetime);
         assert_eq!(index.providers(item, 9), [Peer(1)]);
         assert!(index.add_provider(item, Peer(3), Time::from_secs(12), 2));
-        index.forget(Time::from_secs(60), lifetime);
+        index.expire(Time::from_secs(60), lifetime);
         assert!(index.items.is_empty() && index.entries == 0);
     }
 

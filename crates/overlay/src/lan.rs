@@ -167,7 +167,7 @@ impl Protocol for Lan {
         match message {
             Message::Here { things } => {
                 for thing in things.into_iter().take(MOST_THINGS) {
-                    self.remember(thing, from, cx);
+                    self.cache_provider(thing, from, cx);
                 }
             }
             Message::Wanted { thing } => {
@@ -176,7 +176,7 @@ impl Protocol for Lan {
                 }
             }
             Message::Answer { thing } => {
-                self.remember(thing, from, cx);
+                self.cache_provider(thing, from, cx);
                 let waiting = self.finds.iter().filter(|(_, find)| find.thing == thing);
                 for find in waiting.map(|(id, _)| id).collect::<Vec<_>>() {
                     self.finds.found(find, vec![from], 1, cx);
@@ -199,7 +199,7 @@ impl Protocol for Lan {
                     self.multicast(&Message::Here { things }, cx);
                 }
             }
-            Timer::Late { find } => self.ask(find, cx),
+            Timer::Late { find } => self.send_query(find, cx),
         }
     }
 
@@ -230,7 +230,7 @@ impl Protocol for Lan {
                     self.providers(thing)
                 };
                 if known.is_empty() {
-                    self.ask(find, cx);
+                    self.send_query(find, cx);
                 } else {
                     self.finds.found(find, known, 0, cx);
                 }
@@ -270,7 +270,7 @@ impl Lan {
     }
 
     /// Multicasts the next query of a pending search, or fails the search if no attempt is left.
-    fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
+    fn send_query(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config { timeout, tries, .. } = *cx.config();
         let Some(find) = self.finds.get_mut(id) else {
             return;
@@ -284,7 +284,7 @@ impl Lan {
         cx.wake_in(timeout, Timer::Late { find: id });
     }
 
-    fn remember(&mut self, thing: Key, holder: Peer, cx: &Cx<'_, Self>) {
+    fn cache_provider(&mut self, thing: Key, holder: Peer, cx: &Cx<'_, Self>) {
         let has_room = self.others.len() < cx.config().remembered as usize;
         if has_room || self.others.contains_key(&(thing, holder)) {
             self.others.insert((thing, holder), cx.now());

@@ -240,7 +240,7 @@ impl Protocol for Plumtree {
             Timer::Late { find: id, tried } => {
                 let find = self.finds.get_mut(id);
                 if find.is_some_and(|find| find.way.tried == tried) {
-                    self.ask(id, cx);
+                    self.send_query(id, cx);
                 }
             }
         }
@@ -266,7 +266,7 @@ impl Protocol for Plumtree {
                 };
                 let known = self.providers(thing, cx);
                 if known.is_empty() {
-                    self.ask(find, cx);
+                    self.send_query(find, cx);
                 } else {
                     self.finds.found(find, known, 0, cx);
                 }
@@ -420,8 +420,8 @@ impl Plumtree {
     fn on_period(&mut self, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let refresh = cx.config().refresh;
-        self.index.forget(now, refresh.saturating_mul(3));
-        self.news.forget(now, CACHE_LIFETIME);
+        self.index.expire(now, refresh.saturating_mul(3));
+        self.news.expire(now, CACHE_LIFETIME);
         let due = self.provided.due(now, refresh, MAX_LIST_LEN);
         if !due.is_empty() {
             self.broadcast(due, cx);
@@ -455,7 +455,7 @@ impl Plumtree {
     }
 
     /// Queries all neighbours, or fails the search if no attempt is left.
-    fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
+    fn send_query(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config { timeout, tries, .. } = *cx.config();
         let Some(find) = self.finds.get_mut(id) else {
             return;

@@ -23,13 +23,13 @@ impl<T, K> Default for Recent<T, K> {
 }
 
 impl<T, K: Copy + Ord> Recent<T, K> {
-    pub(crate) fn get(&self, number: K) -> Option<&T> {
-        self.known.get(&number)
+    pub(crate) fn get(&self, id: K) -> Option<&T> {
+        self.known.get(&id)
     }
 
     /// Inserts a value unless its id is present. Evicts the oldest if there are already `limit`.
-    pub(crate) fn insert(&mut self, number: K, value: T, now: Time, limit: u32) {
-        if self.known.contains_key(&number) {
+    pub(crate) fn insert(&mut self, id: K, value: T, now: Time, limit: u32) {
+        if self.known.contains_key(&id) {
             return;
         }
         if self.known.len() >= limit.max(1) as usize
@@ -37,14 +37,14 @@ impl<T, K: Copy + Ord> Recent<T, K> {
         {
             self.known.remove(&oldest);
         }
-        self.known.insert(number, value);
-        self.order.push_back((now, number));
+        self.known.insert(id, value);
+        self.order.push_back((now, id));
     }
 
     /// Removes the entries older than `lifetime`.
-    pub(crate) fn forget(&mut self, now: Time, lifetime: Duration) {
-        while let Some((_, number)) = self.order.pop_front_if(|(at, _)| now.since(*at) > lifetime) {
-            self.known.remove(&number);
+    pub(crate) fn expire(&mut self, now: Time, lifetime: Duration) {
+        while let Some((_, id)) = self.order.pop_front_if(|(at, _)| now.since(*at) > lifetime) {
+            self.known.remove(&id);
         }
     }
 
@@ -59,7 +59,7 @@ const MAX_SEEN: u32 = 1_000;
 impl<K: Copy + Ord> Recent<(), K> {
     /// Remembers the message `id`, and returns whether it already arrived within `window`.
     pub(crate) fn is_duplicate(&mut self, id: K, now: Time, window: Duration) -> bool {
-        self.forget(now, window);
+        self.expire(now, window);
         let is_known = self.known.contains_key(&id);
         self.insert(id, (), now, MAX_SEEN);
         is_known
@@ -78,9 +78,9 @@ mod tests {
         recent.insert(5, 100, at(9), 3);
         let known = |recent: &Recent<u64>| recent.iter().copied().collect::<Vec<_>>();
         assert_eq!(known(&recent), [4, 3, 2]);
-        recent.forget(at(6), Duration::from_secs(2));
+        recent.expire(at(6), Duration::from_secs(2));
         assert_eq!((known(&recent), recent.get(5)), (vec![4], Some(&4)));
-        recent.forget(at(60), Duration::from_secs(2));
+        recent.expire(at(60), Duration::from_secs(2));
         assert!(recent.known.is_empty() && recent.order.is_empty());
     }
 }

@@ -268,14 +268,16 @@ impl Protocol for Recursive {
             }
             Timer::Late { packet } => {
                 if let Some(sent) = self.sent.remove(&packet) {
-                    self.edit(cx, |table, position, _| table.mark_late(sent.to, position));
+                    self.edit(cx, |table, position, _| {
+                        table.record_timeout(sent.to, position)
+                    });
                     self.reroute(sent, cx);
                 }
             }
             Timer::Unanswered { lookup: id, tried } => {
                 let lookup = self.lookups.get(&id);
                 if lookup.is_some_and(|lookup| lookup.tried == tried) {
-                    self.ask(id, cx);
+                    self.send_query(id, cx);
                 }
             }
         }
@@ -381,7 +383,7 @@ impl Recursive {
             self.send(peer, None, cx);
         }
         let now = cx.now();
-        self.index.forget(now, refresh.saturating_mul(3));
+        self.index.expire(now, refresh.saturating_mul(3));
         for thing in self.provided.due(now, refresh, MAX_REANNOUNCED) {
             self.start_lookup(thing, Purpose::Announce, cx);
         }

@@ -127,17 +127,17 @@ impl Safety {
         for (peer, raft) in &servers {
             self.check_leader(*peer, raft)?;
             // This also records the committed entries, which `LeaderCompleteness` needs.
-            if self.watches(Property::StateMachineSafety)
-                || self.watches(Property::LeaderCompleteness)
+            if self.is_enabled(Property::StateMachineSafety)
+                || self.is_enabled(Property::LeaderCompleteness)
             {
                 self.check_state_machine_safety(*peer, raft)?;
             }
         }
         for (at, (peer, raft)) in servers.iter().enumerate() {
-            if self.watches(Property::LeaderCompleteness) {
+            if self.is_enabled(Property::LeaderCompleteness) {
                 self.check_leader_completeness(*peer, raft)?;
             }
-            if self.watches(Property::LogMatching) {
+            if self.is_enabled(Property::LogMatching) {
                 for (_, other) in &servers[..at] {
                     match_logs(*peer, raft, other)?;
                 }
@@ -152,7 +152,9 @@ impl Safety {
             Event::Leader { peer: leader, term } if *leader == peer => {
                 self.check_election_safety(peer, *term)?;
             }
-            Event::Committed { index, command } if self.watches(Property::StateMachineSafety) => {
+            Event::Committed { index, command }
+                if self.is_enabled(Property::StateMachineSafety) =>
+            {
                 let known = self
                     .applied
                     .entry(*index)
@@ -161,8 +163,11 @@ impl Safety {
                     return Err(Broken {
                         property: Property::StateMachineSafety,
                         peer,
-                        expected: format!("{} at index {index}, as elsewhere", named(known)),
-                        found: named(command),
+                        expected: format!(
+                            "{} at index {index}, as elsewhere",
+                            format_command(known)
+                        ),
+                        found: format_command(command),
                     });
                 }
             }
@@ -171,12 +176,12 @@ impl Safety {
         Ok(())
     }
 
-    fn watches(&self, property: Property) -> bool {
+    fn is_enabled(&self, property: Property) -> bool {
         self.only.is_none_or(|only| only == property)
     }
 
     fn check_election_safety(&mut self, peer: Peer, term: u64) -> Result<(), Broken> {
-        if !self.watches(Property::ElectionSafety) {
+        if !self.is_enabled(Property::ElectionSafety) {
             return Ok(());
         }
         let leader = *self.leaders.entry(term).or_insert(peer);
@@ -198,7 +203,7 @@ impl Safety {
         let term = raft.term();
         let last = raft.log().last();
         self.check_election_safety(peer, term)?;
-        if !self.watches(Property::LeaderAppendOnly) {
+        if !self.is_enabled(Property::LeaderAppendOnly) {
             return Ok(());
         }
         let before = self.ends.insert((term, peer), last).unwrap_or(last);
@@ -216,7 +221,7 @@ impl Safety {
     }
 
     fn check_state_machine_safety(&mut self, peer: Peer, raft: &Raft) -> Result<(), Broken> {
-        let must_agree = self.watches(Property::StateMachineSafety);
+        let must_agree = self.is_enabled(Property::StateMachineSafety);
         let compared = self.compared.insert(peer, raft.commit()).unwrap_or(0);
         // A restarted server applies its entries again.
         let from = if compared > raft.commit() {
@@ -236,8 +241,11 @@ impl Safety {
                 return Err(Broken {
                     property: Property::StateMachineSafety,
                     peer,
-                    expected: format!("{} at index {index}, as elsewhere", described(Some(known))),
-                    found: described(Some(entry)),
+                    expected: format!(
+                        "{} at index {index}, as elsewhere",
+                        format_entry(Some(known))
+                    ),
+                    found: format_entry(Some(entry)),
                 });
             }
         }
@@ -255,7 +263,7 @@ impl Safety {
                     property: Property::LeaderCompleteness,
                     peer,
                     expected: format!("the leader of term {} to have entry {index}", raft.term()),
-                    found: described(raft.log().get(*index)),
+                    found: format_entry(raft.log().get(*index)),
                 });
             }
         }
@@ -279,9 +287,9 @@ fn match_logs(peer: Peer, raft: &Raft, other: &Raft) -> Result<(), Broken> {
                 peer,
                 expected: format!(
                     "{} at index {index}, as in a log that agrees later",
-                    described(expected)
+                    format_entry(expected)
                 ),
-                found: described(entry),
+                found: format_entry(entry),
             });
         }
     }
@@ -289,18 +297,18 @@ fn match_logs(peer: Peer, raft: &Raft, other: &Raft) -> Result<(), Broken> {
 }
 
 /// Formats an entry for a violation report.
-fn described(entry: Option<&Entry>) -> String {
+fn format_entry(entry: Option<&Entry>) -> String {
     let Some(Entry { term, command }) = entry else {
         return "no entry".to_owned();
     };
     let what = command
         .as_deref()
-        .map_or_else(|| "a no-op".to_owned(), named);
+        .map_or_else(|| "a no-op".to_owned(), format_command);
     format!("{what} of term {term}")
 }
 
 /// Formats a command, with its bytes in hexadecimal as in records.
-fn named(command: &[u8]) -> String {
+fn format_command(command: &[u8]) -> String {
     format!("the command {}", ValueRef::Bytes(command))
 }
 
@@ -310,9 +318,9 @@ mod tests {
 
     #[test]
     fn violations_name_entries_in_words() {
-        let entry = |command| described(Some(&Entry { term: 3, command }));
+        let entry = |command| format_entry(Some(&Entry { term: 3, command }));
         assert_eq!(entry(Some([0, 171].into())), "the command 00ab of term 3");
         assert_eq!(entry(None), "a no-op of term 3");
-        assert_eq!(described(None), "no entry");
+        assert_eq!(format_entry(None), "no entry");
     }
 }

@@ -219,13 +219,13 @@ impl Raft {
         bytes.extend_from_slice(&state);
         cx.save("snapshot", bytes);
         let first = self.log.at.index + 1;
-        let gone = if self.log.term(at.index) == Some(at.term) {
+        let last_removed = if self.log.term(at.index) == Some(at.term) {
             at.index
         } else {
             self.log.last().index
         };
-        (first..=gone).for_each(|index| cx.unsave(("log", index)));
-        let count = usize::try_from((gone + 1).saturating_sub(first)).unwrap_or(usize::MAX);
+        (first..=last_removed).for_each(|index| cx.unsave(("log", index)));
+        let count = usize::try_from((last_removed + 1).saturating_sub(first)).unwrap_or(usize::MAX);
         self.log.entries.drain(..count.min(self.log.entries.len()));
         self.log.at = at;
         self.log.snapshot = state;

@@ -138,10 +138,10 @@ impl Raft {
         let Role::Leader { followers } = &self.role else {
             return;
         };
-        let mut have: Vec<u64> = followers.values().map(|progress| progress.has).collect();
-        have.push(self.log.last().index);
-        have.sort_unstable_by(|a, b| b.cmp(a));
-        let Some(index) = have.get(cx.config().majority() - 1).copied() else {
+        let mut match_indices: Vec<u64> = followers.values().map(|progress| progress.has).collect();
+        match_indices.push(self.log.last().index);
+        match_indices.sort_unstable_by(|a, b| b.cmp(a));
+        let Some(index) = match_indices.get(cx.config().majority() - 1).copied() else {
             return;
         };
         if index > self.commit && self.log.term(index) == Some(self.term) {

@@ -101,7 +101,7 @@ impl Codec for Wire {
         let mut kind = None;
         let mut term = 0;
         let mut at = Position::default();
-        let mut yes = false;
+        let mut success = false;
         let mut commit = 0;
         let mut entries = Vec::new();
         let mut bytes = &[][..];
@@ -113,7 +113,7 @@ impl Codec for Wire {
                 2 => term = value.varint()?,
                 3 => at.index = value.varint()?,
                 4 => at.term = value.varint()?,
-                5 => yes = value.varint()? != 0,
+                5 => success = value.varint()? != 0,
                 6 => commit = value.varint()?,
                 7 => entries.push(take_entry(value.bytes()?)?),
                 8 => bytes = value.bytes()?,
@@ -123,7 +123,7 @@ impl Codec for Wire {
         }
         let body = match kind {
             Some(0) => Body::RequestVote { last: at },
-            Some(1) => Body::Vote { granted: yes },
+            Some(1) => Body::Vote { granted: success },
             Some(2) => Body::Append {
                 before: at,
                 entries,
@@ -134,7 +134,7 @@ impl Codec for Wire {
                 state: bytes.into(),
             },
             Some(4) => Body::Appended {
-                agreed: yes,
+                agreed: success,
                 index: at.index,
             },
             Some(5) => Body::Propose {

@@ -5,11 +5,11 @@
 //! therefore find every new neighbour by asking the ones that it knows.
 //!
 //! The *donor* is the node that a joining node asks for half of its zone. Lookups for a join have
-//! numbers from `JOINS` on.
+//! numbers from `FIRST_JOIN_LOOKUP` on.
 
 use peerglass_core::{Cx, Peer};
 
-use super::{Entry, JOINS, Node, Packet, Zone};
+use super::{Entry, FIRST_JOIN_LOOKUP, Node, Packet, Zone};
 use crate::explain;
 
 /// Zones of this volume are not split, which also bounds the number of a node's splits.
@@ -39,7 +39,7 @@ impl Node {
         match self.donor {
             Some(donor) => cx.send(donor, Packet::Join { point }),
             None => {
-                let number = JOINS + cx.rng().below(JOINS);
+                let number = FIRST_JOIN_LOOKUP + cx.rng().below(FIRST_JOIN_LOOKUP);
                 self.route(cx.me(), number, point, 0, cx);
             }
         }

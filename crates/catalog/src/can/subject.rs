@@ -201,8 +201,8 @@ fn neighbours(world: &World<'_, Node>) -> Verdict {
     invariant::eventually(world, step, 48, |nodes| {
         for (peer, node) in nodes {
             for entry in &node.neighbours {
-                let place = nodes.binary_search_by_key(&entry.peer, |(peer, _)| *peer);
-                let zone = place.ok().and_then(|place| nodes[place].1.zone.as_ref());
+                let index = nodes.binary_search_by_key(&entry.peer, |(peer, _)| *peer);
+                let zone = index.ok().and_then(|index| nodes[index].1.zone.as_ref());
                 if let Some(zone) = zone.filter(|zone| **zone != entry.zone) {
                     let expected = format!("{peer} knows that {} owns {zone}", entry.peer);
                     let found = format!("{peer} has {} on record", entry.zone);

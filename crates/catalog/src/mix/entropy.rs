@@ -82,8 +82,8 @@ impl Observer {
     /// run cuts short. Of the later ones only the fast would count, which would bias the mean.
     pub(super) fn mean_entropy(&self, corrupt: &[Peer]) -> Option<f64> {
         let tagged = self.tagged.iter();
-        let beliefs = tagged.map_while(|entry| self.follow(*entry, corrupt));
-        mean(beliefs.filter_map(|belief| entropy(&belief)))
+        let distributions = tagged.map_while(|entry| self.follow(*entry, corrupt));
+        mean(distributions.filter_map(|distribution| entropy(&distribution)))
     }
 
     /// Returns the probabilities of the packets that leave the last layer, or `None` if the run
@@ -91,7 +91,7 @@ impl Observer {
     fn follow(&self, entry: usize, corrupt: &[Peer]) -> Option<Vec<f64>> {
         let mut packets = BTreeMap::from([(self.crossings[entry].path, 1.0)]);
         let mut pools: BTreeMap<Peer, f64> = BTreeMap::new();
-        let mut belief = Vec::new();
+        let mut distribution = Vec::new();
         let mut inside = 1.0;
         for crossing in &self.crossings[entry..] {
             let mut probability = packets.remove(&crossing.path).unwrap_or(0.0);
@@ -109,11 +109,11 @@ impl Observer {
                 Direction::Lost => inside -= probability,
                 Direction::Out => {
                     inside -= probability;
-                    belief.push(probability);
+                    distribution.push(probability);
                 }
             }
             if inside < NEGLIGIBLE {
-                return Some(belief);
+                return Some(distribution);
             }
         }
         None

@@ -40,7 +40,7 @@ pub(super) struct Tree {
     /// Parents come before their children.
     blocks: Vec<Block>,
     /// The index of each id in `blocks`.
-    places: BTreeMap<u64, usize>,
+    indices: BTreeMap<u64, usize>,
     orphans: Vec<Block>,
 }
 
@@ -48,13 +48,13 @@ impl Tree {
     pub(super) fn new() -> Self {
         Self {
             blocks: vec![GENESIS],
-            places: [(GENESIS.id, 0)].into(),
+            indices: [(GENESIS.id, 0)].into(),
             orphans: Vec::new(),
         }
     }
 
     pub(super) fn get(&self, id: u64) -> Option<&Block> {
-        self.places.get(&id).map(|place| &self.blocks[*place])
+        self.indices.get(&id).map(|index| &self.blocks[*index])
     }
 
     /// Returns all blocks but the orphans, in the order in which they were added.
@@ -104,9 +104,10 @@ impl Tree {
                 self.orphans.remove(0);
             }
             self.orphans.push(block);
-            let line = std::iter::successors(Some(block), |it| orphan(&self.orphans, it.parent));
+            let ancestors =
+                std::iter::successors(Some(block), |it| orphan(&self.orphans, it.parent));
             // The limit ends a cycle of forged ids.
-            return Err(line.take(MAX_ORPHANS).last().unwrap_or(block).parent);
+            return Err(ancestors.take(MAX_ORPHANS).last().unwrap_or(block).parent);
         }
         let before = self.blocks.len();
         let mut ready = vec![block];
@@ -115,9 +116,9 @@ impl Tree {
                 let is_unspent = |spend: Spend| spend.coin > self.last_coin(*parent);
                 block.height == parent.height + 1 && block.spend.is_none_or(is_unspent)
             });
-            let is_new = !self.places.contains_key(&block.id);
+            let is_new = !self.indices.contains_key(&block.id);
             if is_new && is_valid && self.blocks.len() < MAX_BLOCKS {
-                self.places.insert(block.id, self.blocks.len());
+                self.indices.insert(block.id, self.blocks.len());
                 self.blocks.push(block);
                 ready.extend(self.orphans.extract_if(.., |it| it.parent == block.id));
             }

@@ -9,9 +9,9 @@ use crate::script::Cue;
 use crate::search::report::{Aborted, Broken, Exploration, Report};
 use crate::system::System;
 
-/// Size limits are reported as gaps in coverage if they cut short at least `1 / CUT_PART` of the
+/// Size limits are reported as gaps in coverage if they cut short at least `1 / CUT_RATIO` of the
 /// runs. A few runs of a correct protocol may reach a limit by chance.
-const CUT_PART: u64 = 10;
+const CUT_RATIO: u64 = 10;
 
 /// Builds the result of a search. `cues` are the events that lead to `stop`.
 pub(super) fn conclude<S: System>(
@@ -23,10 +23,10 @@ pub(super) fn conclude<S: System>(
     if stop.take_if(|stop| stop.is_interrupt(system)).is_some() {
         runner.world.gaps.insert(Gap::Interrupted);
     }
-    let stop = stop.and_then(|stop| runner.note_cut(stop).err());
+    let stop = stop.and_then(|stop| runner.record_cut(stop).err());
     // The reasons for cuts become gaps if cuts were frequent, and are listed separately otherwise.
     let mut rare_cuts = core::mem::take(&mut runner.totals.cuts);
-    if CUT_PART * runner.totals.cut_runs >= runner.totals.runs {
+    if CUT_RATIO * runner.totals.cut_runs >= runner.totals.runs {
         runner.world.gaps.append(&mut rare_cuts);
     }
     let violated_from = match &stop {

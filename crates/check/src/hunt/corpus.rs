@@ -28,7 +28,7 @@ const MAX_PAIRS: usize = 1 << 20;
 
 /// The coverage metric: pairs of a state and a message, or pairs of two messages.
 #[derive(Clone, Copy)]
-pub(super) enum Novelty {
+pub(super) enum Coverage {
     States,
     Messages,
 }
@@ -57,7 +57,7 @@ impl Entry {
 }
 
 pub(super) struct Corpus {
-    novelty: Novelty,
+    coverage: Coverage,
     /// The number of times that each pair has been seen or chosen.
     counts: Counts,
     /// The entries by stage. In one pool, late stages would displace the others, since they have
@@ -68,9 +68,9 @@ pub(super) struct Corpus {
 }
 
 impl Corpus {
-    pub(super) fn new(novelty: Novelty) -> Self {
+    pub(super) fn new(coverage: Coverage) -> Self {
         Self {
-            novelty,
+            coverage,
             counts: Counts::default(),
             stages: BTreeMap::new(),
             found: Vec::new(),
@@ -98,9 +98,9 @@ impl Corpus {
     pub(super) fn observe<S: System>(&mut self, runner: &Runner<'_, '_, S>, peer: u32) {
         let run = &runner.run;
         // Pairs of states multiply much faster with the length of a run.
-        let (length, exponent) = match self.novelty {
-            Novelty::States => (run.cues.len(), 3),
-            Novelty::Messages => (run.cues.len() - run.ticks, 1),
+        let (length, exponent) = match self.coverage {
+            Coverage::States => (run.cues.len(), 3),
+            Coverage::Messages => (run.cues.len() - run.ticks, 1),
         };
         if length > MAX_CUES || self.counts.len() >= MAX_PAIRS {
             return;
@@ -111,18 +111,18 @@ impl Corpus {
             new = new.or((*count == 0).then_some(pair));
             *count = count.saturating_add(1);
         };
-        match (self.novelty, run.last_sent[peer as usize]) {
-            (Novelty::States, _) => {
-                let own = (run.flights.iter()).filter(|it| it.from == peer);
+        match (self.coverage, run.last_sent[peer as usize]) {
+            (Coverage::States, _) => {
+                let own = (run.in_flight.iter()).filter(|it| it.from == peer);
                 for packet in [u32::MAX].into_iter().chain(own.map(|it| it.packet)) {
                     count((run.row.peers[peer as usize], packet, 0));
                 }
             }
-            (Novelty::Messages, Some(sent)) if run.has_sent => {
+            (Coverage::Messages, Some(sent)) if run.has_sent => {
                 let faults = run.faults.total() as u32;
                 (run.last_sent.iter().flatten()).for_each(|other| count((sent, *other, faults)));
             }
-            (Novelty::Messages, _) => {}
+            (Coverage::Messages, _) => {}
         }
         if let Some(pair) = new {
             let asked = (0..runner.peers()).map(|it| runner.local(it).asked).sum();

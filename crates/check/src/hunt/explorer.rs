@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use peerglass_core::Rng;
 
-use super::corpus::{Corpus, Novelty};
+use super::corpus::{Corpus, Coverage};
 use super::runner::{Runner, Stop};
 use super::strategy::Strategy;
 use crate::system::System;
@@ -28,15 +28,15 @@ impl Explorer {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             rng: Rng::new(seed),
-            of_states: Corpus::new(Novelty::States),
-            of_messages: Corpus::new(Novelty::Messages),
+            of_states: Corpus::new(Coverage::States),
+            of_messages: Corpus::new(Coverage::Messages),
         }
     }
 
     /// Empties the corpora, whose indices are invalid once the world has been reset.
     pub(super) fn forget(&mut self) {
-        self.of_states = Corpus::new(Novelty::States);
-        self.of_messages = Corpus::new(Novelty::Messages);
+        self.of_states = Corpus::new(Coverage::States);
+        self.of_messages = Corpus::new(Coverage::Messages);
     }
 
     pub(super) fn run<S: System>(
@@ -52,7 +52,7 @@ impl Explorer {
         };
         runner.until = Duration::ZERO;
         let ended = run(runner, corpus, skips_ticks, rng);
-        runner.totals.has_unfinished |= ended.is_ok() && !runner.run.flights.is_empty();
+        runner.totals.has_unfinished |= ended.is_ok() && !runner.run.in_flight.is_empty();
         corpus.keep(&runner.run.cues, rng);
         ended
     }

@@ -22,7 +22,7 @@ use super::burst::Burst;
 use super::conclusion::conclude;
 use super::explorer::Explorer;
 use super::options::Hunt;
-use super::runner::{Flight, Runner, Stop};
+use super::runner::{InFlight, Runner, Stop};
 use super::shrink::shrink;
 use crate::gap::Gap;
 use crate::partition::Partitions;
@@ -160,7 +160,7 @@ fn vary<S: System>(
             false => explorer.run(runner),
         };
         runner.count_run();
-        ended.or_else(|stop| runner.note_cut(stop))?;
+        ended.or_else(|stop| runner.record_cut(stop))?;
     }
     runner.totals.has_rested = has_rested;
     Ok(())
@@ -260,10 +260,10 @@ impl<'r> Matcher<'r> {
     ) -> Result<(), Stop<S::Error>> {
         let mut burst = Burst::new(runner.peers());
         while !burst.circulates(runner.run.row.key())? {
-            let is_new = |(index, flight): &(usize, &Flight)| {
+            let is_new = |(index, flight): &(usize, &InFlight)| {
                 runner.can_arrive(*index) && !self.kinds.contains(kind(&text_of(runner, flight)))
             };
-            let Some((_, flight)) = runner.run.flights.iter().enumerate().find(is_new) else {
+            let Some((_, flight)) = runner.run.in_flight.iter().enumerate().find(is_new) else {
                 return Ok(());
             };
             self.differs = true;
@@ -281,7 +281,7 @@ impl<'r> Matcher<'r> {
         text: &str,
         origin: &mut Origin,
     ) {
-        let on_link = (runner.run.flights.iter()).filter(|it| [it.from, it.to] == link);
+        let on_link = (runner.run.in_flight.iter()).filter(|it| [it.from, it.to] == link);
         let texts = on_link.map(|flight| (flight.origin, text_of(runner, flight)));
         let alike = texts.filter(|(_, own)| kind(own) == kind(text));
         let best = alike.max_by_key(|(own_origin, own)| {
@@ -341,7 +341,7 @@ impl<'r> Matcher<'r> {
     }
 }
 
-fn text_of<S: System>(runner: &Runner<'_, '_, S>, flight: &Flight) -> String {
+fn text_of<S: System>(runner: &Runner<'_, '_, S>, flight: &InFlight) -> String {
     let message = &runner.world.packet(flight.packet).message;
     runner.world.system.message_text(message)
 }

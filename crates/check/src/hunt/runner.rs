@@ -20,7 +20,7 @@ use crate::world::{Action, World};
 /// A long run is cut once the states in memory have about this many bytes.
 const MAX_BYTES: usize = 200_000_000;
 /// The number of cues between two checks of that limit and of the time limit.
-const CUES_PER_TEST: usize = 256;
+const CUES_PER_LIMIT_CHECK: usize = 256;
 
 /// The reason why a run ends early.
 pub(super) enum Stop<E> {
@@ -42,7 +42,7 @@ impl<E> Stop<E> {
 
 /// A message in flight.
 #[derive(Clone, Copy)]
-pub(super) struct Flight {
+pub(super) struct InFlight {
     /// The index of the interned packet.
     pub(super) packet: u32,
     pub(super) from: u32,
@@ -56,7 +56,7 @@ pub(super) struct Flight {
 pub(super) struct Run {
     pub(super) row: Row,
     /// In the order of sending.
-    pub(super) flights: Vec<Flight>,
+    pub(super) in_flight: Vec<InFlight>,
     /// The remaining delay of each pending timer, by peer.
     pub(super) timers: Vec<Vec<Duration>>,
     pub(super) partition: Option<Box<Partition>>,
@@ -104,7 +104,7 @@ pub(super) struct Totals {
 }
 
 pub(super) struct Runner<'s, 'l, S: System> {
-    /// Its own ordering of FIFO links is bypassed (`unordered_step`), because [`Run::flights`]
+    /// Its own ordering of FIFO links is bypassed (`unordered_step`), because [`Run::in_flight`]
     /// keeps that order.
     pub(super) world: World<'s, S>,
     pub(super) options: &'s Hunt,
@@ -179,7 +179,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     }
 
     /// Counts a cut, after which the search goes on. Returns any other `stop` as an error.
-    pub(super) fn note_cut(&mut self, stop: Stop<S::Error>) -> Result<(), Stop<S::Error>> {
+    pub(super) fn record_cut(&mut self, stop: Stop<S::Error>) -> Result<(), Stop<S::Error>> {
         let Stop::Cut(gap) = stop else {
             return Err(stop);
         };
@@ -198,43 +198,47 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
 
     pub(super) fn can_start(&self, peer: u32) -> bool {
         let has_started = |cue: &Cue| cue.peer == peer && cue.act == Act::Start;
-        let is_gone =
+        let is_crash_stopped =
             || self.options.model.permanent_crashes && self.run.cues.iter().any(has_started);
-        !(self.local(peer).up || is_gone())
+        !(self.local(peer).up || is_crash_stopped())
     }
 
     /// Returns whether `peer` has a request left to make.
-    pub(super) fn has_ask(&self, peer: u32) -> bool {
+    pub(super) fn has_request(&self, peer: u32) -> bool {
         self.local(peer).asked < self.world.system.asks(peer as usize)
     }
 
     /// Returns whether no earlier message has to arrive before the one at `index`.
     pub(super) fn can_arrive(&self, index: usize) -> bool {
-        let flights = &self.run.flights;
-        self.is_clear(&flights[index], flights[..index].iter())
-            || (self.world).can_pass_packets(&self.run.row, flights[index].packet)
+        let in_flight = &self.run.in_flight;
+        self.is_clear(&in_flight[index], in_flight[..index].iter())
+            || (self.world).can_pass_packets(&self.run.row, in_flight[index].packet)
     }
 
     /// Returns the index of a message on a stream to `peer` while it is down. That message has to
     /// be refused before the peer can restart.
     pub(super) fn broken_stream(&self, peer: u32) -> Option<usize> {
-        let Run { row, flights, .. } = &self.run;
-        let is_refused = |it: &Flight| it.to == peer && self.world.is_refused(row, it.packet);
+        let Run { row, in_flight, .. } = &self.run;
+        let is_refused = |it: &InFlight| it.to == peer && self.world.is_refused(row, it.packet);
         let is_restart = self.run.events >= row.peers.len();
-        flights.iter().position(is_refused).filter(|_| is_restart)
+        in_flight.iter().position(is_refused).filter(|_| is_restart)
     }
 
     /// Returns whether the message at `index` can be lost in its sender's crash, which does not
     /// count as another fault.
     pub(super) fn can_be_cut_off(&self, index: usize) -> bool {
-        let flight = &self.run.flights[index];
-        let later = self.run.flights[index + 1..].iter();
+        let flight = &self.run.in_flight[index];
+        let later = self.run.in_flight[index + 1..].iter();
         let later = later.filter(|it| self.world.also_cuts_off(flight.packet, it.packet));
         self.world.is_orphaned(&self.run.row, flight.packet) && self.is_clear(flight, later)
     }
 
     /// Returns whether none of `others` shares an ordered queue with `flight`.
-    fn is_clear<'f>(&self, flight: &Flight, mut others: impl Iterator<Item = &'f Flight>) -> bool {
+    fn is_clear<'f>(
+        &self,
+        flight: &InFlight,
+        mut others: impl Iterator<Item = &'f InFlight>,
+    ) -> bool {
         let own = self.world.queue_of(flight.packet);
         own.is_none() || others.all(|it| self.world.queue_of(it.packet) != own)
     }
@@ -348,16 +352,16 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             Action::Fire { timer, .. } => self.fire(peer, timer as usize, is_timely),
             Action::Crash { .. } => self.run.timers[peer].clear(),
             Action::Deliver { copy: true, .. } => {}
-            _ => _ = flight.map(|index| self.run.flights.remove(index)),
+            _ => _ = flight.map(|index| self.run.in_flight.remove(index)),
         }
-        let old = self.run.flights.len();
+        let old = self.run.in_flight.len();
         let drawn = self.step(action, peer, drawn)?;
         if let Some(cue) = self.run.cues.last_mut() {
             (cue.outcome, cue.salt) = drawn;
         }
         self.run.faults.count(action);
         self.evaluate()?;
-        if self.is_limited && self.run.cues.len().is_multiple_of(CUES_PER_TEST) {
+        if self.is_limited && self.run.cues.len().is_multiple_of(CUES_PER_LIMIT_CHECK) {
             self.enforce_limits()?;
         }
         self.drop_across(old).map(|()| true)
@@ -398,21 +402,21 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     fn action(&self, cue: &mut Cue) -> Option<(Action, Option<usize>)> {
         let peer = Some(cue.peer).filter(|peer| *peer < self.peers())?;
         let local = self.local(peer);
-        let flights = &self.run.flights;
+        let in_flight = &self.run.in_flight;
         let action = match &mut cue.act {
             Act::Start if self.can_start(peer) && self.broken_stream(peer).is_none() => {
                 Action::Start { peer }
             }
             // As in the exhaustive search, all peers start first.
             _ if self.run.events < self.peers() as usize => return None,
-            Act::Ask if self.has_ask(peer) && (local.up || self.can_start(peer)) => {
+            Act::Ask if self.has_request(peer) && (local.up || self.can_start(peer)) => {
                 Action::Ask { peer }
             }
             Act::Crash if local.up => Action::Crash { peer },
             Act::Fire {
                 timer, is_early, ..
-            } if *is_early || flights.is_empty() => {
-                *is_early = !flights.is_empty();
+            } if *is_early || in_flight.is_empty() => {
+                *is_early = !in_flight.is_empty();
                 *timer = local.timers.enabled().min_by_key(|it| it != timer)?;
                 let timer = *timer;
                 let early = *is_early;
@@ -420,10 +424,11 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             }
             act => {
                 let origin = *act.origin_mut()?;
-                let index = (flights.iter()).position(|it| (it.to, it.origin) == (peer, origin))?;
-                let Flight {
+                let index =
+                    (in_flight.iter()).position(|it| (it.to, it.origin) == (peer, origin))?;
+                let InFlight {
                     packet, can_fail, ..
-                } = flights[index];
+                } = in_flight[index];
                 let copy = matches!(act, Act::Copy(_)) && can_fail;
                 let action = match act {
                     Act::Lose(_) if self.can_be_cut_off(index) => Action::CutOff { packet },
@@ -488,10 +493,10 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             let from = packet.from as u32;
             let to = packet.to as u32;
             // A cue has several steps if a partition drops what it sends.
-            let of_cue = (run.flights.iter().rev()).take_while(|it| it.origin.cue == cue);
+            let of_cue = (run.in_flight.iter().rev()).take_while(|it| it.origin.cue == cue);
             let before = of_cue.filter(|it| it.to == to).map(|it| it.origin.nth);
             let nth = before.max().map_or(0, |nth| nth + 1);
-            run.flights.push(Flight {
+            run.in_flight.push(InFlight {
                 packet: *number,
                 from,
                 to,
@@ -502,7 +507,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         run.events += 1;
         self.totals.steps += 1;
         if let Some(trace) = &mut self.trace {
-            (self.world).note(trace, [&self.before, &run.row], action, &step, outcome);
+            (self.world).append_to_trace(trace, [&self.before, &run.row], action, &step, outcome);
             if let Some(detail) = trace.details.last_mut() {
                 detail.salt = salt;
             }
@@ -513,11 +518,11 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     /// Drops the messages from the index `first` on that cross the partition.
     fn drop_across(&mut self, mut first: usize) -> Result<(), Stop<S::Error>> {
         while let Some(partition) = &self.run.partition
-            && let Some(offset) = (self.run.flights[first..].iter())
+            && let Some(offset) = (self.run.in_flight[first..].iter())
                 .position(|flight| self.world.crosses(partition, flight.packet))
         {
             first += offset;
-            let Flight { packet, to, .. } = self.run.flights.remove(first);
+            let InFlight { packet, to, .. } = self.run.in_flight.remove(first);
             self.step(Action::Drop { packet }, to as usize, (0, 0))?;
         }
         Ok(())
@@ -564,7 +569,7 @@ impl Run {
     fn new<S: System>(world: &mut World<'_, S>) -> Self {
         Self {
             row: world.empty(),
-            flights: Vec::new(),
+            in_flight: Vec::new(),
             timers: vec![Vec::new(); world.system.peers()],
             partition: None,
             now: Duration::ZERO,

@@ -22,15 +22,15 @@ use crate::row::Fingerprint;
 use crate::script::{Act, Cue};
 use crate::system::System;
 
-/// A run that repeats no state fails once an invariant has stayed violated for `FIRINGS` timer
-/// firings per peer, and for `LONGEST` times the longest pending timer.
-const FIRINGS: u32 = 100;
-const LONGEST: u32 = 10;
+/// A run that repeats no state fails once an invariant has stayed violated for `STALL_FIRINGS` timer
+/// firings per peer, and for `STALL_FACTOR` times the longest pending timer.
+const STALL_FIRINGS: u32 = 100;
+const STALL_FACTOR: u32 = 10;
 /// The timer firings per peer for which an invariant must hold before a run ends without becoming
 /// quiescent.
-const CONFIRMING: u32 = 3;
+const CONFIRMING_FIRINGS: u32 = 3;
 /// The maximum number of timer firings per peer that a counterexample shows of a stalled run.
-const SHOWN: u32 = 20;
+const SHOWN_FIRINGS: u32 = 20;
 /// A run that needs more events to settle stays undecided.
 const MAX_EVENTS: usize = 50_000;
 
@@ -76,8 +76,8 @@ impl Streak {
     /// Returns whether the streak has lasted long enough. The first condition covers timers with
     /// unbounded backoff, which would overflow before they have fired often enough.
     fn is_long(&self, peers: u32) -> bool {
-        self.time >= self.timeout.saturating_mul(FIRINGS)
-            || (self.time >= self.timeout && self.firings >= FIRINGS * peers)
+        self.time >= self.timeout.saturating_mul(STALL_FIRINGS)
+            || (self.time >= self.timeout && self.firings >= STALL_FIRINGS * peers)
     }
 }
 
@@ -119,7 +119,7 @@ impl<S: System> Runner<'_, '_, S> {
         let mut end = self.run.events + MAX_EVENTS;
         self.recover(rng)?;
         // A missed request exempts the run from the at-rest invariants, but not from the others.
-        let is_evaluated = self.at_rest.is_some() && !self.world.has_missed_ask(&self.run.row);
+        let is_evaluated = self.at_rest.is_some() && !self.world.has_missed_request(&self.run.row);
         if !is_evaluated && self.until.is_zero() {
             return Ok(());
         }
@@ -149,7 +149,7 @@ impl<S: System> Runner<'_, '_, S> {
                 return Ok(());
             };
             let is_confirmed = !streak.is_violated
-                && (!is_evaluated || streak.firings >= CONFIRMING * self.peers());
+                && (!is_evaluated || streak.firings >= CONFIRMING_FIRINGS * self.peers());
             if is_confirmed {
                 let next = self.run.now.saturating_add(left);
                 let is_over = |until: Duration| until.is_zero() || next > until;
@@ -165,7 +165,7 @@ impl<S: System> Runner<'_, '_, S> {
             streak.time = streak.time.saturating_add(left);
             streak.firings += 1;
             self.perform(Cue::drawn(peer, Act::timely(timer, false), rng))?;
-            if self.run.has_sent && streak.firings <= SHOWN * self.peers() {
+            if self.run.has_sent && streak.firings <= SHOWN_FIRINGS * self.peers() {
                 streak.sending += 1;
                 streak.is_shown = streak.sending <= self.peers();
             }
@@ -175,7 +175,7 @@ impl<S: System> Runner<'_, '_, S> {
 
     fn streak(&self, is_violated: bool) -> Streak {
         let longest = self.run.timers.iter().flatten().max().copied();
-        let timeout = longest.unwrap_or_default().saturating_mul(LONGEST);
+        let timeout = longest.unwrap_or_default().saturating_mul(STALL_FACTOR);
         Streak {
             is_violated,
             start: self.run.events,
@@ -207,7 +207,7 @@ impl<S: System> Runner<'_, '_, S> {
     /// they circulate.
     pub(super) fn deliver_all(&mut self, rng: &mut Rng) -> Result<bool, Stop<S::Error>> {
         let mut burst = Burst::new(self.peers());
-        while !self.run.flights.is_empty() {
+        while !self.run.in_flight.is_empty() {
             if burst.circulates(self.run.row.key())? {
                 return Ok(false);
             }
@@ -225,7 +225,7 @@ impl<S: System> Runner<'_, '_, S> {
     }
 
     fn deliver(&mut self, index: usize, rng: &mut Rng) -> Result<(), Stop<S::Error>> {
-        let flight = self.run.flights[index];
+        let flight = self.run.in_flight[index];
         let mut cue = Cue::drawn(flight.to, Act::Deliver(flight.origin), rng);
         let is_down = !self.local(cue.peer).up;
         let had_choice = self.run.has_choice;
@@ -246,7 +246,9 @@ impl<S: System> Runner<'_, '_, S> {
         streak: &mut Streak,
     ) -> Result<Option<Stuck>, S::Error> {
         let mut events = self.run.events;
-        if streak.firings <= CONFIRMING * self.peers() || core::mem::take(&mut streak.is_shown) {
+        if streak.firings <= CONFIRMING_FIRINGS * self.peers()
+            || core::mem::take(&mut streak.is_shown)
+        {
             streak.events = events;
         }
         let mut cycle = None;

@@ -20,7 +20,7 @@ use core::time::Duration;
 
 use peerglass_core::Rng;
 
-use super::runner::{Flight, Runner};
+use super::runner::{InFlight, Runner};
 use crate::gap::{MAX_EMITTED, MAX_TIMERS};
 use crate::partition::{Partition, Partitions};
 use crate::script::{Act, Cue};
@@ -62,7 +62,7 @@ pub(super) struct Strategy {
     skips_ticks: bool,
     ticks: u32,
     /// If set, the last event is a partition that may be permanent.
-    ends_split: bool,
+    ends_partitioned: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -169,7 +169,7 @@ impl Strategy {
             is_timely: !options.is_replayable && rng.chance(0.5),
             skips_ticks,
             ticks: 0,
-            ends_split: skips_ticks
+            ends_partitioned: skips_ticks
                 && options.partitions() == Partitions::Any
                 && peers > 2
                 && runner.at_rest.is_some(),
@@ -189,7 +189,7 @@ impl Strategy {
             tick
         } else if self.steps == 0 {
             let can_fail = runner.run.faults.total() < u64::from(runner.options.max_faults);
-            (core::mem::take(&mut self.ends_split) && can_fail).then_some(())?;
+            (core::mem::take(&mut self.ends_partitioned) && can_fail).then_some(())?;
             let mut partition = self.partition(runner, rng);
             partition.is_lasting = true;
             (0, Act::Partition(partition.into()))
@@ -216,7 +216,7 @@ impl Strategy {
         let run = &runner.run;
         let ticks = core::mem::take(&mut self.ticks);
         // With messages in flight, each further timer would be a fault.
-        if !(self.skips_ticks && run.has_ticked && run.flights.is_empty()) || ticks == MAX_TICKS {
+        if !(self.skips_ticks && run.has_ticked && run.in_flight.is_empty()) || ticks == MAX_TICKS {
             return None;
         }
         let peer = run.cues.last()?.peer;
@@ -228,7 +228,7 @@ impl Strategy {
         self.timer(peer..peer + 1, runner, rng)
     }
 
-    fn is_held(&self, flight: &Flight) -> bool {
+    fn is_held(&self, flight: &InFlight) -> bool {
         let parts = match self.hold_group {
             HoldGroup::Single => [flight.origin.cue, flight.to, flight.origin.nth],
             HoldGroup::Handler => [flight.origin.cue, 0, 0],
@@ -248,10 +248,10 @@ impl Strategy {
         runner: &Runner<'_, '_, S>,
         rng: &mut Rng,
     ) -> Option<(u32, Act)> {
-        let flights = &runner.run.flights;
-        let arriving = (0..flights.len()).filter(|at| runner.can_arrive(*at));
+        let in_flight = &runner.run.in_flight;
+        let arriving = (0..in_flight.len()).filter(|at| runner.can_arrive(*at));
         if self.priorities.is_empty() {
-            let at = any(arriving.filter(|at| !self.is_held(&flights[*at])), rng)?;
+            let at = any(arriving.filter(|at| !self.is_held(&in_flight[*at])), rng)?;
             return Some(deliver(runner, at, rng));
         }
         let (rank, event) = self
@@ -259,9 +259,9 @@ impl Strategy {
             .iter()
             .enumerate()
             .find_map(|(rank, peer)| {
-                let own = arriving.clone().filter(|at| flights[*at].to == *peer);
-                let can_ask = runner.local(*peer).up && runner.has_ask(*peer);
-                let event = match any(own.map(Some).chain(can_ask.then_some(None)), rng)? {
+                let own = arriving.clone().filter(|at| in_flight[*at].to == *peer);
+                let can_request = runner.local(*peer).up && runner.has_request(*peer);
+                let event = match any(own.map(Some).chain(can_request.then_some(None)), rng)? {
                     Some(at) => deliver(runner, at, rng),
                     None => (*peer, Act::Ask),
                 };
@@ -325,12 +325,12 @@ impl Strategy {
     ) -> Option<(u32, Act)> {
         let run = &runner.run;
         let up = peers.clone().filter(|peer| runner.local(*peer).up);
-        let is_own = |at: &usize| peers.contains(&run.flights[*at].to);
-        let arriving = (0..run.flights.len()).filter(|at| is_own(at) && runner.can_arrive(*at));
+        let is_own = |at: &usize| peers.contains(&run.in_flight[*at].to);
+        let arriving = (0..run.in_flight.len()).filter(|at| is_own(at) && runner.can_arrive(*at));
         match choice {
             Choice::Release => Some(deliver(runner, any(arriving, rng)?, rng)),
-            Choice::Ask => Some((any(up.filter(|it| runner.has_ask(*it)), rng)?, Act::Ask)),
-            Choice::Timer if run.flights.is_empty() => self.timer(peers.clone(), runner, rng),
+            Choice::Ask => Some((any(up.filter(|it| runner.has_request(*it)), rng)?, Act::Ask)),
+            Choice::Timer if run.in_flight.is_empty() => self.timer(peers.clone(), runner, rng),
             Choice::Restart => {
                 let peer = any((0..runner.peers()).filter(|it| runner.can_start(*it)), rng)?;
                 let broken = runner.broken_stream(peer);
@@ -339,8 +339,11 @@ impl Strategy {
             Choice::Heal => run.partition.as_ref().map(|_| (0, Act::Heal)),
             Choice::Fault if run.faults.total() < self.max_faults => {
                 let fail = |act: fn(_) -> Act, rng: &mut Rng| {
-                    let at = any(arriving.clone().filter(|at| run.flights[*at].can_fail), rng)?;
-                    Some((run.flights[at].to, act(run.flights[at].origin)))
+                    let at = any(
+                        arriving.clone().filter(|at| run.in_flight[*at].can_fail),
+                        rng,
+                    )?;
+                    Some((run.in_flight[at].to, act(run.in_flight[at].origin)))
                 };
                 match rng.pick(&self.kinds)? {
                     Kind::Of(Surprise::Lost) => fail(Act::Lose, rng),
@@ -358,9 +361,9 @@ impl Strategy {
 
     fn partition<S: System>(&self, runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Partition {
         let peers = runner.peers();
-        let flights = &runner.run.flights;
+        let in_flight = &runner.run.in_flight;
         if self.skips_ticks && rng.chance(0.6) {
-            let sender = rng.pick(flights).map(|flight| flight.from);
+            let sender = rng.pick(in_flight).map(|flight| flight.from);
             let peer = sender.unwrap_or_else(|| rng.below(u64::from(peers)) as u32);
             return Partition::isolating(
                 peer,
@@ -404,7 +407,7 @@ impl Strategy {
 
 /// Delivers the message at the index `at`, or may lose it if its sender has crashed.
 fn deliver<S: System>(runner: &Runner<'_, '_, S>, at: usize, rng: &mut Rng) -> (u32, Act) {
-    let flight = &runner.run.flights[at];
+    let flight = &runner.run.in_flight[at];
     match runner.can_be_cut_off(at) && rng.chance(0.5) {
         true => (flight.to, Act::Lose(flight.origin)),
         false => (flight.to, Act::Deliver(flight.origin)),

@@ -18,7 +18,7 @@ use crate::script::{Act, Cue};
 use crate::system::{Surprise, System};
 
 /// The ratio of events spent on short runs to events spent on full-length runs.
-const SHORT_PART: u64 = 8;
+const SHORT_RATIO: u64 = 8;
 
 /// Interleaves full-length runs with the short ones. The first full-length run has no faults.
 pub(super) struct Timelines {
@@ -41,7 +41,8 @@ impl Timelines {
         let before = runner.totals.steps;
         let does_time_matter = runner.totals.has_timers || runner.world.system.reads_clock();
         let can_go_further = does_time_matter || runner.totals.has_unfinished;
-        if options.duration.is_zero() || !can_go_further || before < self.steps * (SHORT_PART + 1) {
+        if options.duration.is_zero() || !can_go_further || before < self.steps * (SHORT_RATIO + 1)
+        {
             return Ok(());
         }
         runner.is_limited = true;
@@ -151,7 +152,7 @@ impl<S: System> Runner<'_, '_, S> {
         let mut burst = Burst::new(self.peers());
         while self.run.events < self.options.max_events {
             let due = self.timer_due_by(at);
-            if self.run.flights.is_empty() {
+            if self.run.in_flight.is_empty() {
                 burst = Burst::new(self.peers());
             } else if burst.circulates(self.run.row.key())? {
                 return match due {
@@ -160,8 +161,8 @@ impl<S: System> Runner<'_, '_, S> {
                 };
             }
             let fire = |(_, peer, timer), is_early| (peer, Act::timely(timer, is_early));
-            let arriving = (0..self.run.flights.len()).filter(|it| self.can_arrive(*it));
-            let (peer, act) = match (any(arriving, rng).map(|it| self.run.flights[it]), due) {
+            let arriving = (0..self.run.in_flight.len()).filter(|it| self.can_arrive(*it));
+            let (peer, act) = match (any(arriving, rng).map(|it| self.run.in_flight[it]), due) {
                 (Some(flight), _) => match (pending.pop_if(|_| flight.can_fail), due) {
                     (Some(Surprise::Lost), _) => (flight.to, Act::Lose(flight.origin)),
                     (Some(Surprise::Copied), _) => (flight.to, Act::Copy(flight.origin)),

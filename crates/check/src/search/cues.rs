@@ -11,7 +11,7 @@ pub(super) fn of_trace<S: System>(system: &S, trace: &Trace<S>) -> Vec<Cue> {
     let mut script = Script {
         system,
         cues: Vec::new(),
-        flights: Vec::new(),
+        in_flight: Vec::new(),
         sent_to: Vec::new(),
         down: BTreeSet::new(),
     };
@@ -33,7 +33,7 @@ type Packet<'t, S> = (usize, usize, &'t <S as System>::Message, bool);
 struct Script<'t, S: System> {
     system: &'t S,
     cues: Vec<Cue>,
-    flights: Vec<(Packet<'t, S>, Origin)>,
+    in_flight: Vec<(Packet<'t, S>, Origin)>,
     /// The receivers of the messages that the last cue sent.
     sent_to: Vec<usize>,
     down: BTreeSet<usize>,
@@ -85,7 +85,7 @@ impl<'t, S: System> Script<'t, S> {
     }
 
     fn arrive(&mut self, packet: Packet<'t, S>, fault: Option<Surprise>, detail: &Detail) -> Act {
-        let mut equal = (0..self.flights.len()).filter(|at| self.flights[*at].0 == packet);
+        let mut equal = (0..self.in_flight.len()).filter(|at| self.in_flight[*at].0 == packet);
         // A crash cuts off the messages that were sent last.
         let at = match detail.is_cut_off {
             true => equal.next_back(),
@@ -93,9 +93,9 @@ impl<'t, S: System> Script<'t, S> {
         };
         let at = at.expect("a message of a run has been sent");
         match fault {
-            Some(Surprise::Copied) => Act::Copy(self.flights[at].1),
-            Some(_) => Act::Lose(self.flights.remove(at).1),
-            None => Act::Deliver(self.flights.remove(at).1),
+            Some(Surprise::Copied) => Act::Copy(self.in_flight[at].1),
+            Some(_) => Act::Lose(self.in_flight.remove(at).1),
+            None => Act::Deliver(self.in_flight.remove(at).1),
         }
     }
 
@@ -110,7 +110,7 @@ impl<'t, S: System> Script<'t, S> {
             return;
         }
         for (peer, other) in [(from, to), (to, from)] {
-            let mut notices = self.flights.iter().map(|it| it.0).filter(|it| it.3);
+            let mut notices = self.in_flight.iter().map(|it| it.0).filter(|it| it.3);
             if !(self.down.contains(&peer) || notices.any(|it| (it.0, it.1) == (other, peer))) {
                 self.send((other, peer, message, true));
             }
@@ -121,6 +121,6 @@ impl<'t, S: System> Script<'t, S> {
         let cue = self.cues.len() as u32 - 1;
         let nth = self.sent_to.iter().filter(|to| **to == packet.1).count() as u32;
         self.sent_to.push(packet.1);
-        self.flights.push((packet, Origin { cue, nth }));
+        self.in_flight.push((packet, Origin { cue, nth }));
     }
 }

@@ -90,7 +90,7 @@ pub struct Injected {
 
 impl Injected {
     pub(crate) fn count(&mut self, action: Action) {
-        if let Action::Split { is_lasting, .. } = action {
+        if let Action::Partition { is_lasting, .. } = action {
             self.count_partition(is_lasting);
         }
         match action.fault() {

@@ -23,7 +23,7 @@ impl<S: System> Search<'_, '_, S> {
             let step = self.world.step(&row, action)?;
             let outcome = outcome as usize;
             step.take(&row, outcome, &mut next);
-            (self.world).note(&mut trace, [&row, &next], action, &step, outcome);
+            (self.world).append_to_trace(&mut trace, [&row, &next], action, &step, outcome);
             row.clone_from(&next);
         }
         Ok(trace)

@@ -20,7 +20,7 @@ impl<S: System> World<'_, S> {
     /// Returns the link on which `packet` keeps its order, if it has to.
     pub(crate) fn queue_of(&self, packet: u32) -> Option<(usize, usize)> {
         let packet = self.packet(packet);
-        let is_ordered = packet.is_streamed || (self.model.fifo && !packet.is_returned);
+        let is_ordered = packet.is_streamed || (self.model.fifo && !packet.is_notice);
         is_ordered.then_some((packet.from, packet.to))
     }
 
@@ -32,14 +32,14 @@ impl<S: System> World<'_, S> {
     /// Adapts a step: the packets behind the one that is gone move up, and new ones queue last.
     pub(super) fn in_order(&mut self, row: &Row, mut step: Step) -> Step {
         let mut left = row.packets.clone();
-        left.retain(|packet| Some(*packet) != step.gone);
-        if let Some(gone) = step.gone {
-            let place = self.packet(gone).place;
+        left.retain(|packet| Some(*packet) != step.removed);
+        if let Some(removed) = step.removed {
+            let position = self.packet(removed).position;
             let behind = self
-                .on_link(&left, gone)
-                .filter(|other| self.packet(*other).place > place);
+                .on_link(&left, removed)
+                .filter(|other| self.packet(*other).position > position);
             for packet in behind.collect::<Vec<_>>() {
-                let moved = self.placed(packet, self.packet(packet).place - 1);
+                let moved = self.at_position(packet, self.packet(packet).position - 1);
                 step.moved.push((packet, moved));
             }
         }
@@ -47,7 +47,7 @@ impl<S: System> World<'_, S> {
             let mut all = left.clone();
             for packet in effect.sent.iter().copied() {
                 let ahead = self.on_link(&all, packet).count();
-                all.push(self.placed(packet, ahead as u32));
+                all.push(self.at_position(packet, ahead as u32));
             }
             Effect {
                 sent: all[left.len()..].into(),
@@ -62,13 +62,14 @@ impl<S: System> World<'_, S> {
 
     /// Returns whether no packet behind `packet` has to be cut off before it.
     pub(super) fn is_last(&self, row: &Row, packet: u32) -> bool {
-        let place = self.packet(packet).place;
-        self.on_link(&row.packets, packet)
-            .all(|other| self.packet(other).place <= place || !self.also_cuts_off(packet, other))
+        let position = self.packet(packet).position;
+        self.on_link(&row.packets, packet).all(|other| {
+            self.packet(other).position <= position || !self.also_cuts_off(packet, other)
+        })
     }
 
     /// Returns the packets of `row` as a row in which equal messages have equal numbers.
-    pub(super) fn without_places(&self, row: &Row) -> Row {
+    pub(super) fn without_positions(&self, row: &Row) -> Row {
         let mut plain = Row::of(Vec::new());
         row.packets
             .iter()
@@ -90,18 +91,18 @@ impl<S: System> World<'_, S> {
         self.heads.get(&packet).copied().unwrap_or(packet)
     }
 
-    /// Returns the packet with the same message at `place`.
-    fn placed(&mut self, packet: u32, place: u32) -> u32 {
+    /// Returns the packet with the same message at `position`.
+    fn at_position(&mut self, packet: u32, position: u32) -> u32 {
         let head = self.at_head(packet);
-        if let Some(known) = self.places.get(&(head, place)) {
+        if let Some(known) = self.positions.get(&(head, position)) {
             return *known;
         }
         let moved = Packet {
-            place,
+            position,
             ..self.packet(head).clone()
         };
         let moved = self.packets.intern(moved);
-        self.places.insert((head, place), moved);
+        self.positions.insert((head, position), moved);
         self.heads.insert(moved, head);
         moved
     }

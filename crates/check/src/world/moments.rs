@@ -8,7 +8,7 @@ use crate::system::{Surprise, System};
 
 impl<S: System> World<'_, S> {
     /// Appends to `trace` the `outcome` of a step that leads from `row` to `next`.
-    pub(crate) fn note(
+    pub(crate) fn append_to_trace(
         &self,
         trace: &mut Trace<S>,
         [row, next]: [&Row; 2],
@@ -32,7 +32,7 @@ impl<S: System> World<'_, S> {
     fn moment(&self, row: &Row, next: &Row, action: Action, sent: &[u32]) -> Option<Moment<S>> {
         let local = |peer: u32| self.local(row.peers[peer as usize]);
         let (peer, what) = match action {
-            Action::Split { .. } | Action::Heal => return None,
+            Action::Partition { .. } | Action::Heal => return None,
             Action::Start { peer } => (peer as usize, What::Start),
             Action::Crash { peer } => (peer as usize, What::Crash),
             Action::Ask { peer } => (peer as usize, What::Ask(local(peer).asked)),
@@ -53,7 +53,7 @@ impl<S: System> World<'_, S> {
         let before = local(peer as u32);
         let after = self.local(next.peers[peer]);
         let sent = sent.iter().map(|number| self.packet(*number));
-        let sent = sent.filter(|packet| !packet.is_returned);
+        let sent = sent.filter(|packet| !packet.is_notice);
         let sent = sent.map(|packet| (packet.to, packet.message.clone()));
         Some(Moment {
             peer,
@@ -72,7 +72,7 @@ impl<S: System> World<'_, S> {
     fn detail(&self, action: Action, outcome: usize) -> Detail {
         let (timer, is_unreachable) = match action {
             Action::Fire { timer, .. } => (timer as usize, false),
-            Action::Deliver { packet, .. } => (0, self.packet(packet).is_returned),
+            Action::Deliver { packet, .. } => (0, self.packet(packet).is_notice),
             _ => (0, false),
         };
         Detail {

@@ -16,7 +16,7 @@ impl<S: System> World<'_, S> {
     /// Returns whether `partition` drops `packet`.
     pub(crate) fn crosses(&self, partition: &Partition, packet: u32) -> bool {
         let packet = self.packet(packet);
-        !packet.is_returned
+        !packet.is_notice
             && partition.cuts(packet.from as u32, packet.to as u32, packet.is_streamed)
     }
 
@@ -31,17 +31,23 @@ impl<S: System> World<'_, S> {
 
     /// Returns whether `partition` has to heal before a run in this state can end.
     pub(crate) fn must_heal(&self, row: &Row, partition: &Partition) -> bool {
-        let is_gone = |number: &&u32| self.model.permanent_crashes && !self.local(**number).up;
-        partition.must_heal(row.peers.len(), row.peers.iter().filter(is_gone).count())
+        let is_crash_stopped =
+            |number: &&u32| self.model.permanent_crashes && !self.local(**number).up;
+        partition.must_heal(
+            row.peers.len(),
+            row.peers.iter().filter(is_crash_stopped).count(),
+        )
     }
 
     /// Returns the partitions that can replace that of `row`.
-    pub(crate) fn splits(&self, row: &Row) -> impl Iterator<Item = Action> {
+    pub(crate) fn partition_actions(&self, row: &Row) -> impl Iterator<Item = Action> {
         let present = row.partition;
-        let can_split = self.crossing(row).next().is_none();
-        let all = (1..).zip(&self.partitions).take_while(move |_| can_split);
+        let can_partition = self.crossing(row).next().is_none();
+        let all = (1..)
+            .zip(&self.partitions)
+            .take_while(move |_| can_partition);
         all.filter(move |(number, _)| *number != present)
-            .map(|(number, partition)| Action::Split {
+            .map(|(number, partition)| Action::Partition {
                 number,
                 is_lasting: partition.is_lasting,
             })

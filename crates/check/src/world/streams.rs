@@ -33,7 +33,7 @@ impl<S: System> World<'_, S> {
         for packet in packets.filter(|it| self.is_refused(row, *it)) {
             let peer = self.packet(packet).to as u32;
             all.retain(|action| *action != Action::Start { peer });
-            if self.packet(packet).place > 0 && self.can_pass_packets(row, packet) {
+            if self.packet(packet).position > 0 && self.can_pass_packets(row, packet) {
                 let copy = false;
                 all.push(Action::Deliver { packet, copy });
             }
@@ -52,8 +52,7 @@ impl<S: System> World<'_, S> {
         for (peer, other) in [(lost.from, lost.to), (lost.to, lost.from)] {
             // One connection gives one notice, however many messages it loses.
             let mut in_flight = row.packets.iter().map(|number| self.packet(*number));
-            let is_notified =
-                in_flight.any(|it| it.is_returned && (it.to, it.from) == (peer, other));
+            let is_notified = in_flight.any(|it| it.is_notice && (it.to, it.from) == (peer, other));
             if self.local(row.peers[peer]).up && !is_notified {
                 notices.push(self.notice(peer, other, &lost.message));
             }

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_bit_in_half_of_all_cases_and_eight_at_most() {
+    fn half_of_the_draws_flip_one_bit_and_none_more_than_eight() {
         let mut counts = [0u32; 9];
         (0..10_000).for_each(|seed| counts[Flips::draw(1000, &mut Rng::new(seed)).len()] += 1);
         assert!(

@@ -82,9 +82,9 @@ impl Directory for SimulatedPeers {
     }
 
     fn id(&self, peer: Peer) -> &[u8] {
-        let mut place = &self.ids;
+        let mut link = &self.ids;
         loop {
-            let id = place.get_or_init(|| {
+            let id = link.get_or_init(|| {
                 Box::new(Id {
                     peer,
                     bytes: id_of(peer),
@@ -94,7 +94,7 @@ impl Directory for SimulatedPeers {
             if id.peer == peer {
                 return &id.bytes;
             }
-            place = &id.next;
+            link = &id.next;
         }
     }
 

@@ -45,14 +45,14 @@ impl Table {
             let bucket = self.range_of(index);
             let room = end - out.len();
             if bucket.len() > SKETCHED {
-                self.closest_of_many(bucket, target, room, skip.peer, acquaintances, out);
+                self.closest_in_large_bucket(bucket, target, room, skip.peer, acquaintances, out);
             } else if let Some(sketch) = self.contacts.sketch(index) {
                 let skipped = skip
                     .at
                     .filter(|_| skip.bucket == index)
                     .map_or(0, |at| bit(at - bucket.start));
                 let eligible = sketch.healthy & !skipped;
-                let at = |place: usize| self.contacts.peer(bucket.start + place);
+                let at = |slot: usize| self.contacts.peer(bucket.start + slot);
                 if eligible.count_ones() as usize > room {
                     let (closest, undecided, left) = sketch.closest(
                         target.high() << self.shared_bits(index),
@@ -61,7 +61,7 @@ impl Table {
                     );
                     out.extend(set_bits(closest).map(at));
                     out.extend(
-                        by_whole_keys(set_bits(undecided).map(at), target, acquaintances)
+                        sorted_by_full_key(set_bits(undecided).map(at), target, acquaintances)
                             .iter()
                             .take(left as usize),
                     );
@@ -79,7 +79,7 @@ impl Table {
 
     /// Appends the `n` closest healthy contacts of a bucket that is too large for its sketch.
     #[cold]
-    fn closest_of_many(
+    fn closest_in_large_bucket(
         &self,
         bucket: Range<usize>,
         target: Key,
@@ -132,7 +132,7 @@ impl Table {
 
 /// Sorts peers by their full keys, closest first. Only the few that a sketch cannot order need it.
 #[inline]
-fn by_whole_keys(
+fn sorted_by_full_key(
     peers: impl Iterator<Item = Peer>,
     target: Key,
     acquaintances: Acquaintances<'_>,

@@ -107,9 +107,9 @@ impl Sketch {
 
     /// Stores the key bits and health of the contact at position `at`.
     pub(super) fn set(&mut self, at: usize, key: u64, healthy: bool) {
-        let place = bit(at);
+        let mask = bit(at);
         for (column, bit) in self.keys.iter_mut().zip(0..) {
-            *column = *column & !place | broadcast_bit(key, bit) & place;
+            *column = *column & !mask | broadcast_bit(key, bit) & mask;
         }
         self.set_healthy(at, healthy);
     }
@@ -145,9 +145,9 @@ pub(super) fn first(n: usize) -> u32 {
 #[inline]
 pub(super) fn set_bits(mut bits: u32) -> impl Iterator<Item = usize> {
     core::iter::from_fn(move || {
-        let place = (bits != 0).then(|| bits.trailing_zeros() as usize);
+        let position = (bits != 0).then(|| bits.trailing_zeros() as usize);
         bits &= bits.wrapping_sub(1);
-        place
+        position
     })
 }
 

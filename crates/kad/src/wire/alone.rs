@@ -23,7 +23,7 @@ use super::translate::{
 use crate::message::{Message, Response};
 use crate::{Name, PROTOCOL};
 
-const NUMBER: u32 = 14;
+const REQUEST_ID: u32 = 14;
 const ROLE: u32 = 15;
 
 const REQUEST: u64 = 0;
@@ -51,7 +51,7 @@ impl Codec for Alone {
             message.encode(out);
         }
         let (number, role) = id_and_role(message);
-        put_varint_field(out, NUMBER, number);
+        put_varint_field(out, REQUEST_ID, number);
         put_varint_field(out, ROLE, role);
     }
 
@@ -62,7 +62,7 @@ impl Codec for Alone {
         let mut fields = FieldReader::new(body);
         while let Some((field, value)) = fields.next()? {
             match field {
-                NUMBER => id = value.varint()?,
+                REQUEST_ID => id = value.varint()?,
                 ROLE => role = value.varint()?,
                 _ => {}
             }
@@ -78,8 +78,8 @@ impl Codec for Alone {
 
     fn wire_len(&self, message: &Message) -> u64 {
         let (number, role) = id_and_role(message);
-        let more = varint_field_len(NUMBER, number) + varint_field_len(ROLE, role);
-        let body = body_len(message) + more;
+        let extra_len = varint_field_len(REQUEST_ID, number) + varint_field_len(ROLE, role);
+        let body = body_len(message) + extra_len;
         (varint_len(body as u64) + body) as u64
     }
 }

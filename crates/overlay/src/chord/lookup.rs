@@ -29,21 +29,21 @@ pub(super) struct Lookup {
     /// The number of queries sent.
     pub(super) asked: u32,
     /// The peer whose response is outstanding.
-    pub(super) waiting: Option<Step>,
+    pub(super) waiting: Option<Candidate>,
     /// Candidates for the next hop towards the key.
-    nearer: Vec<Step>,
+    nearer: Vec<Candidate>,
     /// The maximum length of `nearer`.
     capacity: usize,
     /// The key's owners in reverse ring order, once known.
-    pub(super) owners: Option<Vec<Step>>,
+    pub(super) owners: Option<Vec<Candidate>>,
     /// Fallback owners, as reported by the closest predecessor of the key so far, with that peer's
     /// distance to the key.
-    after: Option<(u64, Vec<Step>)>,
+    after: Option<(u64, Vec<Candidate>)>,
 }
 
 /// A peer to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Step {
+pub(super) struct Candidate {
     pub(super) peer: Peer,
     /// The number of hops from the initiator.
     pub(super) hops: u32,
@@ -71,7 +71,7 @@ impl Lookup {
 
     /// Handles the response of `from`, which is `hops` hops away. `way` names either the owners, of
     /// which at most `limit` are kept, or closer peers and fallback owners.
-    pub(super) fn learn(
+    pub(super) fn on_response(
         &mut self,
         way: Way,
         (from, hops): (Peer, u32),
@@ -80,20 +80,20 @@ impl Lookup {
     ) {
         let me = position.me;
         let hops = hops.saturating_add(1);
-        let step = |peer| Step {
+        let candidate = |peer| Candidate {
             peer,
             hops,
             is_asked: false,
         };
         // A search has already checked this peer's own records.
         let is_find = matches!(self.purpose, Purpose::Find(_));
-        let steps = |owners: Vec<Peer>| {
+        let candidates = |owners: Vec<Peer>| {
             let owners = owners.into_iter().take(limit as usize);
             let others = owners.rev().filter(|peer| *peer != me || !is_find);
-            others.map(step).collect()
+            others.map(candidate).collect()
         };
         match way {
-            Way::Owners(owners) if self.owners.is_none() => self.owners = Some(steps(owners)),
+            Way::Owners(owners) if self.owners.is_none() => self.owners = Some(candidates(owners)),
             // The owners are already known, and the remaining ones are still to be queried.
             Way::Owners(_) => {}
             Way::Nearer(peers, after) => {
@@ -103,12 +103,12 @@ impl Lookup {
                     .as_ref()
                     .is_none_or(|(reporter_distance, _)| distance < *reporter_distance);
                 if !after.is_empty() && is_nearer {
-                    self.after = Some((distance, steps(after)));
+                    self.after = Some((distance, candidates(after)));
                 }
                 for peer in peers {
                     let is_new = self.nearer.iter().all(|known| known.peer != peer);
                     if is_new && peer != me && self.nearer.len() < self.capacity {
-                        self.nearer.push(step(peer));
+                        self.nearer.push(candidate(peer));
                     }
                 }
             }
@@ -123,8 +123,8 @@ impl Lookup {
         let Some((reporter_distance, _)) = self.after else {
             return;
         };
-        let is_closer_unqueried = |step: &Step| {
-            !step.is_asked && self.distance_to_key(step.peer, known) < reporter_distance
+        let is_closer_unqueried = |candidate: &Candidate| {
+            !candidate.is_asked && self.distance_to_key(candidate.peer, known) < reporter_distance
         };
         if self.owners.is_none() && !self.nearer.iter().any(is_closer_unqueried) {
             self.owners = self.after.take().map(|(_, owners)| owners);
@@ -138,16 +138,20 @@ impl Lookup {
 
     /// Returns the next peer to query: an owner if they are known, otherwise the key's closest
     /// predecessor that has not been queried.
-    pub(super) fn next(&mut self, known: Acquaintances<'_>) -> Option<Step> {
+    pub(super) fn next(&mut self, known: Acquaintances<'_>) -> Option<Candidate> {
         let next = if let Some(owners) = &mut self.owners {
             owners.pop()
         } else {
-            let unqueried = self.nearer.iter_mut().filter(|step| !step.is_asked);
+            let unqueried = self
+                .nearer
+                .iter_mut()
+                .filter(|candidate| !candidate.is_asked);
             let point = self.key.high();
-            let best = unqueried.min_by_key(|step| point.wrapping_sub(known.key_high(step.peer)));
-            best.map(|step| {
-                step.is_asked = true;
-                *step
+            let best = unqueried
+                .min_by_key(|candidate| point.wrapping_sub(known.key_high(candidate.peer)));
+            best.map(|candidate| {
+                candidate.is_asked = true;
+                *candidate
             })
         };
         self.asked += u32::from(next.is_some());
@@ -159,6 +163,6 @@ impl Lookup {
         let after = self.after.iter().flat_map(|(_, after)| after);
         let owners = self.owners.iter().flatten().chain(after);
         let all = self.nearer.iter().chain(owners).chain(&self.waiting);
-        all.for_each(|step| visit(step.peer));
+        all.for_each(|candidate| visit(candidate.peer));
     }
 }

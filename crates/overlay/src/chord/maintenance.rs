@@ -24,7 +24,7 @@ impl Chord {
         self.table.predecessor = self.table.predecessor.filter(is_alive);
         self.missed = 0;
         self.stabilise(cx);
-        self.index.forget(now, refresh.saturating_mul(3));
+        self.index.expire(now, refresh.saturating_mul(3));
         for thing in self.provided.due(now, refresh, MAX_REANNOUNCED) {
             self.start_lookup(thing, Purpose::Announce, None, cx);
         }

@@ -52,7 +52,7 @@ impl View {
 
     /// Merges the entries `offered` by the shuffle partner. In a full view they replace only
     /// entries that were `sent` to the partner, so that those move and are not lost.
-    pub(super) fn swap(&mut self, offered: &[Entry], sent: &[Entry], limit: usize, me: Peer) {
+    pub(super) fn merge(&mut self, offered: &[Entry], sent: &[Entry], limit: usize, me: Peer) {
         let is_offered = |peer: Peer| offered.iter().any(|entry| entry.peer == peer);
         let sent = sent.iter().map(|entry| entry.peer);
         let mut sent = sent.filter(|peer| !is_offered(*peer));
@@ -97,7 +97,7 @@ mod tests {
             peer: Peer(*peer),
             age: peer % 5,
         });
-        view.swap(&entries.collect::<Vec<_>>(), &[], CAPACITY, me);
+        view.merge(&entries.collect::<Vec<_>>(), &[], CAPACITY, me);
         view
     }
 
@@ -120,8 +120,8 @@ mod tests {
             let mut sent = ours.sample(7, &mut rng);
             sent.push(Entry { peer: me, age: 0 });
             let back = theirs.sample(sent.len(), &mut rng);
-            theirs.swap(&sent, &back, CAPACITY, other);
-            ours.swap(&back, &sent, CAPACITY, me);
+            theirs.merge(&sent, &back, CAPACITY, other);
+            ours.merge(&back, &sent, CAPACITY, me);
 
             prop_assert!(ours.len() <= CAPACITY && theirs.len() <= CAPACITY);
             prop_assert!(theirs.contacts().contains(&me), "who asks is known to whom it asked");
@@ -139,7 +139,7 @@ mod tests {
             peer: Peer(peer),
             age,
         };
-        view.swap(
+        view.merge(
             &[entry(1, 3), entry(0, 0), entry(2, 7), entry(1, 0)],
             &[],
             CAPACITY,

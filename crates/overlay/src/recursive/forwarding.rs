@@ -69,7 +69,9 @@ impl Recursive {
             return self.send(next, Some(question), cx);
         }
         if !question.finds {
-            let near = self.table.around(key, copies.max(CLOSEST_PEERS), position);
+            let near = self
+                .table
+                .closest_peers(key, copies.max(CLOSEST_PEERS), position);
             return self.answer(&question, Vec::new(), near, cx);
         }
         // This peer is among the closest to the key. Those that joined after the announcement lack

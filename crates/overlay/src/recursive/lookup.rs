@@ -45,11 +45,11 @@ impl Recursive {
         };
         self.last_lookup = self.last_lookup.wrapping_add(1);
         self.lookups.insert(self.last_lookup, lookup);
-        self.ask(self.last_lookup, cx);
+        self.send_query(self.last_lookup, cx);
     }
 
     /// Sends a lookup's query, or ends the lookup if no attempt is left.
-    pub(super) fn ask(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
+    pub(super) fn send_query(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
         let Config {
             tries, patience, ..
         } = *cx.config();

@@ -84,7 +84,7 @@ impl Table {
     }
 
     /// Records a timeout of `peer`. The second consecutive timeout removes it.
-    pub(super) fn mark_late(&mut self, peer: Peer, position: Position<'_>) {
+    pub(super) fn record_timeout(&mut self, peer: Peer, position: Position<'_>) {
         let bucket = self.0.get_mut(&position.bucket(peer));
         let known = bucket.and_then(|all| all.iter_mut().find(|contact| contact.peer == peer));
         match known {
@@ -120,7 +120,12 @@ impl Table {
 
     /// Returns up to `limit` responsive peers closest to `key`, closest first. This peer may be
     /// one.
-    pub(super) fn around(&self, key: Key, limit: usize, position: Position<'_>) -> Vec<Peer> {
+    pub(super) fn closest_peers(
+        &self,
+        key: Key,
+        limit: usize,
+        position: Position<'_>,
+    ) -> Vec<Peer> {
         let mut all: Vec<Peer> = self.responsive().chain([position.me]).collect();
         all.sort_unstable_by_key(|peer| position.distance(key, *peer));
         all.truncate(limit);
@@ -192,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_has_few_of_a_far_half_and_all_that_are_near() {
+    fn far_buckets_are_capped_and_near_buckets_are_complete() {
         let (table, position) = table(4);
         let half = KNOWN.key_high(Peer(0)).leading_zeros() == 0;
         let is_far = |peer: &Peer| (KNOWN.key_high(*peer).leading_zeros() == 0) != half;
@@ -200,7 +205,7 @@ mod tests {
         assert_eq!(contacts.iter().filter(|peer| is_far(peer)).count(), 4);
         assert!(!contacts.contains(&position.me));
         let provided = KNOWN.key(position.me);
-        let near = table.around(provided, 4, position);
+        let near = table.closest_peers(provided, 4, position);
         let mut all: Vec<Peer> = (0..=100).map(Peer).collect();
         all.sort_unstable_by_key(|peer| provided.distance(KNOWN.key(*peer)));
         assert_eq!(near, all[..4]);
@@ -211,14 +216,14 @@ mod tests {
         let (mut table, position) = table(100);
         let key = Key::of(b"film");
         let first = table.nearest(key, &[], position).unwrap();
-        table.mark_late(first, position);
+        table.record_timeout(first, position);
         let second = table.nearest(key, &[], position).unwrap();
         assert!(first != second && table.least_recently_seen() == Some(first));
         table.mark_seen(first, Time::from_secs(200), 100, position);
         assert_eq!(table.nearest(key, &[], position), Some(first));
         assert_eq!(table.nearest(key, &[first], position), Some(second));
-        table.mark_late(first, position);
-        table.mark_late(first, position);
+        table.record_timeout(first, position);
+        table.record_timeout(first, position);
         assert!(!table.contacts().contains(&first) && !table.knows(first, position));
     }
 

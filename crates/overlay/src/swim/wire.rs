@@ -83,7 +83,7 @@ impl Codec for Wire {
                 5 if news.len() >= MOST_NEWS => {
                     return Err(WireError::Invalid("the message has too many updates"));
                 }
-                5 => news.push(take_news(value.bytes()?, peers)?),
+                5 => news.push(take_update(value.bytes()?, peers)?),
                 6 => members = value.varint()? as u32,
                 _ => {}
             }
@@ -105,7 +105,7 @@ impl Codec for Wire {
     }
 }
 
-fn take_news(body: &[u8], peers: &mut dyn Directory) -> Result<News, WireError> {
+fn take_update(body: &[u8], peers: &mut dyn Directory) -> Result<News, WireError> {
     let mut peer = None;
     let mut incarnation = 0;
     let mut status = 0;
