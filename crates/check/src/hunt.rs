@@ -7,8 +7,8 @@
 //! simulated time of the user's scenario. A run ends by *settling*: faults stop, and messages and
 //! timers are handled on time. A *tick* is a timer that only sets another timer and sends nothing.
 //! A timer is *timely* if its delay passes at all peers, not only at its own. Messages *circulate*
-//! if they keep arriving without leading to a new state. A `InFlight` is a message in flight, and its
-//! `Origin` names the cue that sent it.
+//! if they keep arriving without leading to a new state. A message in flight is an `InFlight`,
+//! whose `Origin` names the cue that sent it.
 //!
 //! | module | contents |
 //! |---|---|
@@ -55,8 +55,8 @@ const MAX_CALLS: usize = 300_000;
 const MAX_STATES: usize = 1_500_000;
 
 /// Makes random runs of `system` until one violates `always` or `at_rest`, and shrinks that run.
-/// After each run, `should_continue` gets the number of runs so far, and ends the search by returning
-/// `false`.
+/// After each run, `should_continue` gets the number of runs so far, and ends the search by
+/// returning `false`.
 ///
 /// A search that finds nothing proves nothing. It has a gap if it cuts a tenth of its runs at a
 /// limit. If a handler reads the clock although [`System::reads_clock`] returns `false`, the search

@@ -108,8 +108,8 @@ impl Partition {
         from != to && (leads(from, to) || (needs_both && leads(to, from)))
     }
 
-    /// Returns whether the partition ends with the other faults, given `crashed` permanently crashed
-    /// peers.
+    /// Returns whether the partition ends with the other faults, given `crashed` permanently
+    /// crashed peers.
     pub(crate) fn must_heal(&self, peers: usize, crashed: usize) -> bool {
         !self.is_lasting || 2 * (self.from.len().min(self.to.len()) + crashed) >= peers
     }

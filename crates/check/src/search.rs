@@ -115,8 +115,8 @@ pub fn check<S: System>(
 }
 
 /// Searches the runs of `system` within `limits` for one that violates `always` or `at_rest` (see
-/// [`Laws`]). `should_continue` is called periodically with the number of states, and stops the search by
-/// returning `false`.
+/// [`Laws`]). `should_continue` is called periodically with the number of states, and stops the
+/// search by returning `false`.
 ///
 /// # Errors
 ///

@@ -1,6 +1,6 @@
 //! [`World`]: the interned values behind the indices of a [`Row`], and the transition relation.
 //!
-//! A packet's `position` is its position in the queue of a FIFO link or a stream.
+//! A packet's `position` is its index in the queue of a FIFO link or a stream.
 
 mod fifo;
 mod moments;
@@ -215,8 +215,8 @@ pub(crate) struct World<'s, S: System> {
     partitions: Vec<Partition>,
     locals: Interner<Local<S>>,
     packets: Interner<Packet<S::Message>>,
-    /// For FIFO links: `positions` maps a packet at place 0 and a queue position to the packet at that
-    /// position, and `heads` maps back.
+    /// For FIFO links: `positions` maps a packet at position 0 and a queue position to the packet
+    /// at that position, and `heads` maps back.
     positions: HashMap<(u32, u32), u32, FastHash>,
     heads: HashMap<u32, u32, FastHash>,
     /// Set once any packet has been sent on a stream.

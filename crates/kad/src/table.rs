@@ -540,7 +540,7 @@ impl Table {
         self.sketch(last + 1, 0, acquaintances);
     }
 
-    /// Rebuilds the sketch of `bucket` for its contacts from position `slot` on.
+    /// Rebuilds the sketch of `bucket` for its contacts from `slot` on.
     fn sketch(&mut self, bucket: usize, slot: usize, acquaintances: Acquaintances<'_>) {
         let shared = self.shared_bits(bucket);
         for (slot, at) in self

@@ -22,8 +22,8 @@ use crate::row::Fingerprint;
 use crate::script::{Act, Cue};
 use crate::system::System;
 
-/// A run that repeats no state fails once an invariant has stayed violated for `STALL_FIRINGS` timer
-/// firings per peer, and for `STALL_FACTOR` times the longest pending timer.
+/// A run that repeats no state fails once an invariant has stayed violated for `STALL_FIRINGS`
+/// timer firings per peer, and for `STALL_FACTOR` times the longest pending timer.
 const STALL_FIRINGS: u32 = 100;
 const STALL_FACTOR: u32 = 10;
 /// The timer firings per peer for which an invariant must hold before a run ends without becoming

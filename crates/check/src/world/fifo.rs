@@ -1,9 +1,9 @@
-//! FIFO links: each packet stores its *place*, the number of packets ahead of it on its link. On
-//! links that reorder messages, only streamed packets have a place.
+//! FIFO links: each packet stores its *position*, the number of packets ahead of it on its link. On
+//! links that reorder messages, only streamed packets have a position.
 //!
-//! A [`Row`] is a set of packet numbers, so the same message at another place is another packet,
+//! A [`Row`] is a set of packet numbers, so the same message at another position is another packet,
 //! and when the first packet of a link leaves, the others move up. Equal queues thus give equal
-//! rows. Handlers see only packets at place 0, and are still called once for each message.
+//! rows. Handlers see only packets at position 0, and are still called once for each message.
 //!
 //! Notices that a peer is unreachable come from the driver, and are on no link.
 
@@ -86,7 +86,7 @@ impl<S: System> World<'_, S> {
             .filter(move |other| own.is_some() && self.queue_of(*other) == own)
     }
 
-    /// Returns the packet with the same message at place 0.
+    /// Returns the packet with the same message at position 0.
     fn at_head(&self, packet: u32) -> u32 {
         self.heads.get(&packet).copied().unwrap_or(packet)
     }
