@@ -12,7 +12,7 @@ use bluer::{
 };
 use futures::StreamExt;
 
-use self::adapter::{WatchedAdapter, explain};
+use self::adapter::{WatchedAdapter, to_cause};
 use self::server::Server;
 use crate::backend::{
     ASSUMED_LIMIT, Backend, CHARACTERISTIC, MAX_PAYLOAD, SERVICE, ScanResult, Subscription,
@@ -36,7 +36,7 @@ impl Backend for BlueZ {
             ..Default::default()
         };
         let filtered = watched.adapter.set_discovery_filter(filter).await;
-        filtered.map_err(|error| explain("scan", error))?;
+        filtered.map_err(|error| to_cause("scan", error))?;
         let server = Server::start(&watched.adapter, links).await?;
         Ok(Self { watched, server })
     }
@@ -54,7 +54,7 @@ impl Backend for BlueZ {
 
     async fn scan(&self, window: Duration) -> Result<Vec<ScanResult>, Cause> {
         let adapter = &self.watched.adapter;
-        let failed = |error| explain("scan", error);
+        let failed = |error| to_cause("scan", error);
         // BlueZ forgets signal strengths when the scan ends, so they are read before that.
         let _scanning = adapter.discover_devices().await.map_err(failed)?;
         tokio::time::sleep(window).await;

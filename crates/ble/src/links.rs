@@ -21,7 +21,7 @@ const MAX_EVENTS: usize = 1024;
 /// Maximum number of links in both roles together.
 const MAX_LINKS: usize = 32;
 /// Number of notifications remembered, to recognise the same packet on another link.
-const REMEMBERED: usize = 64;
+const MAX_NOTIFIED: usize = 64;
 
 /// A handle to the [`Table`].
 #[derive(Clone, Default)]
@@ -131,7 +131,7 @@ impl Table {
         let others = self.links.iter();
         let others = others.filter(|(id, link)| **id != written && link.writes.is_none());
         let reached = others.map(|(id, _)| *id).collect();
-        self.notified.truncate(REMEMBERED - 1);
+        self.notified.truncate(MAX_NOTIFIED - 1);
         self.notified.push_front((packet, reached));
     }
 }

@@ -17,7 +17,7 @@ pub(crate) const DIAL_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The weakest signal that is dialled while there are neighbours, in dBm.
-const WEAK: i16 = -90;
+const WEAK_RSSI: i16 = -90;
 
 /// The outcome of a link or of a connection attempt.
 #[derive(Clone, Copy)]
@@ -59,7 +59,7 @@ impl Policy {
         self.ignored.retain(|_, until| now < *until);
         self.alone_since = (neighbours == 0).then(|| self.alone_since.unwrap_or(now));
         let floor = match self.alone_since {
-            None => WEAK,
+            None => WEAK_RSSI,
             Some(since) if now - since < Duration::from_secs(30) => -95,
             Some(_) => -100,
         };
@@ -76,7 +76,7 @@ impl Policy {
     pub(crate) fn record(&mut self, now: Instant, scan_result: ScanResult, outcome: Outcome) {
         let seconds = match outcome {
             Outcome::Dropped => 3,
-            Outcome::Unresponsive if scan_result.rssi.is_some_and(|rssi| rssi <= WEAK) => 30,
+            Outcome::Unresponsive if scan_result.rssi.is_some_and(|rssi| rssi <= WEAK_RSSI) => 30,
             Outcome::Unresponsive => 15,
             Outcome::Unusable => 60,
         };

@@ -33,7 +33,7 @@ impl Backend for Portable {
             return Err(Cause::NamedAdapter(name.to_owned()));
         }
         let server = Server::open().await?;
-        let failed = |error| explain("list adapters", error);
+        let failed = |error| to_cause("list adapters", error);
         let manager = Manager::new().await.map_err(failed)?;
         let mut adapters = Vec::new();
         for adapter in manager.adapters().await.map_err(failed)? {
@@ -55,7 +55,7 @@ impl Backend for Portable {
     }
 
     async fn scan(&self, window: Duration) -> Result<Vec<ScanResult>, Cause> {
-        let failed = |error| explain("scan", error);
+        let failed = |error| to_cause("scan", error);
         // The library lists every device that it has ever seen; events show which are here now.
         let events = self.adapter.events().await.map_err(failed)?;
         let filter = ScanFilter {
@@ -172,7 +172,7 @@ fn advertiser(event: CentralEvent) -> Option<PeripheralId> {
     }
 }
 
-fn explain(action: &'static str, error: btleplug::Error) -> Cause {
+fn to_cause(action: &'static str, error: btleplug::Error) -> Cause {
     match error {
         btleplug::Error::PermissionDenied => Cause::Denied,
         btleplug::Error::NoAdapterAvailable => Cause::NoAdapter,

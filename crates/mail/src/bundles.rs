@@ -170,8 +170,8 @@ impl Bundles {
         let encode = |items| Envelope { card: None, items }.encode();
         let mut text = Vec::new();
         let mut numbers = Vec::new();
-        for turn in waiting {
-            let draft = mail.outbox().get(turn.1);
+        for queue_key in waiting {
+            let draft = mail.outbox().get(queue_key.1);
             let Some(draft) = draft.filter(|draft| draft.kind == Kind::Own) else {
                 continue;
             };
@@ -181,10 +181,10 @@ impl Bundles {
             }
             // Once one is left out, so are those after it, to keep their order.
             let is_next = exported.remaining == 0 && numbers.len() < MAX_MESSAGES;
-            let letter = is_next.then(|| encode(Vec::from_iter(mail.letter(turn, cx))));
-            if let Some(letter) = letter.filter(|it| text.len() + it.len() <= MAX_CONTENT) {
-                text.extend(letter);
-                numbers.push(turn.1);
+            let message = is_next.then(|| encode(Vec::from_iter(mail.message_item(queue_key, cx))));
+            if let Some(message) = message.filter(|it| text.len() + it.len() <= MAX_CONTENT) {
+                text.extend(message);
+                numbers.push(queue_key.1);
             } else {
                 exported.remaining += 1;
             }
@@ -223,7 +223,7 @@ impl Bundles {
         let mut acks = Vec::new();
         for item in items {
             match item {
-                Item::Letter {
+                Item::Message {
                     id,
                     kind: Kind::Own,
                     ..

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_resume_after_a_setback_and_follow_the_clock_once_it_is_undone() {
+    fn dates_stay_monotonic_when_the_clock_is_set_back_and_corrected() {
         let mut calendar = Calendar::default();
         let dates = [1_000, 10, 15, 215, 2_000, 2_001].map(|clock| {
             calendar = Calendar::decode(&calendar.save()).unwrap();

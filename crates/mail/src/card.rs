@@ -213,7 +213,7 @@ impl Card {
             key,
             name: name.to_owned(),
             hints,
-            sealing: sealing.ok_or(CardError::Content("nothing can be sealed for it"))?,
+            sealing: sealing.ok_or(CardError::Content("it has no encryption key"))?,
             number,
             is_private,
             raw: Bytes::copy_from_slice(raw),
@@ -222,7 +222,7 @@ impl Card {
 }
 
 fn text(bytes: &[u8]) -> Result<&str, CardError> {
-    core::str::from_utf8(bytes).map_err(|_| CardError::Content("it has text that is none"))
+    core::str::from_utf8(bytes).map_err(|_| CardError::Content("a text field is not UTF-8"))
 }
 
 fn read_hint(field: &[u8]) -> Result<Hint, CardError> {
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_with_many_long_addresses_is_still_one_that_others_read() {
+    fn a_card_with_many_long_addresses_still_decodes() {
         let hint = Hint {
             carrier: "websocket".to_owned(),
             address: "x".repeat(LONGEST_ADDRESS),

@@ -143,9 +143,9 @@ impl Config {
 
     /// Returns a transport's rank. The lower rank is preferred, regardless of measured speed.
     pub(crate) fn rank(&self, number: u8) -> (u8, Option<Tier>) {
-        let is_placed = self.is_ordered || is_route(number);
-        let place = if is_placed { number } else { 0 };
-        (place, self.carrier(number).map(|carrier| carrier.tier))
+        let ranks_by_number = self.is_ordered || is_route(number);
+        let position = if ranks_by_number { number } else { 0 };
+        (position, self.carrier(number).map(|carrier| carrier.tier))
     }
 }
 

@@ -154,7 +154,7 @@ fn decrypt(mail: &Mail, ciphertext: &[u8], strangers: Strangers) -> Result<Decry
     let opened = mail.identity.open_in(DOMAIN, sealed);
     let opened = opened.map_err(|why| match why {
         OpenError::Key(_) => InvalidData::UnknownKey,
-        OpenError::Wrong => InvalidData::Damaged,
+        OpenError::Invalid => InvalidData::Damaged,
     })?;
     let from = opened.from;
     let data = opened.text;

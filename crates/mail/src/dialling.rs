@@ -236,7 +236,7 @@ impl<P: Host> Layer<'_, P> {
         let id = dial.challenge;
         self.with_mail(cx, |mail, cx| {
             for path in paths {
-                mail.send_here(path, true, cx);
+                mail.send_announcement(path, true, cx);
                 if let Some(card) = &card {
                     challenge(mail, card, id, path, cx);
                 }
@@ -363,7 +363,7 @@ fn challenge(mail: &mut Mail, card: &Card, id: Id, path: Path, cx: &mut Cx<'_, M
             is_repeatable: true,
         }],
     };
-    mail.post_to_stranger(card, &envelope, path, cx);
+    mail.send_to_stranger(card, &envelope, path, cx);
 }
 
 /// Returns whether `key` has authenticated an envelope that names the challenge.

@@ -43,7 +43,7 @@ use crate::layer::Layer;
 pub use crate::layer::collect;
 use crate::mail::Mail;
 use crate::mail::routed::Routed;
-use crate::paging::Backlog;
+use crate::paging::StartupState;
 use crate::paths::Path;
 pub use crate::sample::Sample;
 use crate::services::Services;
@@ -200,32 +200,32 @@ impl Endpoint {
             }
             // Lists the contacts that are still being sent a response or a transient publication.
             Request::Answering => {
-                let mut contacts = self.mail.answering();
+                let mut contacts = self.mail.contacts_with_unsent_output();
                 contacts.extend(self.stack().subscriptions().unconfirmed(cx));
                 cx.emit(Event::Reply(tag, Reply::Answering(contacts)));
             }
         }
     }
 
-    /// Restores `Mail` and the layers from `backlog`, the saved state at startup.
+    /// Restores `Mail` and the layers from `startup`, the saved state at startup.
     fn restore_from(
         group: Option<Group>,
-        backlog: Backlog<'_>,
+        startup: StartupState<'_>,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
         let (mail, effects) = collect(cx, cx.config(), |cx| {
             let has_layers = true;
-            Mail::restore_for(has_layers, group, backlog, cx)
+            Mail::restore_for(has_layers, group, startup, cx)
         });
         let mut endpoint = Self::new(mail?);
         // The effects include the messages that are restored for subscriptions.
-        endpoint.subscriptions = Subscriptions::restore(backlog.saved);
+        endpoint.subscriptions = Subscriptions::restore(startup.saved);
         endpoint
             .stack()
             .subscriptions()
-            .restore_jobs(backlog, cx.now());
+            .restore_jobs(startup, cx.now());
         endpoint.stack().apply_effects(effects, cx);
-        endpoint.start_layers(backlog.saved, cx);
+        endpoint.start_layers(startup.saved, cx);
         Some(endpoint)
     }
 

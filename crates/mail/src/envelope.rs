@@ -45,7 +45,7 @@ impl Id {
     }
 
     /// Derives another id from this one and the first 16 bytes of `with`.
-    pub(crate) fn mixed(mut self, with: &[u8]) -> Self {
+    pub(crate) fn xor(mut self, with: &[u8]) -> Self {
         for (byte, other) in self.0.iter_mut().zip(with) {
             *byte ^= other;
         }
@@ -54,7 +54,7 @@ impl Id {
 
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, WireError> {
         let id = bytes.try_into().map(Self);
-        id.map_err(|_| WireError::Invalid("an id is 16 bytes long"))
+        id.map_err(|_| WireError::Invalid("an id is not 16 bytes long"))
     }
 }
 
@@ -112,7 +112,7 @@ impl Refusal {
         at.map_or(0, |at| at as u64 + 1)
     }
 
-    pub(crate) fn numbered(number: u64) -> Option<Self> {
+    pub(crate) fn from_number(number: u64) -> Option<Self> {
         let at = usize::try_from(number.checked_sub(1)?).ok()?;
         // An unknown code from a later version is still a refusal.
         Some(Self::ALL.get(at).copied().unwrap_or(Self::Unreadable))
@@ -139,12 +139,12 @@ impl Kind {
         }
     }
 
-    pub(crate) fn numbered(number: u64) -> Result<Self, WireError> {
+    pub(crate) fn from_number(number: u64) -> Result<Self, WireError> {
         match number {
             0 => Ok(Kind::Own),
             1 => Ok(Kind::Hold),
             2 => Ok(Kind::Forward),
-            _ => Err(WireError::Invalid("an unknown kind of letter")),
+            _ => Err(WireError::Invalid("an unknown kind of message")),
         }
     }
 }
@@ -162,7 +162,7 @@ pub(crate) enum Channel {
 
 impl Channel {
     /// Returns the channel with this number, or `None` for one of a later version.
-    pub(crate) fn numbered(number: u64) -> Option<Self> {
+    pub(crate) fn from_number(number: u64) -> Option<Self> {
         let all = [
             Self::Services,
             Self::Gateways,
@@ -188,7 +188,7 @@ pub(crate) struct Order {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Item {
     /// A message, which the receiver saves before acknowledging it.
-    Letter {
+    Message {
         id: Id,
         kind: Kind,
         /// The remaining lifetime.
@@ -236,7 +236,7 @@ pub(crate) enum Item {
     /// The card of a third peer, from a friend who holds envelopes for it.
     Card(Card),
     /// A forwarded message has arrived, but cannot be accepted yet.
-    Later { id: Id },
+    Deferred { id: Id },
     /// The sender has not added the receiver, and does not keep its card.
     NoContact,
     /// The sender is closing. `edition` is the number of its card, which each start increases.
@@ -263,7 +263,7 @@ impl Item {
     /// Returns the headers, if the item has a body for an application.
     pub(crate) const fn headers(&self) -> Option<&Headers> {
         match self {
-            Self::Letter { headers, .. }
+            Self::Message { headers, .. }
             | Self::Request { headers, .. }
             | Self::Response { headers, .. }
             | Self::Broadcast { headers, .. } => Some(headers),
@@ -274,7 +274,7 @@ impl Item {
     /// Returns the id and the body of a forwarded message.
     pub(crate) fn forwarded(&self) -> Option<(Id, &[u8])> {
         match self {
-            Self::Letter {
+            Self::Message {
                 id,
                 kind: Kind::Forward,
                 body,

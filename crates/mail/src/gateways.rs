@@ -253,7 +253,7 @@ impl<P: Host> Layer<'_, P> {
             Ok(Packet::Neighbours { version, list }) => {
                 self.on_neighbours(from, path, (version, list), cx);
             }
-            Ok(Packet::Noted { version }) => self.on_noted(from, version, cx),
+            Ok(Packet::NeighboursAck { version }) => self.on_neighbours_ack(from, version, cx),
             Ok(Packet::Unanswered { from: asker, to }) => self.on_unanswered(from, (asker, to), cx),
             Err(why) => cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());

@@ -61,7 +61,7 @@ impl Public {
 
     /// Converts the key to X25519, for key agreement. Returns `None` for an invalid or weak
     /// (low-order) key.
-    pub(crate) fn agreement(&self) -> Option<[u8; 32]> {
+    pub(crate) fn to_x25519(&self) -> Option<[u8; 32]> {
         let key = VerifyingKey::from_bytes(&self.0).ok()?;
         (!key.is_weak()).then(|| key.to_montgomery().to_bytes())
     }
@@ -139,8 +139,8 @@ impl Secret {
         self.sign(&labelled(domain, bytes))
     }
 
-    /// Returns the X25519 secret that matches [`Public::agreement`].
-    pub(crate) fn agreement(&self) -> [u8; 32] {
+    /// Returns the X25519 secret that matches [`Public::to_x25519`].
+    pub(crate) fn to_x25519(&self) -> [u8; 32] {
         self.key.to_scalar_bytes()
     }
 }
@@ -150,9 +150,9 @@ impl Secret {
 /// The handlers' RNG has only 64 bits of entropy, too few for keys. It is mixed in only so that a
 /// pool restored from a backup does not repeat its outputs.
 #[derive(Clone)]
-pub(crate) struct Pool([u8; 32]);
+pub(crate) struct EntropyPool([u8; 32]);
 
-impl Pool {
+impl EntropyPool {
     pub(crate) const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
@@ -239,7 +239,7 @@ impl KeyRing {
     }
 
     /// Returns the keys that start with `hint`, newest first.
-    pub(crate) fn hinted(&self, hint: [u8; 4]) -> impl Iterator<Item = &SealingKey> {
+    pub(crate) fn with_prefix(&self, hint: [u8; 4]) -> impl Iterator<Item = &SealingKey> {
         let keys = self.0.values().rev();
         keys.filter(move |key| key.public.starts_with(&hint))
     }
@@ -284,7 +284,7 @@ impl KeyRing {
 }
 
 // `Debug` output omits secrets.
-impl fmt::Debug for Pool {
+impl fmt::Debug for EntropyPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Pool")
     }
@@ -303,10 +303,10 @@ mod tests {
     const DAY: Duration = Duration::from_secs(24 * 3600);
 
     #[test]
-    fn both_halves_of_an_identity_lead_to_the_same_shared_secret() {
+    fn the_x25519_forms_of_a_secret_and_its_public_key_match() {
         let (alice, bob) = (Secret::new(&[1; 32]), Secret::new(&[2; 32]));
         let shared = |secret: &Secret, public: Public| {
-            x25519(secret.agreement(), public.agreement().unwrap())
+            x25519(secret.to_x25519(), public.to_x25519().unwrap())
         };
         assert_eq!(shared(&alice, bob.public()), shared(&bob, alice.public()));
         assert_eq!(
@@ -325,13 +325,13 @@ mod tests {
     fn a_weak_key_is_rejected() {
         let mut neutral = [0; 32];
         neutral[0] = 1;
-        assert_eq!(Public(neutral).agreement(), None);
+        assert_eq!(Public(neutral).to_x25519(), None);
     }
 
     #[test]
     fn a_pool_restored_from_a_backup_gives_other_secrets() {
-        let mut pool = Pool::new([7; 32]);
-        let mut backup = Pool::new([7; 32]);
+        let mut pool = EntropyPool::new([7; 32]);
+        let mut backup = EntropyPool::new([7; 32]);
         let drawn = pool.draw(&mut Rng::new(1));
         assert_ne!(drawn, backup.draw(&mut Rng::new(2)));
         assert_ne!(drawn, pool.draw(&mut Rng::new(1)));

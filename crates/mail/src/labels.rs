@@ -85,7 +85,7 @@ impl Label {
     pub(crate) fn of(item: &Item) -> Option<Self> {
         match item {
             Item::Request { topic, .. } if topic.is_empty() => Some(Self::Protocol),
-            Item::Letter {
+            Item::Message {
                 kind: Kind::Own,
                 topic,
                 ..

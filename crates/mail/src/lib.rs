@@ -43,15 +43,15 @@
 //! | control item | an item between the same layer of two peers, neither stored nor acknowledged |
 //! | tag | the number that matches replies to a command of the application |
 //! | open, due | an outgoing message not yet in a final state; an open one that is not in flight |
-//! | `Turn` | a message's key in its contact's send queue: its lane and its outbox number |
+//! | `QueueKey` | a message's key in its contact's send queue: its lane and its outbox number |
 //! | flight | an envelope that is being transmitted, with its retransmission state |
 //! | unit, round | 1,024 bytes of an envelope; a burst of frames |
 //! | `GOT` | the frame that selectively acknowledges units |
-//! | post | to send an envelope once, without retransmission |
+//! | posted | of an envelope: sent once, without retransmission |
 //! | pipe | the congestion window and timers of one path to one contact |
 //! | pacer, `Share` | the frame queues of slow transports; a frame's scheduling class there |
 //! | slack | the extra time that an acknowledgement may take on a rate-limited link |
-//! | barred | of a route: its allow list excludes an item's topic, which is a frame's *label* |
+//! | label | the topic that a frame declares to gateways, whose allow lists may exclude it |
 //! | `heard`, silent | the time of the last sign of life; unresponsive |
 //! | search | announcing this peer at a silent contact's addresses, to get a reply |
 //! | copy | the message that takes a publication to one subscription |

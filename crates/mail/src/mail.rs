@@ -64,7 +64,7 @@ use crate::interface::{self, Command, Event, State, Timer, Unsent};
 use crate::keys::{KeyRing, Public};
 use crate::ledger::Ledger;
 use crate::outbox::{Bodies, Draft, Outbox};
-use crate::paging::Backlog;
+use crate::paging::StartupState;
 use crate::paths::{Constraints, Path};
 use crate::reassembly::Reassembly;
 use crate::sample::Sample;
@@ -243,7 +243,7 @@ impl Mail {
 
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save(VERSION.0, VERSION.1);
-        self.presence.replace_places(0, cx.config().lan.clone());
+        self.presence.replace_targets(0, cx.config().lan.clone());
         self.identity.renew_card(cx);
         cx.wake_in(Duration::ZERO, Timer::Announce);
         self.maintain(cx);
@@ -252,7 +252,7 @@ impl Mail {
     /// Does the periodic work for all contacts, at each announcement.
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
         if self.pacer.is_idle() {
-            self.routed.forget_posted();
+            self.routed.clear_metadata();
         }
         self.maintain_visitors(cx);
         self.announce(cx);
@@ -284,8 +284,8 @@ impl Mail {
         let now = self.date(cx);
         cx.save(Calendar::ROW, self.calendar.save());
         self.maintenance = Alarm::default();
-        while let Some((number, is_over)) = self.outbox.ended(now) {
-            if is_over {
+        while let Some((number, is_final)) = self.outbox.first_overdue(now) {
+            if is_final {
                 self.forget_draft(number, cx);
             } else {
                 self.set_message_state(number, State::Expired, cx);
@@ -369,7 +369,7 @@ impl Mail {
         headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
-        let dedup_id = self.chosen_id(to, &draft);
+        let dedup_id = self.deduplication_id(to, &draft);
         if let Some(&Draft { id, state, .. }) = dedup_id.and_then(|id| self.outbox.by_id(to, id)) {
             return cx.emit(Event::Queued { tag, to, id, state });
         }
@@ -378,7 +378,7 @@ impl Mail {
             let why = Unsent::TooLong { length, limit };
             return cx.emit(Event::Refused { tag, why });
         }
-        if let Err(why) = self.check_in_turn(to, &draft, cx.config()) {
+        if let Err(why) = self.check_admission(to, &draft, cx.config()) {
             return self.refuse_draft(tag, why, cx);
         }
         let Some(contact) = self.contacts.get_mut(to) else {
@@ -427,7 +427,7 @@ impl Mail {
     }
 
     /// Returns the id by which a repetition of this message is recognised, if there is one.
-    fn chosen_id(&self, to: Public, draft: &interface::Draft) -> Option<Id> {
+    fn deduplication_id(&self, to: Public, draft: &interface::Draft) -> Option<Id> {
         let of_key = || Some(self.id_of_key(to, &draft.topic, draft.key.as_ref()?));
         draft.id.or_else(of_key)
     }
@@ -502,7 +502,7 @@ impl Mail {
             self.send_acks(peer, cx);
             if let Some(path) = self.path_to(peer, Constraints::default(), cx) {
                 let edition = self.identity.card(false).number;
-                self.post(peer, vec![Item::Goodbye { edition }], path, cx);
+                self.send_unreliable(peer, vec![Item::Goodbye { edition }], path, cx);
             }
         }
     }
@@ -517,7 +517,7 @@ impl Mail {
     /// Executes a command. `headers` go with its body, if it has one.
     pub(crate) fn execute(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
         match command {
-            Command::Announce { carrier, at } => self.set_places(carrier, at, cx),
+            Command::Announce { carrier, at } => self.set_announce_targets(carrier, at, cx),
             Command::Hints(hints) => self.identity.set_hints(hints, cx),
             Command::Name(name) => self.identity.set_name(name, cx),
             Command::Add { card, is_friend } => self.add_contact(card, Some(is_friend), cx),
@@ -549,10 +549,10 @@ impl Mail {
     pub(crate) fn restore_for(
         has_layers: bool,
         group: Option<Group>,
-        backlog: Backlog<'_>,
+        startup: StartupState<'_>,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
-        let saved = backlog.saved;
+        let saved = startup.saved;
         let mut mail = Self::with(Identity::restore(saved, cx)?);
         mail.identity.set_group(group);
         mail.upcalls.is_enabled = has_layers;
@@ -560,9 +560,9 @@ impl Mail {
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.contacts = Contacts::restore(saved);
         mail.join_group(saved, cx);
-        mail.outbox = Outbox::restore(backlog);
+        mail.outbox = Outbox::restore(startup);
         mail.finished = Finished::restore(&mail.outbox);
-        mail.inbox = Inbox::restore(backlog, &mut mail.upcalls, cx);
+        mail.inbox = Inbox::restore(startup, &mut mail.upcalls, cx);
         mail.requeue_restored(cx);
         mail.begin(cx);
         Some(mail)
@@ -572,10 +572,10 @@ impl Mail {
     fn requeue_restored(&mut self, cx: &mut Cx<'_, Self>) {
         for (number, draft) in self.outbox.waiting() {
             if let Some(contact) = self.contacts.get_mut(draft.to) {
-                let turn = (draft.lane(), number);
+                let queue_key = (draft.lane(), number);
                 contact.position = contact.position.max(draft.position);
-                contact.open.insert(turn);
-                contact.due.insert(turn);
+                contact.open.insert(queue_key);
+                contact.due.insert(queue_key);
             }
         }
         for peer in self.contacts.select(|_| true) {

@@ -32,7 +32,7 @@ use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::interface::State;
 use crate::keys::Public;
-use crate::paging::{Backlog, Body, Place};
+use crate::paging::{Body, BodyLocation, StartupState};
 
 /// The time for which a finished message is remembered after its expiry.
 const RETENTION: Duration = Duration::from_secs(24 * 3600);
@@ -45,7 +45,7 @@ const SHARED: u64 = 3;
 const BODY: u32 = 5;
 
 /// A message's lane and number, which is the order in which messages are sent.
-pub(crate) type Turn = (Lane, u64);
+pub(crate) type QueueKey = (Lane, u64);
 
 /// See [`Draft::relayed_for`].
 type Relayed = (Public, Option<Id>);
@@ -103,18 +103,18 @@ pub(crate) struct Outbox {
 impl Outbox {
     pub(crate) const ROW: &'static str = "said";
 
-    pub(crate) fn restore(backlog: Backlog<'_>) -> Self {
-        let (bodies, contents) = Bodies::restore(backlog);
+    pub(crate) fn restore(startup: StartupState<'_>) -> Self {
+        let (bodies, contents) = Bodies::restore(startup);
         let mut outbox = Self {
             bodies,
             ..Self::default()
         };
-        backlog.scan(Self::ROW, |number, row| {
+        startup.scan(Self::ROW, |number, row| {
             // A row from a later version stays on disk, so its number must not be reused.
             outbox.next = number + 1;
             if let Ok(draft) = Draft::restore(row, &contents) {
                 outbox.last_finished = outbox.last_finished.max(draft.finish_order);
-                backlog.page_out(&draft.body, draft.place(number));
+                startup.page_out(&draft.body, draft.location(number));
                 outbox.put(number, draft);
             }
         });
@@ -130,7 +130,7 @@ impl Outbox {
     }
 
     /// Returns the message with this id, whatever its receiver.
-    pub(crate) fn to_any(&self, id: Id) -> Option<&Draft> {
+    pub(crate) fn find_for_any_receiver(&self, id: Id) -> Option<&Draft> {
         let mut later = self.ids.range((id, Public::from_bytes([0; 32]))..);
         self.get(*later.next().filter(|(key, _)| key.0 == id)?.1)
     }
@@ -204,8 +204,8 @@ impl Outbox {
     }
 
     /// Returns each body with its place on disk.
-    pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, Place)> {
-        (self.waiting()).map(|(number, draft)| (&draft.body, draft.place(number)))
+    pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, BodyLocation)> {
+        (self.waiting()).map(|(number, draft)| (&draft.body, draft.location(number)))
     }
 
     /// Adds a message, and returns its number and the row to save.
@@ -335,7 +335,7 @@ impl Outbox {
 
     /// Returns the first message whose deadline has passed, and whether it is due for removal
     /// rather than expiry.
-    pub(crate) fn ended(&self, now: Time) -> Option<(u64, bool)> {
+    pub(crate) fn first_overdue(&self, now: Time) -> Option<(u64, bool)> {
         let (_, number) = self.deadlines.first().filter(|(end, _)| *end <= now)?;
         let draft = self.drafts.get(number)?;
         Some((*number, draft.state.is_final()))
@@ -371,7 +371,7 @@ impl Draft {
     }
 
     /// Returns where its body is on disk.
-    fn place(&self, number: u64) -> Place {
+    fn location(&self, number: u64) -> BodyLocation {
         match self.headers.shared_body {
             Some(row) => (Bodies::ROW, row, None),
             None => (Outbox::ROW, number, Some(BODY)),
@@ -451,7 +451,7 @@ impl Draft {
                 1 => id = Some(Id::read(value.bytes()?)?),
                 2 => to = key(value.bytes()?),
                 3 if value.varint()? == SHARED => {}
-                3 => kind = Kind::numbered(value.varint()?)?,
+                3 => kind = Kind::from_number(value.varint()?)?,
                 4 => topic = core::str::from_utf8(value.bytes()?).unwrap_or_default(),
                 BODY => body = value.bytes()?,
                 6 => until = Time::from_nanos(value.varint()?),
@@ -473,7 +473,7 @@ impl Draft {
         let state = match (state, by) {
             (1, Some(by)) => State::Held { by },
             (2, _) => State::Delivered,
-            (3, _) => State::Refused(Refusal::numbered(reason).unwrap_or(Refusal::Unreadable)),
+            (3, _) => State::Refused(Refusal::from_number(reason).unwrap_or(Refusal::Unreadable)),
             (4, _) => State::Expired,
             (5, _) => State::Cancelled,
             _ => State::Queued,
@@ -556,8 +556,11 @@ mod tests {
             Some(Some(_))
         ));
         assert_eq!(outbox.set_message_state(number, State::Delivered), None);
-        assert_eq!(outbox.ended(Time::from_secs(60)), None);
-        assert_eq!(outbox.ended(Time::from_secs(90_000)), Some((number, true)));
+        assert_eq!(outbox.first_overdue(Time::from_secs(60)), None);
+        assert_eq!(
+            outbox.first_overdue(Time::from_secs(90_000)),
+            Some((number, true))
+        );
         outbox.forget(number).unwrap();
         assert_eq!(outbox.next_expiry(), None);
     }

@@ -5,7 +5,7 @@
 //! then read again whenever it is used. That changes no behaviour, so the simulator, which never
 //! does it, runs the same protocol.
 //!
-//! The backlog is not loaded at startup either: `Backlog` visits its rows one at a time.
+//! The backlog is not loaded at startup either: `StartupState` visits its rows one at a time.
 
 use core::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,13 +36,13 @@ impl fmt::Debug for dyn Rows {
 
 /// The saved state at startup.
 #[derive(Clone, Copy)]
-pub(crate) struct Backlog<'a> {
+pub(crate) struct StartupState<'a> {
     pub(crate) saved: &'a Saved,
     /// If set, messages and jobs are read from here instead of from `saved`.
     pub(crate) rows: Option<&'a Arc<dyn Rows>>,
 }
 
-impl Backlog<'_> {
+impl StartupState<'_> {
     pub(crate) fn scan(self, label: &'static str, mut visit: impl FnMut(u64, &[u8])) {
         match self.rows {
             Some(rows) => rows.scan(label, &mut visit),
@@ -51,21 +51,21 @@ impl Backlog<'_> {
     }
 
     /// Frees a body that was just restored, if it can be read again.
-    pub(crate) fn page_out(self, body: &Body, place: Place) {
+    pub(crate) fn page_out(self, body: &Body, location: BodyLocation) {
         if let Some(rows) = self.rows.filter(|_| body.is_pageable()) {
-            body.page_out(rows, place);
+            body.page_out(rows, location);
         }
     }
 }
 
-impl<'a> From<&'a Saved> for Backlog<'a> {
+impl<'a> From<&'a Saved> for StartupState<'a> {
     fn from(saved: &'a Saved) -> Self {
         Self { saved, rows: None }
     }
 }
 
 /// A body's location: the row's label and number, and a protobuf field (`None`: the whole row).
-pub(crate) type Place = (&'static str, u64, Option<u32>);
+pub(crate) type BodyLocation = (&'static str, u64, Option<u32>);
 
 /// The body of a saved message. Its clones are paged out with it.
 #[derive(Clone)]
@@ -76,7 +76,7 @@ pub struct Body {
 
 enum State {
     Resident(Bytes),
-    Paged(Arc<dyn Rows>, Place),
+    Paged(Arc<dyn Rows>, BodyLocation),
     /// It was paged out, and its row is gone.
     Discarded,
 }
@@ -127,8 +127,8 @@ impl Body {
         self.length >= MIN_PAGED && self.resident().is_some()
     }
 
-    pub(crate) fn page_out(&self, rows: &Arc<dyn Rows>, place: Place) {
-        *self.lock() = State::Paged(Arc::clone(rows), place);
+    pub(crate) fn page_out(&self, rows: &Arc<dyn Rows>, location: BodyLocation) {
+        *self.lock() = State::Paged(Arc::clone(rows), location);
     }
 
     /// Tells the clones that the row is about to be replaced.

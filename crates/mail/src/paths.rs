@@ -114,7 +114,7 @@ pub(crate) struct Constraints {
     /// A path to exclude.
     pub(crate) except: Option<Path>,
     /// A bitmask of further paths to exclude, in the order of [`Paths::iter`].
-    pub(crate) barred: u64,
+    pub(crate) excluded: u64,
 }
 
 /// A switch of the selected path, for tracing.
@@ -330,13 +330,13 @@ impl Paths {
             };
             let all = self.known.iter().enumerate();
             let all = all
-                .filter_map(|(at, known)| (constraints.barred >> at & 1 == 0).then_some(known))
+                .filter_map(|(at, known)| (constraints.excluded >> at & 1 == 0).then_some(known))
                 .filter(fits)
                 .map(|known| (cost(known), *known));
             all.min_by(|((a, x), _), ((b, y), _)| a.cmp(b).then(x.total_cmp(y)))
         };
         let is_constrained =
-            constraints.is_private || constraints.except.is_some() || constraints.barred != 0;
+            constraints.is_private || constraints.except.is_some() || constraints.excluded != 0;
         let Some(((rank, expected), best)) = best(false) else {
             let ((_, _), last) = best(true).filter(|_| constraints.except.is_none())?;
             return Some((last.path, None));
@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn a_faster_path_of_the_same_tier_has_to_prove_it() {
+    fn switching_to_a_faster_path_of_the_same_tier_has_hysteresis() {
         let mut paths = Paths::default();
         let constraints = Constraints::default();
         for (path, millis) in [(LAN, 100), (OTHER, 90)] {
@@ -558,7 +558,7 @@ mod tests {
     }
 
     #[test]
-    fn fifty_dead_addresses_do_not_push_out_a_living_one() {
+    fn fifty_dead_addresses_do_not_evict_a_working_one() {
         let mut paths = Paths::default();
         paths.heard(LAN, Time::ZERO);
         for peer in 10..60 {

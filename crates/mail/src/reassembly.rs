@@ -19,7 +19,7 @@ pub(crate) const MAX_BYTES_PER_PATH: usize = 2 << 20;
 /// The maximum number of incomplete envelopes, however short their parts are.
 const MAX_ENVELOPES: usize = MAX_BYTES / UNIT;
 /// An envelope that has not grown for this long is abandoned.
-const ABANDONED: Duration = Duration::from_secs(24 * 3600);
+const ABANDON_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// The number of reassembled envelopes that are remembered.
 const MAX_COMPLETED: usize = 256;
 
@@ -130,7 +130,7 @@ impl Reassembly {
     /// Forgets the abandoned envelopes.
     pub(crate) fn sweep(&mut self, now: Time) {
         let (last, parts) = self.swept;
-        if last + ABANDONED <= now {
+        if last + ABANDON_TIMEOUT <= now {
             self.swept = (now, self.parts);
             for (_, partial) in self.envelopes.extract_if(.., |_, it| it.touched <= parts) {
                 self.bytes -= partial.bytes;
@@ -216,7 +216,7 @@ mod tests {
         let mut reassembly = Reassembly::default();
         for day in 1..=2 {
             reassembly.add(path(1), day.into(), 5_000, 0, vec![0; UNIT].into());
-            reassembly.sweep(Time::ZERO + ABANDONED * day);
+            reassembly.sweep(Time::ZERO + ABANDON_TIMEOUT * day);
             assert_eq!(
                 Vec::from_iter(reassembly.envelopes.keys()),
                 [&(path(1), day.into())]

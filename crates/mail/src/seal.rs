@@ -102,7 +102,7 @@ pub(crate) fn open_in(
 ) -> Result<Opened, OpenError> {
     let (hint, header, pieces) = split(sealed)?;
     if !pieces.starts_with(&FIRST_NONCE.to_be_bytes()) {
-        return Err(OpenError::Wrong);
+        return Err(OpenError::Invalid);
     }
     accept_handshake(label, secret, ring, hint, header)?.read(ring, pieces)
 }
@@ -125,7 +125,7 @@ impl Sealer {
     }
 
     fn labelled(label: &str, secret: &Secret, to: [u8; 32], seed: [u8; 32]) -> Option<Self> {
-        let own = secret.agreement();
+        let own = secret.to_x25519();
         let mut noise = builder(label, secret, &own, seed)?
             .remote_public_key(&to)
             .ok()?
@@ -181,7 +181,7 @@ pub(crate) enum OpenError {
     /// This peer has no key with this prefix. The key may have expired.
     Key([u8; 4]),
     /// The ciphertext is corrupt or forged.
-    Wrong,
+    Invalid,
 }
 
 /// The receiving side of a session, identified by its header.
@@ -200,18 +200,18 @@ impl Session {
     fn read(&mut self, ring: &KeyRing, pieces: &[u8]) -> Result<Opened, OpenError> {
         let (nonce, pieces) = pieces
             .split_first_chunk::<NONCE>()
-            .ok_or(OpenError::Wrong)?;
+            .ok_or(OpenError::Invalid)?;
         let mut nonce = u64::from_be_bytes(*nonce);
         let lacks_start = nonce >= FIRST_NONCE && !nonce.is_multiple_of(NONCE_STEP);
         if lacks_start || pieces.len() % (PIECE + TAG) < TAG {
-            return Err(OpenError::Wrong);
+            return Err(OpenError::Invalid);
         }
         let mut text = Vec::with_capacity(pieces.len());
         for piece in pieces.chunks(PIECE + TAG) {
             let start = text.len();
             text.resize(start + piece.len(), 0);
             let read = self.state.read_message(nonce, piece, &mut text[start..]);
-            text.truncate(start + read.map_err(|_| OpenError::Wrong)?);
+            text.truncate(start + read.map_err(|_| OpenError::Invalid)?);
             nonce = nonce.wrapping_add(1);
         }
         let is_fresh = nonce > self.next_nonce;
@@ -273,8 +273,8 @@ impl Opener {
 
 /// Returns the hint, the header, and what follows them.
 fn split(sealed: &[u8]) -> Result<([u8; HINT], &Header, &[u8]), OpenError> {
-    let (hint, rest) = sealed.split_first_chunk().ok_or(OpenError::Wrong)?;
-    let (header, rest) = rest.split_first_chunk().ok_or(OpenError::Wrong)?;
+    let (hint, rest) = sealed.split_first_chunk().ok_or(OpenError::Invalid)?;
+    let (header, rest) = rest.split_first_chunk().ok_or(OpenError::Invalid)?;
     Ok((*hint, header, rest))
 }
 
@@ -287,7 +287,7 @@ fn accept_handshake(
     header: &Header,
 ) -> Result<Session, OpenError> {
     let mut why = OpenError::Key(hint);
-    for key in ring.hinted(hint) {
+    for key in ring.with_prefix(hint) {
         let open = || {
             let builder = builder(label, secret, &key.secret, [0; 32])?;
             let mut noise = builder.build_responder().ok()?;
@@ -297,7 +297,7 @@ fn accept_handshake(
             let from = Public::from_bytes(identity);
             // The handshake authenticates an X25519 key. The claimed identity must convert to it.
             let proved = noise.get_remote_static()?.try_into().ok();
-            let is_theirs = proved.is_some() && from.agreement() == proved;
+            let is_theirs = proved.is_some() && from.to_x25519() == proved;
             let state = Arc::new(noise.into_stateless_transport_mode().ok()?);
             (is_theirs && from != secret.public()).then_some(Session {
                 from,
@@ -308,7 +308,7 @@ fn accept_handshake(
         };
         match open() {
             Some(known) => return Ok(known),
-            None => why = OpenError::Wrong,
+            None => why = OpenError::Invalid,
         }
     }
     Err(why)
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_piece_that_is_cut_off_is_missed() {
+    fn truncation_is_detected() {
         let (mut sealer, bob, ring) = sealer(1);
         let sealed = sealer.seal(&[1; 2 * PIECE]).unwrap();
         for pieces in 0..2 {
@@ -462,7 +462,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn one_changed_bit_spoils_it(bit: usize, is_known: bool) {
+        fn one_changed_bit_fails_decryption(bit: usize, is_known: bool) {
             let (mut sealer, bob, ring) = sealer(1);
             let mut sealed = sealer.seal(b"a short text").unwrap();
             let mut opener = Opener::default();

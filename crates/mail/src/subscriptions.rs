@@ -67,7 +67,7 @@ use std::sync::Arc;
 
 use peerglass_core::{Cx, Operation, Saved, Time};
 
-use self::account::{Account, Miss};
+use self::account::{Account, DropReason};
 use self::batch::Batch;
 pub use self::batch::cost;
 pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
@@ -173,30 +173,36 @@ impl Subscriptions {
     }
 
     /// Counts and logs publications that have missed a subscription. `topic` is empty if unknown.
-    fn note_missed<P: Host>(&mut self, miss: Miss, topic: &str, count: usize, cx: &mut Cx<'_, P>) {
-        if record_missed(miss, count, cx) && self.account.add(miss, false, topic, count as u64) {
-            cx.emit(P::notice(account::line(miss, topic, count as u64)));
+    fn note_dropped<P: Host>(
+        &mut self,
+        cause: DropReason,
+        topic: &str,
+        count: usize,
+        cx: &mut Cx<'_, P>,
+    ) {
+        if record_dropped(cause, count, cx) && self.account.add(cause, false, topic, count as u64) {
+            cx.emit(P::notice(account::line(cause, topic, count as u64)));
         }
     }
 
     /// Does the same with a warning, for what is probably a mistake of the application.
-    fn warn_missed<P: Host>(
+    fn warn_dropped<P: Host>(
         &mut self,
-        miss: Miss,
+        cause: DropReason,
         topic: &str,
         count: usize,
         cx: &mut Cx<'_, P>,
         text: impl FnOnce() -> String,
     ) {
-        if record_missed(miss, count, cx) && self.account.add(miss, true, topic, count as u64) {
-            let reason = miss.name();
+        if record_dropped(cause, count, cx) && self.account.add(cause, true, topic, count as u64) {
+            let reason = cause.name();
             let text = format!("{} (reason={reason} count={count})", text());
             cx.emit(P::warning(text));
         }
     }
 
     /// Logs the counts that are not logged yet.
-    fn log_missed<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
+    fn log_dropped<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
         for line in self.account.take_lines() {
             cx.emit(P::notice(line));
         }
@@ -204,12 +210,14 @@ impl Subscriptions {
 }
 
 /// Writes the record of missed publications, and returns whether there are any.
-fn record_missed<P: Host>(miss: Miss, count: usize, cx: &mut Cx<'_, P>) -> bool {
-    if count > 0 && miss.is_released() {
+fn record_dropped<P: Host>(cause: DropReason, count: usize, cx: &mut Cx<'_, P>) -> bool {
+    if count > 0 && cause.is_legacy_reason() {
         let protocol = "mail";
         let number = 0;
         cx.step(Operation { protocol, number }, |step| {
-            let step = step.named("publication_missed").with("reason", miss.name());
+            let step = step
+                .named("publication_missed")
+                .with("reason", cause.name());
             step.with("count", count)
         });
     }
@@ -266,7 +274,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Does the periodic work, at the start and at each announcement.
     pub(crate) fn maintain(&mut self, cx: &mut Cx<'_, P>) {
-        self.state.log_missed(cx);
+        self.state.log_dropped(cx);
         self.state.account.begin_period();
         self.maintain_streams();
         self.maintain_links(cx);
@@ -341,18 +349,18 @@ impl<P: Host> Layer<'_, P> {
             self.recheck_workers_of(to);
         }
         for (topic, state) in self.mail.upcalls.take_failed_copies() {
-            let miss = match state {
-                State::Expired => Miss::Expired,
-                State::Refused(Refusal::TooLong) => Miss::TooLong,
-                State::Refused(_) => Miss::Undeliverable,
-                _ => Miss::Ended,
+            let cause = match state {
+                State::Expired => DropReason::Expired,
+                State::Refused(Refusal::TooLong) => DropReason::TooLong,
+                State::Refused(_) => DropReason::Undeliverable,
+                _ => DropReason::Ended,
             };
-            self.state.note_missed(miss, &topic, 1, cx);
+            self.state.note_dropped(cause, &topic, 1, cx);
         }
     }
 
     fn note_misdirected(&mut self, topic: &str, cx: &mut Cx<'_, P>) {
-        self.state.warn_missed(Miss::Misdirected, topic, 1, cx, || {
+        self.state.warn_dropped(DropReason::Misdirected, topic, 1, cx, || {
             format!(
                 "an item on {topic:?} waits unread, because this peer receives only another kind on \
                  that topic: a subscription gets what is published, and a handler what is sent"

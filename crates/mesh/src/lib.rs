@@ -131,7 +131,7 @@
 //! | `public`, `sync` | public messages and their repair |
 //! | `sessions`, `outbox`, `inbox` | Noise sessions; retransmission; duplicate detection |
 //! | `couriers` | store-and-forward |
-//! | `mentions` | reports of pictures, voice and other content that is not supported |
+//! | `unsupported` | reports of pictures, voice and other content that is not supported |
 //! | `clock`, `stored`, `signatures` | timestamps; the saved state; [`SignatureCache`] |
 //! | `wire` | the packet format, payloads and cryptography |
 
@@ -142,7 +142,6 @@ mod couriers;
 mod event;
 mod inbox;
 mod links;
-mod mentions;
 mod mesh;
 mod message;
 mod outbox;
@@ -157,6 +156,7 @@ mod sessions;
 mod signatures;
 mod stored;
 mod sync;
+mod unsupported;
 // Public for the fuzz targets and tests of this workspace; not part of the stable API.
 #[doc(hidden)]
 pub mod wire;

@@ -140,8 +140,9 @@ impl Mesh {
         }
         // An old announce from sync or an introduction gives the keys, but is no sign of life.
         let is_old_copy = packet.ttl <= 1 && packet.timestamp < self.clock.read(now);
-        let is_asked = (self.links.get(link)).is_some_and(|link| link.sync.awaits_announces(now));
-        let is_live = is_current && (packet.ttl > 0 || is_asked);
+        let is_requested =
+            (self.links.get(link)).is_some_and(|link| link.sync.awaits_announces(now));
+        let is_live = is_current && (packet.ttl > 0 || is_requested);
         let latest = self.peers.get(id).map(|known| known.packet.timestamp);
         let is_newer = latest < Some(packet.timestamp);
         if !(is_live || is_newer && (is_current || is_old_copy)) {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
-use self::handshake::Flight;
+use self::handshake::SentMessage;
 use crate::wire::{Content, Handshake, Plaintext, Session, kind};
 use crate::{Config, Event, MAX_FRAME, Mesh, PeerId, SendError};
 
@@ -42,12 +42,12 @@ struct Channel {
     current: Option<Session>,
     /// The session that `current` has replaced. It is still tried for decryption.
     previous: Option<Session>,
-    /// The handshake that this peer began. A `Flight` keeps a sent message for retransmission.
-    initiating: Option<Flight<Handshake>>,
+    /// The handshake that this peer began. A `SentMessage` keeps a sent message for retransmission.
+    initiating: Option<SentMessage<Handshake>>,
     /// The handshake, with the message 1 that it answers.
-    responding: Option<Flight<(Handshake, Bytes)>>,
+    responding: Option<SentMessage<(Handshake, Bytes)>>,
     /// Message 3 of the current session, until the responder is known to have it.
-    unconfirmed: Option<Flight<()>>,
+    unconfirmed: Option<SentMessage<()>>,
     /// Plaintexts with their deadlines.
     waiting: VecDeque<(Time, Plaintext)>,
     /// Ciphertexts that may have overtaken the last handshake message.
@@ -148,7 +148,7 @@ impl Mesh {
             return false;
         };
         let unconfirmed = channel.unconfirmed.as_mut();
-        if let Some(last) = unconfirmed.and_then(|flight| flight.repeat(cx.now())) {
+        if let Some(last) = unconfirmed.and_then(|outgoing| outgoing.repeat(cx.now())) {
             self.send_to(to, kind::HANDSHAKE, last, cx);
         }
         self.send_to(to, kind::ENCRYPTED, ciphertext, cx);

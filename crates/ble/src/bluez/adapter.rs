@@ -31,7 +31,7 @@ impl WatchedAdapter {
         let session = session.map_err(|error| Cause::NoBus(error.message))?;
         let adapter = find(&session, name).await?;
         let resets = resets(&session, &adapter).await;
-        let resets = Mutex::new(resets.map_err(|error| explain("watch the adapter", error))?);
+        let resets = Mutex::new(resets.map_err(|error| to_cause("watch the adapter", error))?);
         check_power(&adapter).await?;
         Ok(Self {
             adapter,
@@ -61,7 +61,7 @@ impl WatchedAdapter {
 /// Returns the adapter with this name, or else the first one that is powered, or the first.
 async fn find(session: &Session, name: Option<&str>) -> Result<Adapter, Cause> {
     let names = session.adapter_names().await;
-    let mut names = names.map_err(|error| explain("list adapters", error))?;
+    let mut names = names.map_err(|error| to_cause("list adapters", error))?;
     names.sort();
     let adapters = names.iter().filter_map(|name| session.adapter(name).ok());
     let mut first = None;
@@ -106,7 +106,7 @@ async fn check_power(adapter: &Adapter) -> Result<(), Cause> {
         Ok(false) if is_blocked(name, "hard") => Err(Cause::HardBlocked(name.to_owned())),
         Ok(false) if is_blocked(name, "soft") => Err(Cause::SoftBlocked(name.to_owned())),
         Ok(false) => Err(Cause::Off),
-        Err(error) => Err(explain("read the adapter's state", error)),
+        Err(error) => Err(to_cause("read the adapter's state", error)),
     }
 }
 
@@ -120,7 +120,7 @@ fn is_blocked(adapter: &str, switch: &str) -> bool {
 }
 
 /// Maps an error that BlueZ returned during `action` to its cause.
-pub(super) fn explain(action: &'static str, error: Error) -> Cause {
+pub(super) fn to_cause(action: &'static str, error: Error) -> Cause {
     let name = match &error.kind {
         ErrorKind::NotReady => return Cause::Off,
         ErrorKind::NotAuthorized => return Cause::Denied,

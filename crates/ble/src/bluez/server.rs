@@ -20,7 +20,7 @@ use futures::{FutureExt, StreamExt};
 use peerglass_mesh::radio::LinkId;
 use tokio::sync::Mutex;
 
-use super::adapter::explain;
+use super::adapter::to_cause;
 use super::{disconnected, forget};
 use crate::backend::{CHARACTERISTIC, SERVICE, payload_limit};
 use crate::error::Cause;
@@ -64,7 +64,7 @@ impl Server {
             adapter: adapter.clone(),
             notifier,
             arrivals: Mutex::new(arrivals),
-            _application: application.map_err(|error| explain("publish a service", error))?,
+            _application: application.map_err(|error| to_cause("publish a service", error))?,
             _advertisement: advertise(adapter).await?,
         })
     }
@@ -103,7 +103,7 @@ async fn advertise(adapter: &Adapter) -> Result<AdvertisementHandle, Cause> {
         ..Default::default()
     };
     let handle = adapter.advertise(advertisement).await;
-    handle.map_err(|error| explain("advertise", error))
+    handle.map_err(|error| to_cause("advertise", error))
 }
 
 fn on_read() -> CharacteristicRead {

@@ -22,7 +22,7 @@ use crate::links::Links;
 
 /// On macOS the library works only for the first `Peripheral` of a process, and spins if that one
 /// is dropped. It is therefore kept.
-static KEPT: OnceLock<Server> = OnceLock::new();
+static SHARED_SERVER: OnceLock<Server> = OnceLock::new();
 
 #[derive(Clone)]
 pub(super) struct Server {
@@ -39,12 +39,12 @@ struct Gatt {
 impl Server {
     /// Opens the default adapter, which must be powered.
     pub(super) async fn open() -> Result<Self, Cause> {
-        let server = match KEPT.get() {
+        let server = match SHARED_SERVER.get() {
             Some(kept) => kept.clone(),
             None => Self::new().await?,
         };
         if cfg!(target_os = "macos") {
-            KEPT.get_or_init(|| server.clone());
+            SHARED_SERVER.get_or_init(|| server.clone());
         }
         // Discard stale events that arrived while the server was not running.
         while (server.events.try_lock()).is_ok_and(|mut events| events.try_recv().is_ok()) {}
@@ -63,7 +63,7 @@ impl Server {
         let (sender, events) = mpsc::channel(256);
         let peripheral = Peripheral::new(sender).await;
         let gatt = Gatt {
-            peripheral: peripheral.map_err(|error| explain("open the adapter", &error))?,
+            peripheral: peripheral.map_err(|error| to_cause("open the adapter", &error))?,
             has_service: false,
         };
         Ok(Self {
@@ -76,12 +76,12 @@ impl Server {
         let mut gatt = self.gatt.lock().await;
         if !gatt.has_service {
             let added = gatt.peripheral.add_service(&service()).await;
-            added.map_err(|error| explain("publish a service", &error))?;
+            added.map_err(|error| to_cause("publish a service", &error))?;
             gatt.has_service = true;
         }
         // No name: it would identify the machine.
         let started = gatt.peripheral.start_advertising("", &[SERVICE]).await;
-        started.map_err(|error| explain("advertise", &error))
+        started.map_err(|error| to_cause("advertise", &error))
     }
 
     /// Serves centrals until the adapter fails, and returns why it did.
@@ -127,7 +127,7 @@ impl Server {
             Ok(false) => Err(Cause::Off),
             // The library first looks for the adapter here, and its error does not name the cause.
             Err(_) if cfg!(windows) => Err(Cause::NoAdapter),
-            Err(error) => Err(explain("read the adapter's state", &error)),
+            Err(error) => Err(to_cause("read the adapter's state", &error)),
         }
     }
 }
@@ -183,7 +183,7 @@ fn handle(event: PeripheralEvent, links: &Links) {
     }
 }
 
-fn explain(action: &'static str, error: &Error) -> Cause {
+fn to_cause(action: &'static str, error: &Error) -> Cause {
     if let Some(ErrorType::PermissionDenied) = error.source().and_then(|kind| kind.downcast_ref()) {
         return Cause::Denied;
     }

@@ -111,7 +111,7 @@ fn decode(row: &[u8]) -> Result<Option<(Public, Vec<Receipt>)>, WireError> {
             3 => {
                 let mut rest = value.bytes()?;
                 receipts.push(Receipt {
-                    refused: Refusal::numbered(take_varint(&mut rest)?),
+                    refused: Refusal::from_number(take_varint(&mut rest)?),
                     until: Time::from_nanos(take_varint(&mut rest)?),
                     id: Id::read(rest)?,
                 });

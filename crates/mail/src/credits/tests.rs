@@ -11,7 +11,7 @@ use crate::Strangers;
 use crate::endpoint;
 use crate::frame::Message;
 use crate::mail::charging::FREE_COPIES;
-use crate::mail::presence::here;
+use crate::mail::presence::announcement;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -68,7 +68,7 @@ fn a_welcomed_peer_stays_a_stranger_until_the_application_adds_it() {
     host.config.strangers = Strangers::Welcome;
     host.allow(CALLS, Allowance::new(10).strangers(3, 0));
     let carrier = 0;
-    let frame = here(guest.endpoint.mail.card(), false);
+    let frame = announcement(guest.endpoint.mail.card(), false);
     host.call(|endpoint, cx| {
         use peerglass_core::{Peer, Protocol};
         endpoint.on_message(Peer(1), Message { carrier, frame }, cx);

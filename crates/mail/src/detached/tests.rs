@@ -76,7 +76,7 @@ fn only_the_recipient_decrypts_and_only_what_is_intact_and_from_a_contact() {
 }
 
 #[test]
-fn a_ciphertext_is_no_envelope_and_an_envelope_no_ciphertext() {
+fn ciphertexts_and_envelopes_are_not_interchangeable() {
     let (mut alice, mut bob) = Machine::pair();
     let to = bob.key();
     let envelope =
@@ -91,7 +91,7 @@ fn a_ciphertext_is_no_envelope_and_an_envelope_no_ciphertext() {
 }
 
 #[test]
-fn a_signature_of_data_is_none_of_a_card_and_the_reverse() {
+fn data_and_card_signatures_are_not_interchangeable() {
     let mut alice = Machine::new(1);
     let card = alice.endpoint.mail.card().bytes().clone();
     let mut fields = FieldReader::new(&card);

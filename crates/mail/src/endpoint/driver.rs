@@ -8,7 +8,7 @@ use peerglass_core::{Cx, Peer, Saved};
 use super::{Endpoint, Group};
 use crate::frame::Message;
 use crate::mail::Mail;
-use crate::paging::{Backlog, Body, Place, Rows};
+use crate::paging::{Body, BodyLocation, Rows, StartupState};
 use crate::subscriptions::JOB_ROWS;
 
 impl Endpoint {
@@ -42,14 +42,16 @@ impl Endpoint {
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
         let rows = Some(rows);
-        Self::restore_from(group, Backlog { saved, rows }, cx)
+        Self::restore_from(group, StartupState { saved, rows }, cx)
     }
 
     /// Returns the bytes that [`Self::page_out`] would free.
     #[must_use]
     pub fn pageable_bytes(&self) -> usize {
         // Copies that share a row share their bytes.
-        let lengths = self.pageable().map(|(body, place)| (place, body.len()));
+        let lengths = self
+            .pageable()
+            .map(|(body, location)| (location, body.len()));
         let bodies: usize = BTreeMap::from_iter(lengths).values().sum();
         bodies + self.subscriptions.resident_bytes()
     }
@@ -57,12 +59,12 @@ impl Endpoint {
     /// Frees the bodies of queued messages. All saves so far must be in `rows`.
     pub fn page_out(&mut self, rows: &Arc<dyn Rows>) {
         self.subscriptions.page_out(rows);
-        for (body, place) in self.pageable() {
-            body.page_out(rows, place);
+        for (body, location) in self.pageable() {
+            body.page_out(rows, location);
         }
     }
 
-    fn pageable(&self) -> impl Iterator<Item = (&Body, Place)> {
+    fn pageable(&self) -> impl Iterator<Item = (&Body, BodyLocation)> {
         self.mail.bodies().filter(|(body, _)| body.is_pageable())
     }
 }

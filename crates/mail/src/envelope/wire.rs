@@ -80,7 +80,7 @@ fn put_head<'a>(out: &mut Vec<u8>, item: &'a Item) -> Option<&'a [u8]> {
         put_bytes_field(out, 2, &id.0);
     };
     match item {
-        Item::Letter {
+        Item::Message {
             id,
             kind,
             left,
@@ -148,7 +148,7 @@ fn put_head<'a>(out: &mut Vec<u8>, item: &'a Item) -> Option<&'a [u8]> {
             put(5, &Id([0; 16]));
             return Some(card.bytes());
         }
-        Item::Later { id } => put(6, id),
+        Item::Deferred { id } => put(6, id),
         Item::Gap { id, lane, position } => {
             put(10, id);
             put_varint_field(out, 3, lane.1.into());
@@ -203,7 +203,7 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             6 => read.to = value.bytes()?.try_into().ok().map(Public::from_bytes),
             7 => {
                 let text = core::str::from_utf8(value.bytes()?);
-                read.topic = text.map_err(|_| WireError::Invalid("a topic is no text"))?;
+                read.topic = text.map_err(|_| WireError::Invalid("a topic is not UTF-8"))?;
             }
             8 => read.body = Some(value.bytes()?),
             9 => read.since = Duration::from_millis(value.varint()?),
@@ -213,16 +213,16 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             _ => {}
         }
     }
-    let id = read.id.ok_or(WireError::Invalid("something has no id"))?;
+    let id = read.id.ok_or(WireError::Invalid("an item has no id"))?;
     let body = || slice_or_copy(text, read.body.unwrap_or_default());
     let topic = || read.topic.to_owned();
     let position = read.position;
     let wait = read.wait;
     let size = usize::try_from(read.number).unwrap_or(usize::MAX);
     Ok(Some(match read.kind {
-        Some(0) => Item::Letter {
+        Some(0) => Item::Message {
             id,
-            kind: Kind::numbered(read.number)?,
+            kind: Kind::from_number(read.number)?,
             left: read.left,
             after: read.other,
             order: (position > 0).then_some(Order { position, wait }),
@@ -233,7 +233,7 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
         },
         Some(1) => Item::Ack {
             id,
-            refused: Refusal::numbered(read.number),
+            refused: Refusal::from_number(read.number),
         },
         Some(2) => Item::Request {
             id,
@@ -248,7 +248,7 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             id,
             to: read
                 .other
-                .ok_or(WireError::Invalid("an answer to nothing"))?,
+                .ok_or(WireError::Invalid("a response has no request id"))?,
             answer: match read.body {
                 Some(_) => Ok(body()),
                 None if read.number != 0 => Err(Failure::Restarted),
@@ -263,10 +263,10 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             headers: read.headers,
         },
         Some(5) => return Ok(Card::read(&body()).ok().map(Item::Card)),
-        Some(6) => Item::Later { id },
+        Some(6) => Item::Deferred { id },
         Some(7) => Item::NoContact,
         Some(8) => {
-            let channel = Channel::numbered(read.number);
+            let channel = Channel::from_number(read.number);
             let body = body();
             return Ok(channel.map(|channel| Item::Control { channel, body }));
         }
@@ -300,7 +300,7 @@ mod tests {
         let left = Duration::from_millis(millis.into());
         let content_type = Some(text.chars().take(9).collect());
         let headers = Headers::new(content_type, Priority::ALL[millis as usize % 3]);
-        let letter = |kind, after, to| Item::Letter {
+        let letter = |kind, after, to| Item::Message {
             id,
             kind,
             left,
@@ -342,7 +342,7 @@ mod tests {
             answer(Err(Failure::Refused(topic.clone()))),
             answer(Err(Failure::Restarted)),
             Item::Card(Card::sign(&Secret::new(&[1; 32]), (1, [5; 32]), text, &[])),
-            Item::Later { id },
+            Item::Deferred { id },
             Item::Gap {
                 id,
                 lane: (headers.priority, true),

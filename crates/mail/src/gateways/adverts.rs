@@ -85,13 +85,13 @@ impl Candidates {
             let allowed = |(hops, advert): &(Vec<Public>, Advert)| {
                 let mut advert = advert.clone();
                 if let Some((policy, is_inside)) = gateway.border(client, hops[0]) {
-                    let allow = policy.leaving(is_inside);
+                    let allow = policy.allow_list_from(is_inside);
                     let filter = match &advert.filter {
                         Some(further) => allow.filter.and(further),
                         None => allow.filter.clone(),
                     };
                     let sender = (!is_gateway).then_some(client);
-                    if !allow.links(sender, *to) || filter.is_empty() {
+                    if !allow.allows_peers(sender, *to) || filter.is_empty() {
                         return None;
                     }
                     advert.filter = Some(Arc::new(filter));

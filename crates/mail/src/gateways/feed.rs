@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Rng, Time};
 
-use super::wire::{Change, EXCHANGE, Hello, Packet, Table, Update};
+use super::wire::{Change, HELLO_EXCHANGE_BYTES, Hello, Packet, Table, Update};
 use crate::keys::Public;
 
 /// The size in bytes at which a page is full: on a rate-limited link, and on any other.
@@ -112,8 +112,8 @@ impl Feed {
         if page.is_empty() && self.acknowledged > 0 {
             return false;
         }
-        self.refilled_at =
-            self.refilled_at.max(now) + self.refill_time(bytes as u64 + EXCHANGE * 3 / 2);
+        self.refilled_at = self.refilled_at.max(now)
+            + self.refill_time(bytes as u64 + HELLO_EXCHANGE_BYTES * 3 / 2);
         (self.page, self.pending) = (self.page + 1, Some(page));
         true
     }

@@ -182,7 +182,7 @@ impl<P: Host> Layer<'_, P> {
         };
         let body = packet.encode().into();
         self.with_mail(cx, |mail, cx| {
-            mail.post_control(to, Channel::Gateways, body, path, share, cx)
+            mail.send_control_on(to, Channel::Gateways, body, path, share, cx)
         })
     }
 }

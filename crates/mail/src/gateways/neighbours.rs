@@ -33,9 +33,10 @@ use crate::paths::Path;
 const RELAYS: usize = 3;
 /// The time for which changes are batched before maintenance.
 const BATCH_DELAY: Duration = Duration::from_millis(20);
-/// List updates use at most `RATE` bytes a second, and at most 1 / `SHARE` of a rate-limited link.
+/// List updates use at most `RATE` bytes a second, and at most 1 / `LINK_SHARE_DIVISOR` of a
+/// rate-limited link.
 const RATE: u64 = 2_000;
-const SHARE: u64 = 50;
+const LINK_SHARE_DIVISOR: u64 = 50;
 /// A member that has not acknowledged this many copies of a list is not a neighbour.
 const ATTEMPTS: u32 = 4;
 /// The approximate size of an empty list on the wire.
@@ -217,7 +218,7 @@ impl<P: Host> Layer<'_, P> {
                 }
             }
             if is_update {
-                self.pay_for_update(path, cx);
+                self.delay_next_update(path, cx);
             }
             self.send_packet(peer, path, &Packet::Neighbours { version, list }, cx);
         }
@@ -269,13 +270,13 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Delays the next update of the list by the time that this one takes at the allowed rate.
-    fn pay_for_update(&mut self, path: Path, cx: &Cx<'_, P>) {
+    fn delay_next_update(&mut self, path: Path, cx: &Cx<'_, P>) {
         let rate = link(self.mail, path, cx.config()).rate;
-        let rate = rate.map_or(RATE, |rate| (rate / SHARE).clamp(1, RATE));
+        let rate = rate.map_or(RATE, |rate| (rate / LINK_SHARE_DIVISOR).clamp(1, RATE));
         let state = &mut self.state.neighbours;
         let bytes = OVERHEAD + 4 * state.list.len() as u64;
-        let price = Duration::from_millis(1000 * bytes / rate);
-        state.next_round = state.next_round.max(cx.now()) + price;
+        let delay = Duration::from_millis(1000 * bytes / rate);
+        state.next_round = state.next_round.max(cx.now()) + delay;
     }
 
     pub(super) fn on_neighbours(
@@ -297,10 +298,10 @@ impl<P: Host> Layer<'_, P> {
             }
             self.neighbours_changed(cx);
         }
-        self.send_packet(from, path, &Packet::Noted { version }, cx);
+        self.send_packet(from, path, &Packet::NeighboursAck { version }, cx);
     }
 
-    pub(super) fn on_noted(&mut self, from: Public, version: Version, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_neighbours_ack(&mut self, from: Public, version: Version, cx: &mut Cx<'_, P>) {
         let sent = self.state.neighbours.sent.get_mut(&from);
         if let Some(sent) = sent.filter(|it| it.version == version) {
             sent.retry = None;

@@ -78,7 +78,7 @@ impl Federation {
     }
 
     /// Returns the list for traffic that comes from one side.
-    pub(super) const fn leaving(&self, is_inside: bool) -> &Allow {
+    pub(super) const fn allow_list_from(&self, is_inside: bool) -> &Allow {
         if is_inside {
             &self.outbound
         } else {
@@ -93,10 +93,17 @@ impl Federation {
         (from, to): (Public, Public),
         label: Option<&Label>,
     ) -> bool {
-        let (forth, back) = (self.leaving(is_from_inside), self.leaving(!is_from_inside));
+        let (forth, back) = (
+            self.allow_list_from(is_from_inside),
+            self.allow_list_from(!is_from_inside),
+        );
         match label {
-            Some(Label::Topic(topic)) => forth.links(Some(from), to) && forth.filter.allows(topic),
-            Some(Label::Protocol) => forth.links(Some(from), to) || back.links(Some(to), from),
+            Some(Label::Topic(topic)) => {
+                forth.allows_peers(Some(from), to) && forth.filter.allows(topic)
+            }
+            Some(Label::Protocol) => {
+                forth.allows_peers(Some(from), to) || back.allows_peers(Some(to), from)
+            }
             None => false,
         }
     }
@@ -154,7 +161,7 @@ impl Allow {
     }
 
     /// Returns whether anything may go from one peer to another. `None`: the sender is not known.
-    pub(super) fn links(&self, from: Option<Public>, to: Public) -> bool {
+    pub(super) fn allows_peers(&self, from: Option<Public>, to: Public) -> bool {
         let has =
             |list: &Option<Vec<Public>>, key| list.as_ref().is_none_or(|it| it.contains(&key));
         !self.filter.is_empty()

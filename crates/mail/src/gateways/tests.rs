@@ -171,7 +171,7 @@ impl Star {
 }
 
 fn letter(topic: &str) -> Item {
-    Item::Letter {
+    Item::Message {
         id: Id::of(&[topic.as_bytes()]),
         kind: Kind::Own,
         left: Duration::from_secs(60),

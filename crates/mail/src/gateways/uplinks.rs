@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::{Cx, Peer, Time, backoff};
 
 use super::adverts::{MAX_ROUTES, damped_rtt, is_loop_free, link};
-use super::wire::{Change, EXCHANGE, Hello, Packet, Update};
+use super::wire::{Change, HELLO_EXCHANGE_BYTES, Hello, Packet, Update};
 use super::{Gateways, Host, Layer, OPERATION, Route, Timer};
 use crate::card::Card;
 use crate::keys::Public;
@@ -26,7 +26,7 @@ const LONGEST_INTERVAL: Duration = Duration::from_secs(600);
 /// then answers no more hellos than in a small group.
 const INTERVAL_PER_MEMBER: Duration = Duration::from_millis(500);
 /// A gateway that answers no hello for this long, and for this many attempts, is down.
-const SILENCE: Duration = Duration::from_secs(15);
+const DOWN_TIMEOUT: Duration = Duration::from_secs(15);
 const ATTEMPTS: u32 = 3;
 /// A slow link that has carried frames and brought nothing back is checked this many times sooner.
 const SUSPECT_SPEEDUP: u32 = 4;
@@ -87,7 +87,9 @@ impl Uplink {
 
 /// Returns the interval at which keepalives take 1 % of a link.
 fn interval(link: &Advert) -> Duration {
-    let secs = link.rate.map_or(0, |rate| EXCHANGE * 100 / rate);
+    let secs = link
+        .rate
+        .map_or(0, |rate| HELLO_EXCHANGE_BYTES * 100 / rate);
     Duration::from_secs(secs).clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL)
 }
 
@@ -230,7 +232,7 @@ impl<P: Host> Layer<'_, P> {
             if let Some((path, paths)) = uplink.tried.zip(self.mail.contacts.paths_mut(gateway)) {
                 paths.failed(path, cx.now());
             }
-            if uplink.is_up() && uplink.waited >= SILENCE && uplink.attempts >= ATTEMPTS {
+            if uplink.is_up() && uplink.waited >= DOWN_TIMEOUT && uplink.attempts >= ATTEMPTS {
                 self.reset_uplink(gateway, cx);
             }
         }
@@ -261,7 +263,7 @@ impl<P: Host> Layer<'_, P> {
             stamp: uplink.stamp,
             page: uplink.page,
             rtt: uplink.link.as_ref().unwrap_or(&properties).rtt,
-            life: uplink.interval(&properties) + SILENCE.max(timeout * ATTEMPTS),
+            life: uplink.interval(&properties) + DOWN_TIMEOUT.max(timeout * ATTEMPTS),
         };
         if !uplink.is_waiting {
             uplink.is_waiting = true;
@@ -367,7 +369,7 @@ impl<P: Host> Layer<'_, P> {
         let mean = measured.and_then(|known| known.rtt).unwrap_or(rtt);
         link.rtt = damped_rtt(uplink.link.as_ref().map(|old| old.rtt), mean);
         if !uplink.is_up() {
-            note("gateway_up", gateway, cx);
+            record_step("gateway_up", gateway, cx);
         }
         (uplink.answered, uplink.is_waiting) = (uplink.stamp, false);
         (uplink.attempts, uplink.waited) = (0, Duration::ZERO);
@@ -383,7 +385,7 @@ impl<P: Host> Layer<'_, P> {
         (uplink.session, uplink.page) = (cx.rng().bits(), 0);
         uplink.adverts.clear();
         if uplink.link.take().is_some() {
-            note("gateway_down", gateway, cx);
+            record_step("gateway_down", gateway, cx);
             self.routes_changed(cx);
         }
     }
@@ -450,7 +452,7 @@ fn set_timer<P: Host>(uplink: &mut Uplink, gateway: Public, delay: Duration, cx:
     cx.wake_in(delay, P::timer(timer));
 }
 
-fn note<P: Host>(what: &'static str, gateway: Public, cx: &mut Cx<'_, P>) {
+fn record_step<P: Host>(what: &'static str, gateway: Public, cx: &mut Cx<'_, P>) {
     cx.step(OPERATION, |step| {
         step.named(what).with("who", gateway.short())
     });

@@ -7,7 +7,7 @@
 //!   RoutedFrame   one frame and its route ◀──▶
 //!           ◀── Refused   when to send again            if the client's allowance is used up
 //!   Bye ◀──▶
-//!   Neighbours, Noted, Unanswered ◀──▶                   between the members of a group
+//!   Neighbours, NeighboursAck, Unanswered ◀──▶           between the members of a group
 //! ```
 //!
 //! Pages are numbered within a session and sent one at a time (stop-and-wait), so loss, duplication
@@ -29,7 +29,7 @@ use crate::mail::routed::Advert;
 /// The maximum number of gateways on a route.
 pub const MAX_HOPS: usize = 4;
 /// The approximate size of a hello and its answer on the wire, in bytes.
-pub(super) const EXCHANGE: u64 = 480;
+pub(super) const HELLO_EXCHANGE_BYTES: u64 = 480;
 /// The maximum length of an encoded packet.
 const MAX_PACKET: usize = 64 << 10;
 /// Longer durations are read as this one.
@@ -58,7 +58,7 @@ pub(super) enum Packet {
         list: BTreeSet<u32>,
     },
     /// Acknowledges such a list.
-    Noted {
+    NeighboursAck {
         version: Version,
     },
     /// The member `to` does not acknowledge the list of `from`. Their common neighbours pass it on.
@@ -164,7 +164,7 @@ impl Packet {
                 let bytes = Vec::from_iter(list.iter().flat_map(|it| it.to_be_bytes()));
                 put_bytes_field(&mut out, 14, &bytes);
             }
-            Self::Noted { version } => numbers(&[7, version.0, version.1]),
+            Self::NeighboursAck { version } => numbers(&[7, version.0, version.1]),
             Self::Unanswered { from, to } => {
                 numbers(&[8]);
                 put_keys(&mut out, 9, &[*from, *to]);
@@ -253,7 +253,7 @@ impl Packet {
                 version: (session, stamp),
                 list: list.iter().copied().map(u32::from_be_bytes).collect(),
             }),
-            7 => Ok(Self::Noted {
+            7 => Ok(Self::NeighboursAck {
                 version: (session, stamp),
             }),
             8 if ahead.len() == 2 => Ok(Self::Unanswered {

@@ -50,7 +50,7 @@ struct Waiting {
     /// The refusal to report if it stops waiting.
     why: Unsent,
     deadline: Option<Time>,
-    /// See [`Mail::chosen_id`].
+    /// See [`Mail::deduplication_id`].
     id: Option<Id>,
 }
 
@@ -134,10 +134,10 @@ impl Mail {
         deadline: Option<Time>,
         cx: &mut Cx<'_, Self>,
     ) {
-        let id = self.chosen_id(send.to, &send.draft);
+        let id = self.deduplication_id(send.to, &send.draft);
         let config = cx.config();
         let is_repeat = id.is_some_and(|id| self.outbox.find(send.to, id).is_some());
-        match self.check_in_turn(send.to, &send.draft, config) {
+        match self.check_admission(send.to, &send.draft, config) {
             Err(why @ Unsent::Full { .. }) if !is_repeat => {
                 if let Some(why) = permanent_refusal(&send.draft, &why, config) {
                     return self.refuse_draft(send.tag, why, cx);
@@ -182,7 +182,7 @@ impl Mail {
         while let Some((to, ticket)) = self.next_admitted(cx.config())
             && let Some(Waiting { send, id, .. }) = self.admission.remove(to, ticket)
         {
-            // `check_in_turn` must not make it yield to those behind it.
+            // `check_admission` must not make it yield to those behind it.
             let behind = core::mem::take(&mut self.admission);
             self.queue_message(send.tag, to, send.draft, send.headers, cx);
             self.admission = behind;
@@ -214,14 +214,14 @@ impl Mail {
     }
 
     /// Like `check`, but also refuses a message that would take the room an earlier send waits for.
-    pub(super) fn check_in_turn(
+    pub(super) fn check_admission(
         &self,
         to: Public,
         draft: &Draft,
         config: &Config,
     ) -> Result<(), Unsent> {
         self.check(to, draft, config)?;
-        if self.has_turn(to, 1, draft.length(), config) {
+        if self.may_bypass_waiting(to, 1, draft.length(), config) {
             return Ok(());
         }
         let scope = "and the remaining room is reserved for a send that waits";
@@ -230,7 +230,13 @@ impl Mail {
     }
 
     /// Returns whether `count` new messages of `bytes` in all need not yield to a waiting send.
-    pub(super) fn has_turn(&self, to: Public, count: usize, bytes: usize, config: &Config) -> bool {
+    pub(super) fn may_bypass_waiting(
+        &self,
+        to: Public,
+        count: usize,
+        bytes: usize,
+        config: &Config,
+    ) -> bool {
         self.first_waiting(config).is_none()
             || (!self.admission.has_any(to) && self.is_within_share(to, count, bytes, config))
     }
@@ -332,7 +338,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn waits_share_one_timer_and_one_head_and_leave_nothing() {
+    fn waiting_sends_share_a_timer_and_are_removed_with_their_contact() {
         let (mut host, other) = Machine::pair();
         let to = other.key();
         fill(&mut host, to);

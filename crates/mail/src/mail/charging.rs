@@ -14,7 +14,7 @@ use crate::ledger::{HELD, Payer};
 const LONGEST_ACK: usize = 2048;
 /// The number of powers of two by which an envelope may shrink when it is re-encrypted without a
 /// card.
-const SHRINKAGE: u32 = 3;
+const MAX_SHRINK_LOG2: u32 = 3;
 /// The number of further copies of a held message that its first charge covers.
 pub(crate) const FREE_COPIES: u8 = 4;
 
@@ -96,7 +96,7 @@ impl Mail {
         let size = length.max(1).ilog2();
         let charged = if is_ack {
             Ok(())
-        } else if (size..=size + SHRINKAGE).any(is_paid) {
+        } else if (size..=size + MAX_SHRINK_LOG2).any(is_paid) {
             let copy = |number: u8| [&id.0[..], &to.to_bytes(), &[number]].concat();
             let mut copies = (0..FREE_COPIES).map(|number| self.receipt(HELD, &copy(number)));
             if let Some(unused) = copies.find(|receipt| !self.inbox.has(from, *receipt)) {

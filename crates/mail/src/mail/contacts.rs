@@ -20,7 +20,7 @@ use crate::envelope::{Id, Sequence};
 use crate::flight::Flight;
 use crate::headers::Lane;
 use crate::keys::Public;
-use crate::outbox::Turn;
+use crate::outbox::QueueKey;
 use crate::paths::{Path, Paths, is_route};
 use crate::pipe::{BatchQueue, Pipe};
 use crate::seal::Sealer;
@@ -92,9 +92,9 @@ pub(crate) struct ContactState {
     /// The position of the latest message.
     pub(super) position: u64,
     /// The messages that have not reached a final state.
-    pub(crate) open: BTreeSet<Turn>,
+    pub(crate) open: BTreeSet<QueueKey>,
     /// The open messages that are not in flight.
-    pub(super) due: BTreeSet<Turn>,
+    pub(super) due: BTreeSet<QueueKey>,
     /// Forwarded messages that the contact cannot accept yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
     /// The path of the latest message of each lane, whose window the next one waits for.
@@ -356,7 +356,7 @@ impl Contacts {
     }
 
     /// Returns an unknown peer that has sent more than its card.
-    pub(crate) fn stranger_that_wrote(&self) -> Option<Public> {
+    pub(crate) fn unknown_sender(&self) -> Option<Public> {
         let mut strangers = self.strangers.iter();
         strangers.find_map(|(peer, it)| it.has_written.then_some(*peer))
     }
@@ -454,7 +454,12 @@ impl Contacts {
 
     /// Notes that a contact has authenticated itself on `path`. On a plain one, it knows this
     /// peer's plain address already.
-    pub(super) fn met_on(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Mail>) {
+    pub(super) fn note_authenticated_path(
+        &mut self,
+        peer: Public,
+        path: Path,
+        cx: &mut Cx<'_, Mail>,
+    ) {
         if let Some(contact) = self.get_mut(peer)
             && (contact.is_private && !cx.config().is_private(path) && !is_route(path.carrier))
         {
@@ -464,7 +469,7 @@ impl Contacts {
         }
     }
 
-    pub(super) fn flight_numbered(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
+    pub(super) fn flight_by_envelope(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
         let (peer, id) = self.find_flight(parcel)?;
         Some((peer, id, self.get_mut(peer)?.flights.get_mut(&id)?))
     }

@@ -43,7 +43,7 @@ impl Mail {
     }
 
     /// Sends a control item by `path`. False if the queue of a slow transport has no room.
-    pub(crate) fn post_control(
+    pub(crate) fn send_control_on(
         &mut self,
         to: Public,
         channel: Channel,
@@ -53,6 +53,6 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let items = vec![Item::Control { channel, body }];
-        self.post_as(to, items, path, Some(share.into()), cx)
+        self.send_unreliable_as(to, items, path, Some(share.into()), cx)
     }
 }

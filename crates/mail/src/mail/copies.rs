@@ -14,7 +14,7 @@ use crate::headers::Headers;
 use crate::interface::{Draft, Letter, State};
 use crate::keys::Public;
 use crate::outbox::Bodies;
-use crate::paging::{Body, Place};
+use crate::paging::{Body, BodyLocation};
 
 /// Bounds of the time for which a call to publish or subscribe waits for a contact.
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,7 +55,7 @@ impl Mail {
                     && self.outbox.bytes() + all * length <= config.room;
                 contact.open.len() + *each < config.each
                     && (has_room || self.is_within_share(to, count, bytes, config))
-                    && self.has_turn(to, count, bytes, config)
+                    && self.may_bypass_waiting(to, count, bytes, config)
             }
             None => self.inbox.has_room_for(*each + 1, length, config.room),
         };
@@ -92,11 +92,11 @@ impl Mail {
         if self.inbox.has(self.identity.key(), id) {
             return Some(State::Delivered);
         }
-        self.outbox.to_any(id).map(|it| it.state)
+        self.outbox.find_for_any_receiver(id).map(|it| it.state)
     }
 
     /// Returns the bodies of the outbox and the inbox, each with its place on disk.
-    pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, Place)> {
+    pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, BodyLocation)> {
         self.outbox.bodies().chain(self.inbox.bodies())
     }
 

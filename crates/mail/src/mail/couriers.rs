@@ -16,7 +16,7 @@ use crate::envelope::{Envelope, Id, Item, Kind};
 use crate::flight::Content;
 use crate::headers::Headers;
 use crate::keys::Public;
-use crate::outbox::Turn;
+use crate::outbox::QueueKey;
 use crate::paths::Path;
 
 impl Mail {
@@ -28,13 +28,13 @@ impl Mail {
     }
 
     /// Returns the message that takes the spare slot.
-    pub(super) fn spare_turn(&self, peer: Public) -> Option<Turn> {
+    pub(super) fn next_for_spare_slot(&self, peer: Public) -> Option<QueueKey> {
         let contact = self.contacts.get(peer)?;
         if self.outbox.held() == 0 || !self.has_spare_slot(contact) {
             return None;
         }
         let mut due = contact.due.iter().copied();
-        due.find(|turn| self.is_forward(Content::Draft(turn.1)))
+        due.find(|queue_key| self.is_forward(Content::Draft(queue_key.1)))
     }
 
     pub(super) fn is_forward(&self, content: Content) -> bool {
@@ -58,7 +58,7 @@ impl Mail {
             && self.strangers(cx) == Strangers::Ask
         {
             let has_written = match self.identity.pass() {
-                Some(pass) => items.iter().any(|item| shows_pass(item, pass)),
+                Some(pass) => items.iter().any(|item| starts_with_pass(item, pass)),
                 None => !items.iter().all(is_forwarding),
             };
             self.report_stranger(card.clone(), path, has_written, cx);
@@ -71,7 +71,7 @@ impl Mail {
             return;
         };
         items.push(Item::NoContact);
-        self.post_to_stranger(&card, &Envelope { card: None, items }, path, cx);
+        self.send_to_stranger(&card, &Envelope { card: None, items }, path, cx);
     }
 
     /// Takes an envelope that `courier` has brought, and returns the reply. A peer that ignores
@@ -92,14 +92,14 @@ impl Mail {
             }
         };
         let Some(acks) = self.on_envelope(origin, envelope, cx) else {
-            return Vec::from_iter(is_visible.then_some(Item::Later { id }));
+            return Vec::from_iter(is_visible.then_some(Item::Deferred { id }));
         };
         let acks: Vec<Item> = acks.into_iter().map(Item::ack).collect();
         let mut reply = vec![Item::Ack { id, refused: None }];
         if !acks.is_empty()
             && let Some(sealed) = self.seal(origin.peer, acks, None, cx)
         {
-            reply.push(Item::Letter {
+            reply.push(Item::Message {
                 id: hold_id(courier, origin.peer, id),
                 kind: Kind::Hold,
                 left: cx.config().life,
@@ -123,8 +123,8 @@ fn is_forwarding(item: &Item) -> bool {
 /// Returns whether the body of an item begins with the *pass* that has this hash: a 16-byte secret
 /// that the application may require of unknown senders. Comparing hashes prevents a timing attack
 /// on the pass.
-fn shows_pass(item: &Item, hash: Key) -> bool {
-    let (Item::Letter { body, .. } | Item::Request { body, .. }) = item else {
+fn starts_with_pass(item: &Item, hash: Key) -> bool {
+    let (Item::Message { body, .. } | Item::Request { body, .. }) = item else {
         return false;
     };
     body.first_chunk::<16>()

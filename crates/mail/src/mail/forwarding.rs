@@ -26,7 +26,7 @@ use crate::paths::Constraints;
 use crate::seal::{is_sealed_for, sealed_len};
 
 /// The maximum number of a contact's deferred envelopes that are requeued at a time.
-const RESUMED_AT_ONCE: usize = 20;
+const RESUME_BATCH: usize = 20;
 /// Maximum size of an envelope apart from the message in it: a card, ids and lengths.
 const OVERHEAD: usize = 2048;
 
@@ -49,11 +49,12 @@ impl Mail {
         let key = self.contacts.get(to).map(|receiver| receiver.card.sealing);
         let is_current = |body: &[u8]| key.is_some_and(|key| is_sealed_for(body, &key));
         if !is_current(&body) {
-            self.pass_card(to, from, cx);
+            self.forward_card(to, from, cx);
         }
         let forward = self.forward_id(from, id, to);
         // An envelope that replaces another takes no room from a send that waits.
-        let has_turn = self.outbox.is_open(to, forward) || self.first_waiting(config).is_none();
+        let may_bypass_waiting =
+            self.outbox.is_open(to, forward) || self.first_waiting(config).is_none();
         if let Some(number) = self.outbox.find(to, forward)
             && let Some(held) = self.outbox.get(number)
             && is_current(&body)
@@ -66,7 +67,7 @@ impl Mail {
             return Ok(());
         }
         let is_full = self.outbox.held() + body.len() > config.held;
-        if is_full || self.outbox.open() >= config.all || !has_turn {
+        if is_full || self.outbox.open() >= config.all || !may_bypass_waiting {
             return Err(Refusal::Full);
         }
         self.charge_holding(from, (id, to), body.len(), cx)?;
@@ -96,7 +97,7 @@ impl Mail {
     /// Returns the id of the message that forwards the envelope of request `id`.
     fn forward_id(&self, from: Public, id: Id, to: Public) -> Id {
         // Version 0.1.1 derived this id, and the envelopes that it has stored keep it.
-        let earlier = self.outbox.by_id(to, id.mixed(&from.to_bytes()));
+        let earlier = self.outbox.by_id(to, id.xor(&from.to_bytes()));
         match earlier {
             Some(it) if it.kind == Kind::Forward && it.relayed_for == Some((from, None)) => it.id,
             // A hash, so that no friend can choose the id of another message for `to`.
@@ -117,12 +118,12 @@ impl Mail {
 
     /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet
     /// only through a friend never receive each other's announcements.
-    pub(super) fn pass_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn forward_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
         if let Some(path) = self.path_to(to, Constraints::default(), cx)
             && let Some(owner) = self.contacts.get(owner)
         {
             let card = owner.card_to_forward(cx.config().is_private(path)).clone();
-            self.post(to, vec![Item::Card(card)], path, cx);
+            self.send_unreliable(to, vec![Item::Card(card)], path, cx);
         }
     }
 
@@ -144,7 +145,7 @@ impl Mail {
         let Some(contact) = contact.filter(|contact| !contact.deferred.is_empty()) else {
             return;
         };
-        let count = contact.deferred.len().min(RESUMED_AT_ONCE);
+        let count = contact.deferred.len().min(RESUME_BATCH);
         for (id, number) in contact.deferred.drain(..count).collect::<Vec<_>>() {
             self.put_back(peer, id, Content::Draft(number));
         }
@@ -234,7 +235,7 @@ mod tests {
         hold(&mut host, from, id, to).unwrap();
         let outbox = &mut host.endpoint.mail.outbox;
         let mut stored = outbox.forget(0).unwrap();
-        stored.id = id.mixed(&from.to_bytes());
+        stored.id = id.xor(&from.to_bytes());
         outbox.add(stored);
         hold(&mut host, from, id, to).unwrap();
         assert_eq!(host.endpoint.mail.waiting(), 1);
@@ -248,7 +249,7 @@ mod tests {
         host.command(Command::Send { tag, to, draft }.into());
         let first = host.endpoint.mail.outbox.get(0).unwrap().id;
         let next = Id((first.number() + 1).to_le_bytes());
-        for id in [next, next.mixed(&from.to_bytes())] {
+        for id in [next, next.xor(&from.to_bytes())] {
             assert_eq!(hold(&mut host, from, id, to), Ok(()));
         }
         assert_eq!(host.endpoint.mail.outbox.find(to, next), None);

@@ -28,7 +28,7 @@ use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::interface::State;
 use crate::keys::Public;
-use crate::outbox::{Draft, Turn};
+use crate::outbox::{Draft, QueueKey};
 
 /// The maximum number of pending hold requests per friend.
 const MAX_PENDING_HOLDS: usize = 20;
@@ -61,8 +61,8 @@ impl Backoff {
 /// Returns the id of the message that asks `friend` to hold, for `to`, the acknowledgement of the
 /// forwarded message `id`. The function is its own inverse, by which the friend recovers `id`.
 pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
-    let id = id.mixed(&friend.to_bytes()[..16]);
-    id.mixed(&to.to_bytes()[16..])
+    let id = id.xor(&friend.to_bytes()[..16]);
+    id.xor(&to.to_bytes()[16..])
 }
 
 impl Mail {
@@ -79,9 +79,11 @@ impl Mail {
         for friend in self.friends_for(peer) {
             let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
             let new = self.holdable(peer).filter(|(_, draft)| is_new(draft));
-            let new = new.map(|(turn, _)| turn).take(self.room_at(friend));
-            for turn in new.collect::<Vec<_>>() {
-                self.request_hold(friend, peer, turn, cx);
+            let new = new
+                .map(|(queue_key, _)| queue_key)
+                .take(self.free_hold_slots(friend));
+            for queue_key in new.collect::<Vec<_>>() {
+                self.request_hold(friend, peer, queue_key, cx);
             }
         }
     }
@@ -99,20 +101,21 @@ impl Mail {
     /// full go first.
     fn repeat_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(peer) {
-            let had_no_room = |(_, draft): &(Turn, &Draft)| {
+            let had_no_room = |(_, draft): &(QueueKey, &Draft)| {
                 let request = self.outbox.hold_request(friend, draft);
                 let request = request.and_then(|number| self.outbox.get(number));
                 request.is_some_and(|it| it.state == State::Refused(Refusal::Full))
             };
-            let room = self.room_at(friend);
-            let mut turns = repetition(self.holdable(peer).filter(had_no_room).take(room / 2));
+            let room = self.free_hold_slots(friend);
+            let mut queue_keys =
+                limit_to_repeated_bytes(self.holdable(peer).filter(had_no_room).take(room / 2));
             let others = self
                 .holdable(peer)
-                .filter(|(turn, _)| !turns.contains(turn));
-            let others = repetition(others.take(room - turns.len()));
-            turns.extend(others);
-            for turn in turns {
-                self.request_hold(friend, peer, turn, cx);
+                .filter(|(queue_key, _)| !queue_keys.contains(queue_key));
+            let others = limit_to_repeated_bytes(others.take(room - queue_keys.len()));
+            queue_keys.extend(others);
+            for queue_key in queue_keys {
+                self.request_hold(friend, peer, queue_key, cx);
             }
         }
     }
@@ -140,31 +143,37 @@ impl Mail {
     }
 
     /// Returns the waiting messages for a contact, in order.
-    fn waiting_for(&self, peer: Public) -> impl Iterator<Item = (Turn, &Draft)> {
+    fn waiting_for(&self, peer: Public) -> impl Iterator<Item = (QueueKey, &Draft)> {
         let open = self.contacts.get(peer).into_iter();
         let open = open.flat_map(|contact| &contact.open);
-        open.filter_map(|turn| Some((*turn, self.outbox.get(turn.1)?)))
+        open.filter_map(|queue_key| Some((*queue_key, self.outbox.get(queue_key.1)?)))
     }
 
     /// Returns the open messages that a friend may hold: this peer's own, unless they are private.
-    fn holdable(&self, peer: Public) -> impl Iterator<Item = (Turn, &Draft)> {
+    fn holdable(&self, peer: Public) -> impl Iterator<Item = (QueueKey, &Draft)> {
         let waiting = self.waiting_for(peer);
         waiting.filter(|(_, draft)| draft.kind == Kind::Own && !draft.is_private)
     }
 
     /// Returns how many more requests may be pending at a friend. Each is a copy in the outbox.
-    fn room_at(&self, friend: Public) -> usize {
+    fn free_hold_slots(&self, friend: Public) -> usize {
         let waiting = self.waiting_for(friend);
         let pending = waiting.filter(|(_, draft)| draft.kind == Kind::Hold);
         MAX_PENDING_HOLDS.saturating_sub(pending.count())
     }
 
-    fn request_hold(&mut self, friend: Public, peer: Public, turn: Turn, cx: &mut Cx<'_, Self>) {
-        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(turn, cx)
-            && let Some(draft) = self.outbox.get(turn.1)
+    fn request_hold(
+        &mut self,
+        friend: Public,
+        peer: Public,
+        queue_key: QueueKey,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        if let Some(message @ Item::Message { id, left, .. }) = self.message_item(queue_key, cx)
+            && let Some(draft) = self.outbox.get(queue_key.1)
         {
             let request = self.hold_request_id(friend, draft);
-            self.queue_hold(friend, request, (peer, Some(id)), vec![letter], left, cx);
+            self.queue_hold(friend, request, (peer, Some(id)), vec![message], left, cx);
         }
     }
 
@@ -259,14 +268,16 @@ impl Mail {
 }
 
 /// Returns the leading messages that fit into one repetition.
-fn repetition<'a>(drafts: impl Iterator<Item = (Turn, &'a Draft)>) -> Vec<Turn> {
+fn limit_to_repeated_bytes<'a>(
+    drafts: impl Iterator<Item = (QueueKey, &'a Draft)>,
+) -> Vec<QueueKey> {
     let mut bytes = 0;
     let first = drafts.take_while(|(_, draft)| {
         let has_room = bytes < REPEATED_BYTES;
         bytes += draft.body.len();
         has_room
     });
-    first.map(|(turn, _)| turn).collect()
+    first.map(|(queue_key, _)| queue_key).collect()
 }
 
 impl ContactState {

@@ -7,7 +7,7 @@ use crate::card::{Card, Hint};
 use crate::frame::Frame;
 use crate::group::Group;
 use crate::interface::Event;
-use crate::keys::{KeyRing, Pool, Public, Secret};
+use crate::keys::{EntropyPool, KeyRing, Public, Secret};
 use crate::seal::{OpenError, Opened, Opener, Sealer, open_in};
 
 /// The name under which an anonymous identity saves its secret key. Versions that do not know this
@@ -18,7 +18,7 @@ const ANONYMOUS_SECRET: &str = "anonymous secret";
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     secret: Secret,
-    pool: Pool,
+    pool: EntropyPool,
     ring: KeyRing,
     opener: Opener,
     name: String,
@@ -39,7 +39,7 @@ impl Mail {
     #[must_use]
     pub fn new(seed: &[u8; 32], name: &str) -> Self {
         let secret = secret_of(seed);
-        let pool = Pool::new(Key::of(&[b"mail-seed-pool\0", &seed[..]].concat()).to_bytes());
+        let pool = EntropyPool::new(Key::of(&[b"mail-seed-pool\0", &seed[..]].concat()).to_bytes());
         // A placeholder. The first real sealing key is generated when the peer starts.
         let ring = KeyRing::new(pool.bytes(), Time::ZERO);
         Self::with(Identity::new(secret, pool, ring, name.to_owned(), 0))
@@ -107,7 +107,7 @@ fn secret_of(seed: &[u8; 32]) -> Secret {
 }
 
 impl Identity {
-    fn new(secret: Secret, pool: Pool, ring: KeyRing, name: String, edition: u64) -> Self {
+    fn new(secret: Secret, pool: EntropyPool, ring: KeyRing, name: String, edition: u64) -> Self {
         Self {
             card: Card::sign(&secret, (edition, ring.newest().public), &name, &[]),
             secret,
@@ -142,7 +142,7 @@ impl Identity {
     pub(super) fn restore(saved: &Saved, cx: &mut Cx<'_, Mail>) -> Option<Self> {
         let key = |name: &'static str| <[u8; 32]>::try_from(saved.get(name)?).ok();
         let secret = Secret::new(&key("secret").or(key(ANONYMOUS_SECRET))?);
-        let mut pool = Pool::new(key("pool")?);
+        let mut pool = EntropyPool::new(key("pool")?);
         pool.draw(cx.rng());
         cx.save("pool", pool.bytes());
         let ring = KeyRing::restore(saved.row(KeyRing::ROW))?;

@@ -27,7 +27,7 @@ use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::interface::{Event, Letter, Timer};
 use crate::keys::Public;
-use crate::paging::{self, Backlog, Body};
+use crate::paging::{self, Body, StartupState};
 
 /// The number of broadcasts, and of relayed envelopes, that are remembered.
 const MAX_RECENT: usize = 1_024;
@@ -108,18 +108,18 @@ impl Inbox {
 
     /// Restores the inbox, and redelivers what was not accepted.
     pub(super) fn restore(
-        backlog: Backlog<'_>,
+        startup: StartupState<'_>,
         upcalls: &mut Upcalls,
         cx: &mut Cx<'_, Mail>,
     ) -> Self {
         let mut inbox = Self::default();
-        backlog.scan(Self::ROW, |number, row| {
+        startup.scan(Self::ROW, |number, row| {
             inbox.next = number + 1;
             if inbox.seen.restore(number, row).is_none()
                 && let Ok(stored) = Stored::restore(row)
             {
                 if stored.headers.subscription.is_some() {
-                    backlog.page_out(&stored.body, (Self::ROW, number, Some(BODY)));
+                    startup.page_out(&stored.body, (Self::ROW, number, Some(BODY)));
                 }
                 inbox.put(number, stored);
             }
@@ -159,7 +159,7 @@ impl Inbox {
 
     /// Returns the body of each publication, with its place on disk. The application's queues hold
     /// those of other messages anyway.
-    pub(super) fn bodies(&self) -> impl Iterator<Item = (&Body, paging::Place)> {
+    pub(super) fn bodies(&self) -> impl Iterator<Item = (&Body, paging::BodyLocation)> {
         let all = (self.messages.iter()).filter(|(_, it)| it.0.headers.subscription.is_some());
         all.map(|(number, it)| (&it.0.body, (Self::ROW, *number, Some(BODY))))
     }

@@ -24,12 +24,12 @@ use crate::card::Card;
 use crate::envelope::{Id, Item, Kind, Order};
 use crate::headers::{Lane, Priority};
 use crate::keys::Public;
-use crate::outbox::{Draft, Turn};
+use crate::outbox::{Draft, QueueKey};
 use crate::paths::Constraints;
 
 /// The number of predecessors whose expiry is looked up for a message. An upper bound stands in for
 /// the others, so that exporting a long queue takes linear time.
-const INSPECTED: usize = 64;
+const MAX_INSPECTED: usize = 64;
 
 impl ContactState {
     /// Returns the position of a new message. The edition of this peer's card grows with each start
@@ -46,7 +46,7 @@ impl Mail {
     pub(super) fn order_of(
         &self,
         draft: &Draft,
-        turn: Turn,
+        queue_key: QueueKey,
         date: Time,
         cx: &Cx<'_, Self>,
     ) -> (Option<Id>, Option<Order>) {
@@ -60,28 +60,29 @@ impl Mail {
         let has_private = !contact.is_silent() && contact.paths.has_private(cx.now(), cx.config());
         let is_sent = |it: &&Draft| !it.is_private || draft.is_private || has_private;
         let mut earlier = self
-            .open_before(draft.to, turn)
+            .open_before(draft.to, queue_key)
             .rev()
             .map(|entry| entry.1)
             .peekable();
         let after = earlier.peek().map(|before| before.id);
         let mut ends = earlier.filter(is_sent).map(|it| it.until);
-        let nearest = ends.by_ref().take(INSPECTED).max();
+        let nearest = ends.by_ref().take(MAX_INSPECTED).max();
         let end = nearest.max(ends.next().and(self.outbox.last_expiry()));
         let position = draft.position;
         let wait = end.unwrap_or(date).since(date);
         (after, (position > 0).then_some(Order { position, wait }))
     }
 
-    /// Returns the application's open messages for `peer` that precede `turn` in its lane.
+    /// Returns the application's open messages for `peer` that precede `queue_key` in its lane.
     fn open_before(
         &self,
         peer: Public,
-        turn: Turn,
-    ) -> impl DoubleEndedIterator<Item = (Turn, &Draft)> {
+        queue_key: QueueKey,
+    ) -> impl DoubleEndedIterator<Item = (QueueKey, &Draft)> {
         let contact = self.contacts.get(peer).into_iter();
-        let turns = contact.flat_map(move |it| it.open.range((turn.0, 0)..turn));
-        let drafts = turns.filter_map(|turn| Some((*turn, self.outbox.get(turn.1)?)));
+        let queue_keys = contact.flat_map(move |it| it.open.range((queue_key.0, 0)..queue_key));
+        let drafts =
+            queue_keys.filter_map(|queue_key| Some((*queue_key, self.outbox.get(queue_key.1)?)));
         drafts.filter(|(_, draft)| draft.kind == Kind::Own)
     }
 
@@ -98,33 +99,35 @@ impl Mail {
         };
         let open = self.open_before(peer, (lane, u64::MAX));
         let earlier = open.take_while(|(_, draft)| draft.position < position);
-        let earlier: Vec<_> = earlier.map(|(turn, it)| (turn, it.is_private)).collect();
+        let earlier: Vec<_> = earlier
+            .map(|(queue_key, it)| (queue_key, it.is_private))
+            .collect();
         if !earlier
             .into_iter()
-            .any(|turn| self.has_path_for(peer, turn, cx))
+            .any(|queue_key| self.has_path_for(peer, queue_key, cx))
         {
-            self.post(peer, vec![Item::Skip { id }], path, cx);
+            self.send_unreliable(peer, vec![Item::Skip { id }], path, cx);
         }
     }
 
     fn has_path_for(
         &mut self,
         peer: Public,
-        (turn, is_private): (Turn, bool),
+        (queue_key, is_private): (QueueKey, bool),
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         if is_private {
             let contact = self.contacts.get(peer);
             return contact.is_some_and(|it| it.paths.has_private(cx.now(), cx.config()));
         }
-        let barred = self
-            .letter_head(turn, cx)
-            .map_or(0, |item| self.barred(peer, &item));
+        let excluded = self
+            .message_header(queue_key, cx)
+            .map_or(0, |item| self.excluded_paths(peer, &item));
         let constraints = Constraints {
-            barred,
+            excluded,
             ..Constraints::default()
         };
-        barred == 0 || self.path_to(peer, constraints, cx).is_some()
+        excluded == 0 || self.path_to(peer, constraints, cx).is_some()
     }
 
     /// Handles an [`Item::Skip`], and goes on with the next gap of that stream.

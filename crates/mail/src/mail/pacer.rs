@@ -37,10 +37,10 @@ use crate::paths::{Path, is_route};
 use crate::sample::Sample;
 
 /// A transport that has no room for this long, and for four times its timeout, counts as broken.
-const STALL: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The class of transient publications.
-const BATCHES: Class = Class::Data(Share::TRANSIENT.priority);
+const TRANSIENT_CLASS: Class = Class::Data(Share::TRANSIENT.priority);
 
 /// Fires when a queue may release its next frame, or has waited too long for room.
 #[derive(Clone, Copy, Debug)]
@@ -153,14 +153,19 @@ impl Pacer {
     /// Returns this peer's queued bytes for `path` that have normal priority and are never
     /// retransmitted.
     pub(super) fn backlog(&self, path: Path) -> usize {
-        let backlog = |link: &Link| link.queue.backlog(None, BATCHES, path.peer).flow;
+        let backlog = |link: &Link| link.queue.backlog(None, TRANSIENT_CLASS, path.peer).flow;
         self.link(path).map_or(0, backlog)
     }
 
     /// Returns whether such bytes wait for `path`, or for the first link of a route to `to`.
     pub(super) fn has_backlog(&self, to: Public, path: Path) -> bool {
         let mut carriers = self.links.range(..=Scope::Carrier(u8::MAX));
-        let has_routed = |link: &Link| link.queue.backlog(Some(to), BATCHES, path.peer).sender > 0;
+        let has_routed = |link: &Link| {
+            link.queue
+                .backlog(Some(to), TRANSIENT_CLASS, path.peer)
+                .sender
+                > 0
+        };
         self.backlog(path) > 0 || is_route(path.carrier) && carriers.any(|it| has_routed(it.1))
     }
 
@@ -170,7 +175,7 @@ impl Pacer {
     }
 
     /// Records the scheduling class of an envelope that [`Self::has_room`] has admitted.
-    pub(super) fn label(&mut self, path: Path, parcel: u64, share: Share) {
+    pub(super) fn set_class(&mut self, path: Path, parcel: u64, share: Share) {
         if self.has_queue(path) {
             self.labels.insert(parcel, share);
         }
@@ -256,7 +261,7 @@ impl Mail {
         let path = Path { carrier, peer };
         self.pacer.set_room(carrier, false);
         let flight = match message.frame {
-            Frame::Part { parcel, .. } => self.contacts.flight_numbered(parcel),
+            Frame::Part { parcel, .. } => self.contacts.flight_by_envelope(parcel),
             _ => None,
         };
         // The scheduling class of an envelope that is sent only once is not known any more. It goes
@@ -305,7 +310,9 @@ impl Mail {
                         subqueue
                     };
                     (Class::Data(share.priority), subqueue, true)
-                } else if let Some((peer_key, id, flight)) = self.contacts.flight_numbered(parcel) {
+                } else if let Some((peer_key, id, flight)) =
+                    self.contacts.flight_by_envelope(parcel)
+                {
                     flight.pause();
                     queued.flight = Some((peer_key, id, parcel));
                     let is_repeat = subqueue == Subqueue::Short && !flight.is_first;
@@ -348,7 +355,7 @@ impl Mail {
             let carrier = cx.config().carrier(carrier);
             link.is_slow = carrier.is_some_and(|carrier| carrier.tier == Tier::Slow);
             let timeout = carrier.map(|carrier| carrier.patience);
-            let stall = STALL.max(timeout.unwrap_or_default() * 4);
+            let stall = STALL_TIMEOUT.max(timeout.unwrap_or_default() * 4);
             let next = link.next_timer(now, stall);
             timers.extend(next.map(|(delay, wait)| (delay, Timer(*scope, wait))));
         }

@@ -65,7 +65,7 @@ pub(crate) struct Presence {
 
 impl Presence {
     /// Sets a transport's destinations for announcements, and returns the previous ones.
-    pub(super) fn replace_places(&mut self, carrier: u8, at: Vec<Peer>) -> Vec<Peer> {
+    pub(super) fn replace_targets(&mut self, carrier: u8, at: Vec<Peer>) -> Vec<Peer> {
         self.places.insert(carrier, at).unwrap_or_default()
     }
 
@@ -115,15 +115,15 @@ impl Mail {
         let discovered = self.presence.discovered.iter().map(|path| (*path, true));
         for (path, asks) in places.chain(discovered) {
             if !is_private || cx.config().is_private(path) {
-                self.send_here(path, asks, cx);
+                self.send_announcement(path, asks, cx);
             }
         }
     }
 
     /// Sends a `HERE` with the plain or private card, whichever matches `path`.
-    pub(crate) fn send_here(&self, path: Path, asks: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn send_announcement(&self, path: Path, asks: bool, cx: &mut Cx<'_, Self>) {
         let card = self.identity.card(cx.config().is_private(path));
-        send(path, here(card, asks), cx);
+        send(path, announcement(card, asks), cx);
     }
 
     /// Replies with this peer's card, subject to a rate limit.
@@ -144,12 +144,12 @@ impl Mail {
         let is_new = card_replies.iter().all(|(place, _)| *place != path);
         if is_new && card_replies.len() < MAX_CARD_REPLIES {
             card_replies.push_back((path, now));
-            let here = Frame::Here {
+            let announcement = Frame::Here {
                 card: Box::new(self.identity.card(cx.config().is_private(path)).clone()),
                 asks: false,
                 unknown,
             };
-            send(path, here, cx);
+            send(path, announcement, cx);
         }
     }
 
@@ -165,7 +165,7 @@ impl Mail {
                 discovered.pop_front();
             }
             discovered.push_back(path);
-            self.send_here(path, true, cx);
+            self.send_announcement(path, true, cx);
         }
     }
 
@@ -204,10 +204,10 @@ impl Mail {
         let Some(contact) = self.contacts.get(peer) else {
             return;
         };
-        if contact.is_long_gone(cx) {
+        if contact.is_dormant_visitor(cx) {
             return;
         }
-        let lately = cx.now() - cx.config().announce * 2;
+        let recent_since = cx.now() - cx.config().announce * 2;
         for path in contact.addresses(is_private, cx.config()) {
             // A gateway advertises its clients, which is cheaper than their announcements.
             if is_route(path.carrier) {
@@ -215,24 +215,29 @@ impl Mail {
             }
             let places = self.presence.places.get(&path.carrier);
             let places = places.map_or(&[][..], Vec::as_slice);
-            let is_heard = contact.is_heard_since(path.carrier, lately)
+            let is_heard = contact.is_heard_since(path.carrier, recent_since)
                 || self.presence.connected_by == Some(path.carrier);
             if places.is_empty() || !is_heard && !places.contains(&path.peer) {
-                self.send_here(path, asks || !is_heard, cx);
+                self.send_announcement(path, asks || !is_heard, cx);
             }
         }
     }
 
     /// Replaces the places of a transport. New ones get an announcement at once.
-    pub(super) fn set_places(&mut self, carrier: u8, at: Vec<Peer>, cx: &mut Cx<'_, Self>) {
-        let before = self.presence.replace_places(carrier, at.clone());
+    pub(super) fn set_announce_targets(
+        &mut self,
+        carrier: u8,
+        at: Vec<Peer>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let before = self.presence.replace_targets(carrier, at.clone());
         // The links to the places that are gone have closed.
         let closed: Vec<_> = before.iter().filter(|peer| !at.contains(peer)).collect();
         if !closed.is_empty() {
             self.on_paths_lost(|it| it.carrier == carrier && closed.contains(&&it.peer), cx);
         }
         for peer in at.into_iter().filter(|peer| !before.contains(peer)) {
-            self.send_here(Path { carrier, peer }, true, cx);
+            self.send_announcement(Path { carrier, peer }, true, cx);
         }
     }
 
@@ -273,7 +278,7 @@ impl Mail {
             self.announce_on(is_private, true, cx);
         }
         for path in addresses {
-            self.send_here(path, true, cx);
+            self.send_announcement(path, true, cx);
         }
     }
 
@@ -306,7 +311,7 @@ impl Mail {
 }
 
 /// Returns a `HERE` frame with this card.
-pub(crate) fn here(card: &Card, asks: bool) -> Frame {
+pub(crate) fn announcement(card: &Card, asks: bool) -> Frame {
     Frame::Here {
         card: Box::new(card.clone()),
         asks,

@@ -115,7 +115,7 @@ impl Mail {
             let interval = (search.sharing_interval * 2).clamp(SHORTEST_SHARING, LONGEST_SHARING);
             (search.next_sharing, search.sharing_interval) = (now + interval, interval);
             let items = vec![Item::Card(card.clone())];
-            self.post(peer, items, path, cx);
+            self.send_unreliable(peer, items, path, cx);
         }
     }
 }

@@ -18,7 +18,7 @@ use super::Mail;
 use super::control::Control;
 use super::inbox::{Ordinal, Stored};
 use super::pacer::Share;
-use super::presence::here;
+use super::presence::announcement;
 use super::routed::with_peer;
 use super::sending::{operation, send};
 use crate::card::Card;
@@ -130,7 +130,7 @@ impl Mail {
             && known.supersedes(&card)
         {
             // Its owner may have been restored from a backup: see `on_own_card`.
-            send(path, here(known, false), cx);
+            send(path, announcement(known, false), cx);
         }
         self.add_contact_via(Some(path), card, None, cx);
         self.mark_maybe_alive(peer, path, cx);
@@ -167,7 +167,7 @@ impl Mail {
                 record_drop(path, "it is for a key that this peer has not", cx);
                 return self.reply_with_card(path, Some(hint), cx);
             }
-            Err(OpenError::Wrong) => return record_drop(path, "it is damaged or forged", cx),
+            Err(OpenError::Invalid) => return record_drop(path, "it is damaged or forged", cx),
         };
         let Ok(envelope) = Envelope::decode(opened.text) else {
             return record_drop(path, "what is in it makes no sense", cx);
@@ -227,10 +227,10 @@ impl Mail {
         let mut has_duplicate = false;
         let mut delay = ACK_DELAY;
         for item in envelope.items {
-            if matches!(item, Item::Letter { .. }) {
+            if matches!(item, Item::Message { .. }) {
                 delay = Duration::ZERO;
             }
-            has_duplicate |= matches!(item, Item::Letter { id, .. } if self.inbox.has(peer, id));
+            has_duplicate |= matches!(item, Item::Message { id, .. } if self.inbox.has(peer, id));
             match self.on_item(origin, item, cx) {
                 Outcome::Ack(id, refused) => acks.push((id, refused)),
                 Outcome::Nothing => {}
@@ -248,8 +248,8 @@ impl Mail {
     fn on_item(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Outcome {
         let peer = origin.peer;
         match item {
-            Item::Letter { .. } => self.on_letter(origin, item, cx),
-            Item::Later { id } => {
+            Item::Message { .. } => self.on_message_item(origin, item, cx),
+            Item::Deferred { id } => {
                 self.defer(peer, id);
                 Outcome::Nothing
             }
@@ -340,9 +340,9 @@ impl Mail {
         }
     }
 
-    /// Handles an [`Item::Letter`].
-    fn on_letter(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Outcome {
-        let Item::Letter {
+    /// Handles an [`Item::Message`].
+    fn on_message_item(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Outcome {
+        let Item::Message {
             id,
             kind,
             left,
@@ -390,7 +390,7 @@ impl Mail {
         match outcome {
             Ok(false) if kind == Kind::Own => {
                 self.note_overflow("inbox", cx);
-                self.refuse_for_now(origin, (id, length), cx);
+                self.report_inbox_full(origin, (id, length), cx);
             }
             Err(Refusal::Full) => self.note_overflow("held", cx),
             Err(Refusal::TooLong) => self.note_overflow("size", cx),
@@ -399,7 +399,7 @@ impl Mail {
         if outcome == Ok(false)
             && let (Kind::Forward, Some(path)) = (kind, origin.path)
         {
-            self.post(peer, vec![Item::Later { id }], path, cx);
+            self.send_unreliable(peer, vec![Item::Deferred { id }], path, cx);
         }
         match outcome {
             Ok(true) => Outcome::Ack(id, None),
@@ -504,20 +504,20 @@ impl Mail {
             };
             let paths = [path, best.filter(|best| Some(*best) != path)];
             for path in paths.into_iter().flatten() {
-                self.post(peer, items.clone(), path, cx);
+                self.send_unreliable(peer, items.clone(), path, cx);
             }
         }
     }
 
     /// Sends acknowledgements or other short notices once, ahead of all messages.
-    pub(super) fn post(
+    pub(super) fn send_unreliable(
         &mut self,
         peer: Public,
         items: Vec<Item>,
         path: Path,
         cx: &mut Cx<'_, Self>,
     ) {
-        self.post_as(peer, items, path, None, cx);
+        self.send_unreliable_as(peer, items, path, None, cx);
     }
 
     /// Sends an item once, by the best path that may carry it.
@@ -531,16 +531,18 @@ impl Mail {
     ) -> bool {
         let constraints = Constraints {
             is_private,
-            barred: self.barred(to, &item),
+            excluded: self.excluded_paths(to, &item),
             ..Constraints::default()
         };
         let path = self.path_to(to, constraints, cx);
-        path.is_some_and(|path| self.post_as(to, vec![item], path, Some(share.into()), cx))
+        path.is_some_and(|path| {
+            self.send_unreliable_as(to, vec![item], path, Some(share.into()), cx)
+        })
     }
 
     /// Sends an envelope once. With a scheduling class (`share`), it queues in the pacer like a
     /// message. Returns false if the queue of a slow transport has no room.
-    pub(super) fn post_as(
+    pub(super) fn send_unreliable_as(
         &mut self,
         peer: Public,
         items: Vec<Item>,
@@ -558,15 +560,15 @@ impl Mail {
         };
         let parcel = self.transmit(sealed, path, cx);
         let metadata = (label, share.unwrap_or_else(|| Priority::Urgent.into()));
-        self.routed.posted(path, parcel, metadata);
+        self.routed.record_metadata(path, parcel, metadata);
         if let Some(share) = share {
-            self.pacer.label(path, parcel, share);
+            self.pacer.set_class(path, parcel, share);
         }
         true
     }
 
     /// Sends an envelope once to the owner of a card, who need not be a contact.
-    pub(crate) fn post_to_stranger(
+    pub(crate) fn send_to_stranger(
         &mut self,
         to: &Card,
         envelope: &Envelope,

@@ -26,11 +26,11 @@ use crate::keys::Public;
 /// The minimum time for which a request may stay open.
 const MIN_OPEN_TIME: Duration = Duration::from_secs(60);
 /// The maximum number of open requests of one caller, and of closed ones that are remembered.
-const PER_CALLER: usize = 8_192;
+const MAX_PER_CALLER: usize = 8_192;
 /// The limits for all callers together, as a multiple of the limits for one.
-const CALLERS: usize = 4;
+const TOTAL_LIMIT_FACTOR: usize = 4;
 /// Under overload, a caller that has not acknowledged an answer for this long counts as gone.
-const ABANDONED: Duration = Duration::from_secs(600);
+const ABANDON_TIMEOUT: Duration = Duration::from_secs(600);
 /// The same without overload, for callers that would wait for ever.
 const ANSWER_LIFE: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The time for which a closed request is remembered. The response to a later copy is that it may
@@ -199,8 +199,9 @@ impl Requests {
 
     fn has_room(&self, from: Public, room: usize) -> bool {
         let (open, bytes) = self.load.get(&from).copied().unwrap_or_default();
-        let is_full = self.incoming.len() >= PER_CALLER * CALLERS || self.bytes / CALLERS > room;
-        open < PER_CALLER && bytes <= room && !is_full
+        let is_full = self.incoming.len() >= MAX_PER_CALLER * TOTAL_LIMIT_FACTOR
+            || self.bytes / TOTAL_LIMIT_FACTOR > room;
+        open < MAX_PER_CALLER && bytes <= room && !is_full
     }
 
     fn insert(&mut self, number: u64, incoming: Incoming) {
@@ -232,7 +233,7 @@ impl Requests {
         if self.closed.insert(request, outcome).is_none() {
             self.closing_order.push_back((request, now));
         }
-        if self.closed.len() > PER_CALLER
+        if self.closed.len() > MAX_PER_CALLER
             && let Some((oldest, _)) = self.closing_order.pop_front()
         {
             self.closed.remove(&oldest);
@@ -250,7 +251,7 @@ impl Mail {
         }
         let is_overloaded = core::mem::take(&mut requests.is_overloaded);
         let life = if is_overloaded {
-            ABANDONED
+            ABANDON_TIMEOUT
         } else {
             ANSWER_LIFE
         };
@@ -461,7 +462,7 @@ impl Mail {
                 answer,
                 headers,
             };
-            self.post(origin.peer, vec![item], path, cx);
+            self.send_unreliable(origin.peer, vec![item], path, cx);
         }
     }
 
@@ -501,7 +502,7 @@ impl Mail {
     }
 
     /// Returns the contacts to which an answer or a transient publication is queued or in flight.
-    pub(crate) fn answering(&self) -> Vec<Public> {
+    pub(crate) fn contacts_with_unsent_output(&self) -> Vec<Public> {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.contacts.select_active(|contact| {
             contact

@@ -165,7 +165,7 @@ impl Mail {
         let heads = Priority::ALL
             .into_iter()
             .filter_map(|priority| self.next_due(peer, priority, cx));
-        let blocked = heads.filter_map(|turn| self.outbox.get(turn.1));
+        let blocked = heads.filter_map(|queue_key| self.outbox.get(queue_key.1));
         let blocked = blocked.filter(|it| !credit.covers(it));
         (blocked.min_by_key(|it| it.body.len())).filter(|_| self.own_flights(peer).is_empty())
     }
@@ -194,7 +194,7 @@ impl Mail {
 impl Mail {
     /// Tells the sender of a message of `length` bytes that the inbox is full, if that is why the
     /// message was not taken.
-    pub(super) fn refuse_for_now(
+    pub(super) fn report_inbox_full(
         &mut self,
         origin: Origin,
         (id, length): (Id, usize),
@@ -206,7 +206,7 @@ impl Mail {
             && (refused.has_asked || refused.quiet_until <= cx.now())
         {
             refused.quiet_until = cx.now() + OLD_SENDER_PAUSE;
-            self.post(origin.peer, vec![Item::Full { id }], path, cx);
+            self.send_unreliable(origin.peer, vec![Item::Full { id }], path, cx);
         }
     }
 
@@ -229,7 +229,7 @@ impl Mail {
             Some(at) => self.wants[at] = want,
             None => self.wants.extend((length >= bytes).then_some(want)),
         }
-        self.post(peer, vec![Item::Room { bytes }], path, cx);
+        self.send_unreliable(peer, vec![Item::Room { bytes }], path, cx);
     }
 
     /// Divides the free room among the senders that wait for it, in their order.

@@ -135,7 +135,7 @@ impl Routed {
     }
 
     /// Records the metadata of an envelope that is sent once.
-    pub(super) fn posted(&mut self, path: Path, parcel: u64, metadata: FrameMetadata) {
+    pub(super) fn record_metadata(&mut self, path: Path, parcel: u64, metadata: FrameMetadata) {
         if is_route(path.carrier) {
             if self.posted.len() == MAX_POSTED {
                 self.posted.pop_front();
@@ -145,7 +145,7 @@ impl Routed {
     }
 
     /// Clears the metadata of the envelopes that were sent once. No frame may be waiting.
-    pub(super) fn forget_posted(&mut self) {
+    pub(super) fn clear_metadata(&mut self) {
         self.posted.clear();
     }
 
@@ -186,14 +186,14 @@ const fn path(peer: Peer) -> Path {
 
 impl Mail {
     /// Returns a bitmask of the paths to `peer`, in their order, that must not carry `item`.
-    pub(super) fn barred(&self, peer: Public, item: &Item) -> u64 {
-        self.barred_for(peer, || Label::of(item))
+    pub(super) fn excluded_paths(&self, peer: Public, item: &Item) -> u64 {
+        self.excluded_for_label(peer, || Label::of(item))
     }
 
-    /// Like `barred`, for an envelope in flight.
-    pub(super) fn barred_flight(&self, peer: Public, id: Id) -> u64 {
+    /// Like `excluded_paths`, for an envelope in flight.
+    pub(super) fn excluded_for_flight(&self, peer: Public, id: Id) -> u64 {
         let flight = || self.contacts.get(peer)?.flights.get(&id);
-        self.barred_for(peer, || self.label_of(id, flight()?))
+        self.excluded_for_label(peer, || self.label_of(id, flight()?))
     }
 
     /// Returns the best path to a contact that is not a route.
@@ -201,7 +201,7 @@ impl Mail {
         let paths = self.contacts.get(peer)?.paths.iter().enumerate();
         let routes = paths.filter(|(_, known)| is_route(known.path.carrier));
         let constraints = Constraints {
-            barred: routes.map(|(at, _)| 1 << at).sum(),
+            excluded: routes.map(|(at, _)| 1 << at).sum(),
             ..Constraints::default()
         };
         self.path_to(peer, constraints, cx)
@@ -225,20 +225,20 @@ impl Mail {
         }
     }
 
-    fn barred_for(&self, peer: Public, label: impl Fn() -> Option<Label>) -> u64 {
+    fn excluded_for_label(&self, peer: Public, label: impl Fn() -> Option<Label>) -> u64 {
         let contact = self
             .contacts
             .get(peer)
             .filter(|_| !self.routed.known.is_empty());
         let paths = contact.into_iter().flat_map(|contact| contact.paths.iter());
-        let mut barred = 0;
+        let mut excluded = 0;
         for (at, measured) in paths.enumerate() {
             let known = self.routed.get(measured.path);
             if known.is_some_and(|known| !known.is_open() && !known.carries(label().as_ref())) {
-                barred |= 1 << at;
+                excluded |= 1 << at;
             }
         }
-        barred
+        excluded
     }
 
     fn label_of(&self, id: Id, flight: &Flight) -> Option<Label> {

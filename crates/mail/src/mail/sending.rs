@@ -39,7 +39,7 @@ use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::interface::{Event, State};
 use crate::keys::Public;
-use crate::outbox::{Outbox, Turn};
+use crate::outbox::{Outbox, QueueKey};
 use crate::paths::{Change, Constraints, Path};
 
 impl Mail {
@@ -54,7 +54,7 @@ impl Mail {
         while let Some((id, content, mut item, mut constraints)) = self.next_admitted_item(peer, cx)
         {
             let priority = item.headers().map(|headers| headers.priority);
-            constraints.barred = self.barred(peer, &item);
+            constraints.excluded = self.excluded_paths(peer, &item);
             let path = self.path_to(peer, constraints, cx);
             // Nothing can be sent without a path and a valid key. An item that is restricted to
             // some paths does not block the others.
@@ -68,7 +68,7 @@ impl Mail {
             }) else {
                 stuck.push((id, content));
                 needs_private |= constraints.is_private;
-                if constraints.is_private || constraints.barred != 0 {
+                if constraints.is_private || constraints.excluded != 0 {
                     continue;
                 }
                 break;
@@ -163,46 +163,51 @@ impl Mail {
             }
         }
         let contact = self.contacts.get(peer)?;
-        let has_credit = |turn: &Turn| {
-            let both = contact.credit.zip(self.outbox.get(turn.1));
+        let has_credit = |queue_key: &QueueKey| {
+            let both = contact.credit.zip(self.outbox.get(queue_key.1));
             both.is_none_or(|(credit, draft)| credit.covers(draft))
         };
         let mut heads = Priority::ALL
             .into_iter()
             .filter_map(|priority| self.next_due(peer, priority, cx));
         let first = heads.find(has_credit);
-        let turn = first.or_else(|| self.spare_turn(peer))?;
-        self.contacts.get_mut(peer)?.due.remove(&turn);
-        let item = self.letter_head(turn, cx)?;
-        let draft = self.outbox.get(turn.1)?;
+        let queue_key = first.or_else(|| self.next_for_spare_slot(peer))?;
+        self.contacts.get_mut(peer)?.due.remove(&queue_key);
+        let item = self.message_header(queue_key, cx)?;
+        let draft = self.outbox.get(queue_key.1)?;
         let constraints = Constraints {
             bytes: draft.body.len(),
             is_private: draft.is_private,
             ..Constraints::default()
         };
-        Some((draft.id, Content::Draft(turn.1), item, constraints))
+        Some((draft.id, Content::Draft(queue_key.1), item, constraints))
     }
 
     /// Returns a waiting message as it goes into an envelope.
-    pub(crate) fn letter(&mut self, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
-        let mut item = self.letter_head(turn, cx)?;
-        self.load_body(turn.1, &mut item);
+    pub(crate) fn message_item(&mut self, queue_key: QueueKey, cx: &Cx<'_, Self>) -> Option<Item> {
+        let mut item = self.message_header(queue_key, cx)?;
+        self.load_body(queue_key.1, &mut item);
         Some(item)
     }
 
     fn load_body(&self, number: u64, item: &mut Item) {
-        if let (Item::Letter { body, .. }, Some(draft)) = (item, self.outbox.get(number)) {
+        if let (Item::Message { body, .. }, Some(draft)) = (item, self.outbox.get(number)) {
             *body = draft.body.bytes();
         }
     }
 
-    /// Like `letter`, but omits the body, which may be on disk and is not needed to choose a path.
-    pub(super) fn letter_head(&mut self, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
+    /// Like `message_item`, but omits the body, which may be on disk and is not needed to choose a
+    /// path.
+    pub(super) fn message_header(
+        &mut self,
+        queue_key: QueueKey,
+        cx: &Cx<'_, Self>,
+    ) -> Option<Item> {
         let date = self.date(cx);
-        let draft = self.outbox.get(turn.1)?;
-        let (after, order) = self.order_of(draft, turn, date, cx);
+        let draft = self.outbox.get(queue_key.1)?;
+        let (after, order) = self.order_of(draft, queue_key, date, cx);
         let relayed_for = draft.relayed_for.filter(|_| draft.kind == Kind::Hold);
-        Some(Item::Letter {
+        Some(Item::Message {
             id: draft.id,
             kind: draft.kind,
             left: draft.until.since(date),
@@ -223,10 +228,10 @@ impl Mail {
         match content {
             Content::Call => contact.calls.push_front(id),
             Content::Draft(number) => {
-                let turn = self.outbox.get(number).map(|draft| (draft.lane(), number));
+                let queue_key = self.outbox.get(number).map(|draft| (draft.lane(), number));
                 contact
                     .due
-                    .extend(turn.filter(|turn| contact.open.contains(turn)));
+                    .extend(queue_key.filter(|queue_key| contact.open.contains(queue_key)));
             }
         }
     }
@@ -390,7 +395,7 @@ impl Mail {
             if was_silent && contact.is_friend {
                 self.request_all_holds(cx);
             }
-            self.contacts.met_on(peer, path, cx);
+            self.contacts.note_authenticated_path(peer, path, cx);
         }
     }
 
@@ -503,7 +508,7 @@ impl Mail {
                 if let (State::Refused(Refusal::Unreadable), Some((sender, _))) =
                     (state, relayed_for)
                 {
-                    self.pass_card(to, sender, cx);
+                    self.forward_card(to, sender, cx);
                 }
             }
         }

@@ -42,7 +42,9 @@ impl Mail {
     pub(crate) fn strangers(&self, cx: &Cx<'_, Self>) -> Strangers {
         let needed = self.evictions_needed();
         match self.policy(cx.config()) {
-            Strangers::Welcome if self.departed(cx).take(needed).count() < needed => Strangers::Ask,
+            Strangers::Welcome if self.evictable_visitors(cx).take(needed).count() < needed => {
+                Strangers::Ask
+            }
             policy => policy,
         }
     }
@@ -53,12 +55,12 @@ impl Mail {
         if needed == 0 {
             return;
         }
-        let mut departed: Vec<_> = self
-            .departed(cx)
+        let mut evictable_visitors: Vec<_> = self
+            .evictable_visitors(cx)
             .map(|(peer, contact)| (contact.last_heard(), peer))
             .collect();
-        departed.sort_unstable();
-        for (_, peer) in departed.into_iter().take(needed) {
+        evictable_visitors.sort_unstable();
+        for (_, peer) in evictable_visitors.into_iter().take(needed) {
             self.remove_contact(peer, cx);
         }
     }
@@ -74,7 +76,7 @@ impl Mail {
         {
             contact.last_seen = contact.last_heard().or(Some(now));
             // The layers send their records and searches to every contact that is not silent.
-            if contact.is_long_gone(cx) && !contact.has_pending() {
+            if contact.is_dormant_visitor(cx) && !contact.has_pending() {
                 let delay = Duration::ZERO;
                 let next = now;
                 contact.liveness = Liveness::Silent { delay, next };
@@ -82,7 +84,7 @@ impl Mail {
         }
         if let Some(absence) = self.presence.forget_visitors {
             let gone = self
-                .departed(cx)
+                .evictable_visitors(cx)
                 .filter(|(_, contact)| contact.is_absent_for(absence, now));
             for peer in gone.map(|(peer, _)| peer).collect::<Vec<_>>() {
                 self.remove_contact(peer, cx);
@@ -99,7 +101,10 @@ impl Mail {
 
     /// Returns the visitors that are offline, and with which nothing is pending. Copies for
     /// subscriptions do not count, because a durable one gets new ones for ever.
-    fn departed(&self, cx: &Cx<'_, Self>) -> impl Iterator<Item = (Public, &ContactState)> {
+    fn evictable_visitors(
+        &self,
+        cx: &Cx<'_, Self>,
+    ) -> impl Iterator<Item = (Public, &ContactState)> {
         let now = cx.now();
         let announce = cx.config().announce;
         let contacts = self.contacts.known.iter().map(|(peer, it)| (*peer, it));
@@ -116,7 +121,7 @@ impl Mail {
 
 impl ContactState {
     /// Returns whether this is a visitor that is dialled only if something waits for it.
-    pub(super) fn is_long_gone(&self, cx: &Cx<'_, Mail>) -> bool {
+    pub(super) fn is_dormant_visitor(&self, cx: &Cx<'_, Mail>) -> bool {
         self.is_absent_for(cx.config().life.max(MIN_DIAL_PERIOD), cx.now())
     }
 
@@ -145,7 +150,7 @@ mod tests {
     use crate::dialling::Request;
     use crate::endpoint::{self, Headers, collect};
     use crate::mail::admission::tests::{fill, wait};
-    use crate::mail::presence::here;
+    use crate::mail::presence::announcement;
     use crate::{Command, Draft, Message};
 
     fn host(setting: Request) -> Machine {
@@ -158,7 +163,7 @@ mod tests {
     fn visit(host: &mut Machine, seed: u8) -> Public {
         let card = Machine::new(seed).endpoint.mail.card().clone();
         let carrier = 0;
-        let frame = here(&card, false);
+        let frame = announcement(&card, false);
         host.call(|it, cx| it.on_message(Peer(seed.into()), Message { carrier, frame }, cx));
         card.key
     }
@@ -192,7 +197,7 @@ mod tests {
                 .clone();
             let carrier = 0;
             let frame = group
-                .encrypt_announcement(&here(&card, false), [0; 32])
+                .encrypt_announcement(&announcement(&card, false), [0; 32])
                 .unwrap();
             host.call(|it, cx| it.on_message(Peer(number), Message { carrier, frame }, cx));
             host.endpoint.mail.contacts.has(card.key)

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::paging::{Backlog, Body};
+use crate::paging::{Body, StartupState};
 
 /// The number of open messages that refer to each row.
 #[derive(Clone, Debug, Default)]
@@ -20,11 +20,11 @@ impl Bodies {
     pub(crate) const ROW: &'static str = "body";
 
     /// Also returns the contents of the rows.
-    pub(super) fn restore(backlog: Backlog<'_>) -> (Self, BTreeMap<u64, Body>) {
+    pub(super) fn restore(startup: StartupState<'_>) -> (Self, BTreeMap<u64, Body>) {
         let mut contents = BTreeMap::new();
-        backlog.scan(Self::ROW, |row, bytes| {
+        startup.scan(Self::ROW, |row, bytes| {
             let body = Body::from(Bytes::copy_from_slice(bytes));
-            backlog.page_out(&body, (Self::ROW, row, None));
+            startup.page_out(&body, (Self::ROW, row, None));
             contents.insert(row, body);
         });
         let bodies = Self {

@@ -195,7 +195,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns why no provider has taken a call within its timeout.
-    pub(super) fn explain_absence(&self, query: &Query, now: Time) -> ServiceError {
+    pub(super) fn no_provider_error(&self, query: &Query, now: Time) -> ServiceError {
         let mut matching = 0;
         let mut trusted = 0;
         let mut all = 0;

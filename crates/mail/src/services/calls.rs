@@ -380,7 +380,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn timeout_error(&self, call: &Call, now: Time) -> ServiceError {
         if !call.may_have_run {
-            return self.explain_absence(&call.query, now);
+            return self.no_provider_error(&call.query, now);
         }
         let remedy = match call.query.is_repeatable {
             true => "check that its providers run and answer",

@@ -15,9 +15,9 @@ use crate::card::Card;
 use crate::keys::Public;
 
 /// The maximum number of records of one provider.
-pub(super) const PER_PROVIDER: usize = 32;
+pub(super) const MAX_PER_PROVIDER: usize = 32;
 /// The maximum number of records of all unknown peers together.
-pub(super) const OF_STRANGERS: usize = 1_024;
+pub(super) const MAX_STRANGER_RECORDS: usize = 1_024;
 
 /// A record, and what this peer has observed of its instance.
 #[derive(Clone, Debug)]
@@ -115,7 +115,7 @@ impl Directory {
     /// unknown peers had too many records.
     pub(super) fn trim(&mut self, contacts: usize, is_contact: impl Fn(Public) -> bool) -> bool {
         let strangers: usize = self.strangers.values().map(VecDeque::len).sum();
-        if strangers > OF_STRANGERS
+        if strangers > MAX_STRANGER_RECORDS
             && let Some(longest) = self.strangers.values_mut().max_by_key(|queue| queue.len())
             && let Some((provider, name)) = longest.pop_front()
             && let Some(records) = self.providers.get_mut(&provider)
@@ -134,7 +134,7 @@ impl Directory {
             self.providers
                 .retain(|peer, _| is_contact(*peer) || listed().any(|(other, _)| other == peer));
         }
-        strangers > OF_STRANGERS
+        strangers > MAX_STRANGER_RECORDS
     }
 
     /// Returns the provider's latest record, if `record` is too old to be stored.
@@ -201,7 +201,7 @@ impl Directory {
 impl Records {
     /// Evicts the oldest dead record if a new name needs its place.
     fn make_room(&mut self, now: Time) -> Result<(), Rejection> {
-        if self.by_name.len() >= PER_PROVIDER {
+        if self.by_name.len() >= MAX_PER_PROVIDER {
             let dead = self.by_name.values().filter(|entry| !entry.is_live(now));
             let oldest = dead.min_by_key(|entry| entry.record.counter);
             self.evict(&oldest.ok_or(Rejection::Quota)?.record.service.name.clone());

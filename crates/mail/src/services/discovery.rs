@@ -262,13 +262,13 @@ impl<P: Host> Layer<'_, P> {
             self.send_notice(peer, &notice, search.is_private, cx);
         }
         if interval <= URGENT_INTERVAL {
-            self.look_for_silent_contacts(search.is_private, cx);
+            self.probe_silent_contacts(search.is_private, cx);
         }
     }
 
     /// Asks unresponsive contacts to announce themselves, except those known only through a
     /// gateway. Service records are exchanged when they respond.
-    pub(super) fn look_for_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
+    pub(super) fn probe_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         let next = &mut self.state.discovery.next_broadcast;
         let contacts = &self.mail.contacts;
         let silent = contacts.select(|it| it.is_silent() && !it.is_introduced());

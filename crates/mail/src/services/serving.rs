@@ -11,7 +11,7 @@ use bytes::Bytes;
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time};
 
-use super::directory::PER_PROVIDER;
+use super::directory::MAX_PER_PROVIDER;
 use super::query::is_contact;
 use super::record::{Record, Service, Status};
 use super::wire::{Advert, Decline, Notice, Prefix};
@@ -143,9 +143,10 @@ impl<P: Host> Layer<'_, P> {
                 "this peer serves {name:?} already: stop that service first, or use another name"
             )));
         }
-        if serving.offers.values().filter(|it| it.is_running()).count() >= PER_PROVIDER {
+        if serving.offers.values().filter(|it| it.is_running()).count() >= MAX_PER_PROVIDER {
             return Err(ServiceError::invalid(format!(
-                "cannot serve {name:?}: a peer has at most {PER_PROVIDER} services; stop one first"
+                "cannot serve {name:?}: a peer has at most {MAX_PER_PROVIDER} services; stop one \
+                 first"
             )));
         }
         let counter = serving.next_counter(cx);
@@ -161,7 +162,7 @@ impl<P: Host> Layer<'_, P> {
         serving.offers.insert(service.name.clone(), offer);
         self.publish(&service.name, cx);
         P::services_changed(self, cx);
-        self.look_for_silent_contacts(false, cx);
+        self.probe_silent_contacts(false, cx);
         Ok(())
     }
 

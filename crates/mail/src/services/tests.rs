@@ -6,7 +6,7 @@ use bytes::Bytes;
 use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
 use proptest::prelude::*;
 
-use super::directory::{OF_STRANGERS, PER_PROVIDER};
+use super::directory::{MAX_PER_PROVIDER, MAX_STRANGER_RECORDS};
 use super::introduction::MAX_INTRODUCED;
 use super::record::{Record, Status};
 use super::wire::{Advert, Decline, Notice, Prefix};
@@ -198,7 +198,7 @@ fn ten_thousand_records_of_strangers_push_out_only_their_own() {
     for number in 2..10_002 {
         caller.hear(&healthy(&secret(number), "weather", 1));
     }
-    assert_eq!(caller.stored(), OF_STRANGERS + 1);
+    assert_eq!(caller.stored(), MAX_STRANGER_RECORDS + 1);
     let live = caller.live("weather");
     assert!(live.contains(&contact.public()) && live.contains(&stranger.public()));
 }
@@ -212,13 +212,13 @@ fn one_provider_has_a_quota_and_its_evicted_records_cannot_be_replayed() {
     (1..=40).for_each(|number| caller.hear(&numbered(number)));
     assert_eq!(
         (caller.stored(), caller.refused("quota")),
-        (PER_PROVIDER, 8.0)
+        (MAX_PER_PROVIDER, 8.0)
     );
     caller.now = Time::from_secs(100);
     caller.hear(&numbered(41));
     caller.hear(&numbered(1));
     assert_eq!((caller.live("s41").len(), caller.live("s1").len()), (1, 0));
-    assert_eq!(caller.stored(), PER_PROVIDER);
+    assert_eq!(caller.stored(), MAX_PER_PROVIDER);
 }
 
 #[test]

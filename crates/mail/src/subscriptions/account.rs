@@ -13,7 +13,7 @@ const MAX_TOPICS: usize = 16;
 
 /// The reason why a publication missed a subscription. See `docs/reference/subscriptions.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Miss {
+pub(super) enum DropReason {
     Absent,
     Cancelled,
     Closed,
@@ -35,7 +35,7 @@ pub(super) enum Miss {
     Visitor,
 }
 
-impl Miss {
+impl DropReason {
     /// Returns the `reason` of the metric.
     pub(super) const fn name(self) -> &'static str {
         match self {
@@ -63,7 +63,7 @@ impl Miss {
 
     /// Returns whether it counts in `publications_missed` and has a line in the log file. Programs
     /// rely on the reasons that those had in 0.1.3, so later ones are only in the full account.
-    pub(super) const fn is_released(self) -> bool {
+    pub(super) const fn is_legacy_reason(self) -> bool {
         matches!(
             self,
             Self::Absent
@@ -114,18 +114,24 @@ impl Miss {
 /// The counts since the start, and those that are not logged yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Account {
-    totals: BTreeMap<Miss, u64>,
+    totals: BTreeMap<DropReason, u64>,
     /// The topics that were logged since the last announcement, each with the count after its line.
     /// Warnings are tracked separately, so that no other line suppresses one.
-    unlogged: BTreeMap<(Miss, bool), BTreeMap<String, u64>>,
+    unlogged: BTreeMap<(DropReason, bool), BTreeMap<String, u64>>,
 }
 
 impl Account {
     /// Counts publications, and returns whether the caller has to log them now.
-    pub(super) fn add(&mut self, miss: Miss, is_warning: bool, topic: &str, count: u64) -> bool {
-        let total = self.totals.entry(miss).or_default();
+    pub(super) fn add(
+        &mut self,
+        cause: DropReason,
+        is_warning: bool,
+        topic: &str,
+        count: u64,
+    ) -> bool {
+        let total = self.totals.entry(cause).or_default();
         *total = total.saturating_add(count);
-        let topics = self.unlogged.entry((miss, is_warning)).or_default();
+        let topics = self.unlogged.entry((cause, is_warning)).or_default();
         let is_named = topics.len() < MAX_TOPICS || topics.contains_key(topic);
         let topic = if is_named { topic } else { "" };
         match topics.get_mut(topic) {
@@ -140,9 +146,9 @@ impl Account {
     /// Returns the lines for what is not logged yet.
     pub(super) fn take_lines(&mut self) -> Vec<String> {
         let mut lines = Vec::new();
-        for ((miss, _), topics) in &mut self.unlogged {
+        for ((cause, _), topics) in &mut self.unlogged {
             let counted = topics.iter_mut().filter(|(_, count)| **count > 0);
-            lines.extend(counted.map(|(topic, count)| line(*miss, topic, core::mem::take(count))));
+            lines.extend(counted.map(|(topic, count)| line(*cause, topic, core::mem::take(count))));
         }
         lines
     }
@@ -154,15 +160,20 @@ impl Account {
 
     pub(super) fn totals(&self) -> BTreeMap<&'static str, u64> {
         let totals = self.totals.iter();
-        totals.map(|(miss, count)| (miss.name(), *count)).collect()
+        totals
+            .map(|(cause, count)| (cause.name(), *count))
+            .collect()
     }
 
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
-        let sample = |name, help, (miss, count): (&Miss, &u64)| {
-            Sample::counter(name, help, *count as f64).with("reason", miss.name())
+        let sample = |name, help, (cause, count): (&DropReason, &u64)| {
+            Sample::counter(name, help, *count as f64).with("reason", cause.name())
         };
         let help = "Publications that were refused, or did not reach a subscription";
-        let released = self.totals.iter().filter(|(miss, _)| miss.is_released());
+        let released = self
+            .totals
+            .iter()
+            .filter(|(cause, _)| cause.is_legacy_reason());
         samples.extend(released.map(|it| sample("publications_missed", help, it)));
         let help = "Publications that were dropped, for any reason";
         samples.extend((self.totals.iter()).map(|it| sample("publications_dropped", help, it)));
@@ -170,13 +181,13 @@ impl Account {
 }
 
 /// Returns the line of the log. An empty topic stands for an unknown one, or for several.
-pub(super) fn line(miss: Miss, topic: &str, count: u64) -> String {
+pub(super) fn line(cause: DropReason, topic: &str, count: u64) -> String {
     let topic = match topic {
         "" => String::new(),
         topic => format!(" topic={topic:?}"),
     };
-    let reason = miss.name();
-    let why = miss.explanation();
+    let reason = cause.name();
+    let why = cause.explanation();
     format!("publications missed: reason={reason} count={count}{topic}: {why}")
 }
 
@@ -195,8 +206,8 @@ mod tests {
             let mut lines = Vec::new();
             for (topic, count) in &drops {
                 let topic = topic.to_string();
-                if account.add(Miss::Lost, false, &topic, *count) {
-                    lines.push(line(Miss::Lost, &topic, *count));
+                if account.add(DropReason::Lost, false, &topic, *count) {
+                    lines.push(line(DropReason::Lost, &topic, *count));
                 }
             }
             lines.extend(account.take_lines());

@@ -17,7 +17,7 @@ use crate::keys::Public;
 #[derive(Default)]
 struct Matches {
     /// The pools of subscriptions that are in no queue group.
-    alone: Vec<usize>,
+    ungrouped: Vec<usize>,
     /// The numbers of the matching pools, by queue group.
     groups: BTreeMap<Arc<str>, Vec<usize>>,
     omitted: Omitted,
@@ -119,19 +119,19 @@ impl<P: Host> Layer<'_, P> {
         self.find_audiences(publish, false, cx)
     }
 
-    /// Like `audiences`. With `is_narrow`, a group has only the member whose turn it is, if one is
-    /// present and has room for a stored copy.
+    /// Like `audiences`. With `only_next_member`, a group has only the member whose turn it is,
+    /// if one is present and has room for a stored copy.
     pub(super) fn find_audiences(
         &mut self,
         publish: &Publish,
-        is_narrow: bool,
+        only_next_member: bool,
         cx: &mut Cx<'_, P>,
     ) -> (Vec<Audience>, Omitted) {
         let matches = self.match_pools(publish);
-        let mut alone = Vec::from_iter(self.targets(&matches.alone, &publish.draft, cx));
+        let mut ungrouped = Vec::from_iter(self.targets(&matches.ungrouped, &publish.draft, cx));
         let me = self.mail.identity.key();
-        alone.sort_by_key(|it| (it.member.0 != me, it.member));
-        let mut audiences = Vec::from_iter(alone.into_iter().map(|target| vec![target]));
+        ungrouped.sort_by_key(|it| (it.member.0 != me, it.member));
+        let mut audiences = Vec::from_iter(ungrouped.into_iter().map(|target| vec![target]));
         for (group, pools) in &matches.groups {
             let workers = pools
                 .iter()
@@ -139,7 +139,7 @@ impl<P: Host> Layer<'_, P> {
             let workers = workers.count();
             let only = if workers == pools.len() && publish.transient.is_empty() {
                 self.queue_target(group, pools, &publish.draft, cx)
-            } else if workers == 0 && is_narrow {
+            } else if workers == 0 && only_next_member {
                 self.target_in_turn(pools, &publish.draft, cx)
             } else {
                 None
@@ -179,7 +179,7 @@ impl<P: Host> Layer<'_, P> {
                     .entry(Arc::clone(group))
                     .or_default()
                     .push(number),
-                (_, None) => matches.alone.push(number),
+                (_, None) => matches.ungrouped.push(number),
             }
         }
         former_groups.retain(|group| !matches.groups.contains_key(*group));

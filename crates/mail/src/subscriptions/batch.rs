@@ -136,7 +136,7 @@ impl Batch {
                 10 => batch.headers = Headers::read(value.bytes()?)?,
                 11 if topic.is_empty() || batch.bodies.len() * OVERHEAD > MAX_UNREAD => {
                     return Err(WireError::Invalid(
-                        "a batch has publications that it may not",
+                        "a batch has too many publications, or no topic for them",
                     ));
                 }
                 11 => batch.bodies.push(bytes.slice_ref(value.bytes()?)),

@@ -2,7 +2,7 @@
 
 use peerglass_core::Cx;
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::transient::Trigger;
 use super::{Host, Layer, Reply, reply};
 use crate::interface::Tag;
@@ -30,13 +30,13 @@ impl<P: Host> Layer<'_, P> {
         // The result is to include the last losses in transit.
         if is_drained && self.unconfirmed(cx).is_empty() && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
-            state.log_missed(cx);
+            state.log_dropped(cx);
             let mut totals = state.account.totals();
             // These are reported but not recorded as dropped: their silent subscribers may yet
             // confirm them.
             let unacked = state.outgoing.unacked() as u64;
             if unacked > 0 {
-                *totals.entry(Miss::Unconfirmed.name()).or_default() += unacked;
+                *totals.entry(DropReason::Unconfirmed.name()).or_default() += unacked;
             }
             for tag in state.draining.drain(..) {
                 reply(tag, Reply::Drained(totals.clone()), cx);
@@ -62,7 +62,7 @@ impl<P: Host> Layer<'_, P> {
         // Those that wait for a link are encoded already, so their topics are unknown.
         let unsent = unsent.chain([("", queued)]);
         for (topic, count) in Vec::from_iter(unsent.map(|(topic, n)| (topic.to_owned(), n))) {
-            state.warn_missed(Miss::Closed, &topic, count, cx, || {
+            state.warn_dropped(DropReason::Closed, &topic, count, cx, || {
                 let to = match topic.is_empty() {
                     true => String::new(),
                     false => format!(" to {topic:?}"),
@@ -74,7 +74,7 @@ impl<P: Host> Layer<'_, P> {
                 )
             });
         }
-        state.log_missed(cx);
+        state.log_dropped(cx);
         let messages = self.mail.outbox().own();
         let jobs = state.jobs.len();
         if messages + jobs > 0 {

@@ -20,7 +20,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::wire::{Interest, Notice, Version};
 use super::{Host, Layer, Timer};
 use crate::config::Strangers;
@@ -32,7 +32,7 @@ use crate::mail::control::Control;
 /// The lists of contacts.
 const ROW: &str = "interests";
 /// The time for which copies may stay unacknowledged before their subscriber is probed.
-const PROBE: Duration = Duration::from_secs(10);
+const PROBE_DELAY: Duration = Duration::from_secs(10);
 /// The grace period after a query's timeout, after which subscriptions lapse.
 const LEASE: Duration = Duration::from_secs(120);
 /// The time for which subscriptions that have lapsed are remembered.
@@ -162,7 +162,7 @@ impl Links {
     /// Schedules a probe of a contact, which is skipped if it acknowledges its copies soon.
     pub(super) fn watch<P: Host>(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         if let Some(link) = self.all.get_mut(&peer) {
-            link.set_alarm(peer, cx.now() + PROBE, cx);
+            link.set_alarm(peer, cx.now() + PROBE_DELAY, cx);
         }
     }
 
@@ -291,7 +291,7 @@ impl<P: Host> Layer<'_, P> {
             self.send_list(peer, !is_settled, is_private, cx);
         }
         if has_list {
-            self.cancel_copies(peer, |_| true, Miss::Ended, cx);
+            self.cancel_copies(peer, |_| true, DropReason::Ended, cx);
             self.poll_workers_now(peer, cx);
         }
         self.state.links.watch(peer, cx);
@@ -342,11 +342,11 @@ impl<P: Host> Layer<'_, P> {
             false => self.mail.has_plain_copies(peer),
         };
         let is_missing = !is_online && link.non_durable().next().is_some();
-        let is_suspect = (has_copies || is_missing) && link.heard + PROBE <= now;
+        let is_suspect = (has_copies || is_missing) && link.heard + PROBE_DELAY <= now;
         if link.query.is_some() || is_suspect || link.has_lapsed || !link.is_settled(own) {
             self.query(peer, is_online || has_copies, is_visitor, cx);
         } else if has_copies {
-            link.set_alarm(peer, link.heard + PROBE, cx);
+            link.set_alarm(peer, link.heard + PROBE_DELAY, cx);
         }
     }
 
@@ -421,7 +421,7 @@ impl<P: Host> Layer<'_, P> {
             link.save(peer, cx);
             self.state.links.revision += 1;
         }
-        self.cancel_copies(peer, |it| it.is_durable, Miss::Lapsed, cx);
+        self.cancel_copies(peer, |it| it.is_durable, DropReason::Lapsed, cx);
     }
 
     /// Forgets the subscriptions that lapsed long ago. A contact that returns states them again.
@@ -448,7 +448,7 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         peer: Public,
         keeps: fn(&Interest) -> bool,
-        miss: Miss,
+        cause: DropReason,
         cx: &mut Cx<'_, P>,
     ) {
         let link = self.state.links.entry(peer);
@@ -456,7 +456,7 @@ impl<P: Host> Layer<'_, P> {
         let copies = self.mail.waiting_copies(peer).filter(|it| !is_kept(it.1));
         for (number, _) in Vec::from_iter(copies) {
             let topic = self.mail.outbox().get(number).map_or("", |it| &it.topic);
-            self.state.note_missed(miss, topic, 1, cx);
+            self.state.note_dropped(cause, topic, 1, cx);
             self.with_mail(cx, |mail, cx| {
                 mail.set_message_state(number, State::Cancelled, cx)
             });
@@ -487,7 +487,7 @@ impl Link {
     /// Returns whether a query has timed out, with no other recent sign of life.
     pub(super) fn is_unresponsive(&self, now: Time) -> bool {
         self.query
-            .is_some_and(|query| query.deadline.max(self.heard + PROBE) <= now)
+            .is_some_and(|query| query.deadline.max(self.heard + PROBE_DELAY) <= now)
     }
 
     /// Drops a query that has timed out, so that calls wait for the next. It does so once, or a

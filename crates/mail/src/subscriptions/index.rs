@@ -78,13 +78,13 @@ impl Index {
                 node.children.entry(token.to_owned()).or_default()
             });
             node.pools.push(index.pools.len());
-            let takers = members.iter().filter(|_| group.is_some() && !is_worker);
+            let candidates = members.iter().filter(|_| group.is_some() && !is_worker);
             index.pools.push(Pool {
                 pattern: pattern.as_str().into(),
                 group: group.as_deref().map(Arc::from),
                 is_worker,
                 access,
-                order: takers.map(|it| (None, it.1 ^ salt, *it)).collect(),
+                order: candidates.map(|it| (None, it.1 ^ salt, *it)).collect(),
                 members,
             });
         }

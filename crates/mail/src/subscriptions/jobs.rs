@@ -51,7 +51,7 @@ use self::job::{Job, MAX_FAILURES};
 pub(crate) use self::table::JOB_ROWS;
 use self::table::Table;
 use self::workers::{Held, Workers};
-use super::account::Miss;
+use super::account::DropReason;
 use super::{Host, Layer, Member, Publish, Timer};
 use crate::config::Config;
 use crate::envelope::Id;
@@ -59,7 +59,7 @@ use crate::headers::Headers;
 use crate::interface::Draft;
 use crate::keys::Public;
 use crate::mail::admission::fits_share;
-use crate::paging::{Backlog, Rows};
+use crate::paging::{Rows, StartupState};
 use crate::sample::Sample;
 
 /// The topic of dead letters in the publisher's inbox.
@@ -152,11 +152,11 @@ impl Jobs {
 }
 
 impl<P: Host> Layer<'_, P> {
-    pub(crate) fn restore_jobs(&mut self, backlog: Backlog<'_>, now: Time) {
+    pub(crate) fn restore_jobs(&mut self, startup: StartupState<'_>, now: Time) {
         self.refresh_index();
         let jobs = &mut self.state.jobs;
-        jobs.table = Table::restore(backlog, &self.state.index);
-        let lag = backlog.saved.get(LAG).and_then(|row| row.try_into().ok());
+        jobs.table = Table::restore(startup, &self.state.index);
+        let lag = startup.saved.get(LAG).and_then(|row| row.try_into().ok());
         jobs.lag = Duration::from_nanos(lag.map_or(0, u64::from_be_bytes));
         for (number, job, lease) in jobs.table.leases() {
             jobs.workers.activate(lease.member).leases.push(Held {
@@ -262,7 +262,8 @@ impl<P: Host> Layer<'_, P> {
 
     fn expire(&mut self, number: u64, job: &Job, cx: &mut Cx<'_, P>) {
         self.state.jobs.table.remove(number, job, cx);
-        self.state.note_missed(Miss::Expired, &job.topic, 1, cx);
+        self.state
+            .note_dropped(DropReason::Expired, &job.topic, 1, cx);
     }
 
     /// Makes dead letters of the jobs that have failed too often, as far as the inbox has room.
@@ -287,7 +288,7 @@ impl<P: Host> Layer<'_, P> {
         self.state.jobs.table.remove(number, &job, cx);
         let me = self.mail.identity.key();
         let Job { topic, group, .. } = &job;
-        self.state.warn_missed(Miss::DeadLetter, topic, 1, cx, || {
+        self.state.warn_dropped(DropReason::DeadLetter, topic, 1, cx, || {
             format!(
                 "workers of the queue group {group:?} have lost a job on {topic:?} {MAX_FAILURES} \
                  times: it is now in this peer's inbox, on the topic {DEAD_LETTERS:?}"

@@ -21,7 +21,7 @@ const MAX_PROBES: u32 = 16;
 
 /// The condition that a call waits for on a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum WaitCondition {
     Nothing,
     /// Room in the window for another batch.
     Room,
@@ -127,17 +127,18 @@ impl Outflow {
     pub(super) fn probe(
         &mut self,
         is_stalled: bool,
-        need: Need,
+        condition: WaitCondition,
         timeout: Duration,
         now: Time,
     ) -> bool {
-        let is_urgent = !self.has_room() || self.stalls_at.is_some() || need == Need::Room;
+        let is_urgent =
+            !self.has_room() || self.stalls_at.is_some() || condition == WaitCondition::Room;
         // The batches that ask may be lost, or the window has shrunk and none does.
         let needs_credit = match self.is_reported {
             true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
             false => self.asked <= self.read,
         };
-        if needs_credit && (need == Need::Drain || !self.has_room()) {
+        if needs_credit && (condition == WaitCondition::Drain || !self.has_room()) {
             self.asked = self.sent.offset;
         } else if now < self.probed.0 + if is_urgent { timeout / 8 } else { timeout } {
             return false;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::Cx;
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::batch::MAX_LENGTH;
 use super::waiting::{Call, Members};
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
@@ -103,10 +103,10 @@ impl<P: Host> Layer<'_, P> {
         let length = publish.draft.length();
         // Waiting calls are keyed by their whole audience, so the shortcut of examining one member
         // per group applies only if no call waits.
-        let is_narrow = self.state.waiting.len() == 0;
-        let (mut audiences, mut omitted) = self.find_audiences(publish, is_narrow, cx);
+        let only_next_member = self.state.waiting.len() == 0;
+        let (mut audiences, mut omitted) = self.find_audiences(publish, only_next_member, cx);
         let mut plan = self.plan_copies(tag, &audiences, length, cx.config());
-        if is_narrow && !(plan.full.is_empty() && plan.lapsing.is_empty()) {
+        if only_next_member && !(plan.full.is_empty() && plan.lapsing.is_empty()) {
             (audiences, _) = self.audiences(publish, cx);
             plan = self.plan_copies(tag, &audiences, length, cx.config());
         }
@@ -119,7 +119,7 @@ impl<P: Host> Layer<'_, P> {
             }
             Some((peer, _)) if !publish.skips_full => {
                 self.state
-                    .note_missed(Miss::Refused, &publish.draft.topic, 1, cx);
+                    .note_dropped(DropReason::Refused, &publish.draft.topic, 1, cx);
                 // A retry must not count them twice.
                 omitted.lapsed = 0;
                 Err(no_room(&publish.draft.topic, *peer))
@@ -142,43 +142,51 @@ impl<P: Host> Layer<'_, P> {
         let count = publish.transient.len().max(1);
         let visitors = usize::from(omitted.has_visitor);
         let former = omitted.former;
-        (self.state).note_missed(Miss::Lapsed, topic, count * omitted.lapsed, cx);
+        (self.state).note_dropped(DropReason::Lapsed, topic, count * omitted.lapsed, cx);
         if !has_no_audience {
-            (self.state).note_missed(Miss::Visitor, topic, count * visitors, cx);
-            return (self.state).note_missed(Miss::Former, topic, count * former, cx);
+            (self.state).note_dropped(DropReason::Visitor, topic, count * visitors, cx);
+            return (self.state).note_dropped(DropReason::Former, topic, count * former, cx);
         }
-        let unheard =
+        let warning =
             |why: &str| format!("a publication to {topic:?} has reached no subscriber, {why}");
         if visitors + former > 0 {
             let why = "because only visitors subscribe to it: publish it with `public`, or `add` \
                        them as contacts";
-            (self.state).warn_missed(Miss::Visitor, topic, count * visitors, cx, || unheard(why));
+            (self.state).warn_dropped(DropReason::Visitor, topic, count * visitors, cx, || {
+                warning(why)
+            });
             let why = "because its subscribers have not been heard under this invitation: give it \
                        to them, and publish again when they are online";
-            return (self.state)
-                .warn_missed(Miss::Former, topic, count * former, cx, || unheard(why));
+            return (self.state).warn_dropped(
+                DropReason::Former,
+                topic,
+                count * former,
+                cx,
+                || warning(why),
+            );
         }
         if omitted.lapsed > 0 {
             return;
         }
         let unknown = self.state.links.unknown().find(|it| !self.is_visitor(*it));
         if let Some(peer) = unknown {
-            self.state.warn_missed(Miss::Unknown, topic, count, cx, || {
-                unheard(&format!(
+            self.state.warn_dropped(DropReason::Unknown, topic, count, cx, || {
+                warning(&format!(
                     "and the contact {} has never stated its subscriptions: publish again when it \
                      is online, or use `send`",
                     peer.short()
                 ))
             });
-        } else if let Some(peer) = self.mail.contacts.stranger_that_wrote() {
-            (self.state).warn_missed(Miss::NoSubscriber, topic, count, cx, || {
-                unheard(&format!(
+        } else if let Some(peer) = self.mail.contacts.unknown_sender() {
+            (self.state).warn_dropped(DropReason::NoSubscriber, topic, count, cx, || {
+                warning(&format!(
                     "and the stranger {} has written to this peer: `add` it if it is a subscriber",
                     peer.short()
                 ))
             });
         } else {
-            self.state.note_missed(Miss::NoSubscriber, topic, count, cx);
+            self.state
+                .note_dropped(DropReason::NoSubscriber, topic, count, cx);
         }
     }
 
@@ -262,8 +270,9 @@ impl<P: Host> Layer<'_, P> {
         }
         let topic = &publish.draft.topic;
         self.state
-            .note_missed(Miss::Skipped, topic, plan.full.len(), cx);
-        self.state.note_missed(Miss::Lapsed, topic, plan.lapsed, cx);
+            .note_dropped(DropReason::Skipped, topic, plan.full.len(), cx);
+        self.state
+            .note_dropped(DropReason::Lapsed, topic, plan.lapsed, cx);
         // Last, because it admits waiting sends, which could take the reserved room.
         for peer in plan.lapsing {
             self.lapse(peer, cx);

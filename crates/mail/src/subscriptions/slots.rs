@@ -11,7 +11,7 @@
 //! |---|---|
 //! | never | at once; the mark follows, so a sudden crash may go uncounted |
 //! | once or more | when the mark is on disk and the publisher is notified |
-//! | [`SUSPECT`] times | also only alone, so that the jobs that ran beside it are cleared |
+//! | [`SUSPECT_LOSSES`] times | also only alone, so that the jobs that ran beside it are cleared |
 //!
 //! An application may keep a job for ever, so one that has held up another for
 //! [`MAX_CONFLICT_WAIT`] stops doing so. Two suspects never run together.
@@ -32,10 +32,10 @@ use crate::mail::control::Control;
 /// Marks the jobs that the application has read, by their numbers in the inbox.
 const BEGUN: &str = "begun";
 /// The number of outcomes that are kept for publishers that have missed their report.
-const OUTCOMES: usize = 4_096;
+const MAX_OUTCOMES: usize = 4_096;
 /// A job that was lost this often is a *suspect*: it may crash workers, so it runs alone. That
 /// leaves two attempts before a dead letter.
-const SUSPECT: u32 = 3;
+const SUSPECT_LOSSES: u32 = 3;
 /// The maximum time that a job waits for the jobs it should not run beside.
 const MAX_CONFLICT_WAIT: Duration = Duration::from_secs(300);
 
@@ -61,7 +61,7 @@ struct Held {
     id: Id,
     /// Whether its publisher takes it back after a rejection.
     is_returnable: bool,
-    /// Whether the job was lost so often that it must run alone: see `SUSPECT`.
+    /// Whether the job was lost so often that it must run alone: see `SUSPECT_LOSSES`.
     is_suspect: bool,
     /// Whether it waits here after a rejection, or has done so.
     was_rejected: bool,
@@ -128,7 +128,7 @@ impl Slots {
     }
 
     fn remember(&mut self, from: Public, (id, outcome): (Id, Outcome)) {
-        if self.outcomes.len() >= OUTCOMES {
+        if self.outcomes.len() >= MAX_OUTCOMES {
             self.outcomes.pop_front();
         }
         self.outcomes.push_back((from, id, outcome));
@@ -156,7 +156,7 @@ impl<P: Host> Layer<'_, P> {
             source: (letter.from, headers.is_private),
             id: letter.id,
             is_returnable: headers.is_returnable,
-            is_suspect: headers.deliveries >= Some(SUSPECT),
+            is_suspect: headers.deliveries >= Some(SUSPECT_LOSSES),
             was_rejected: false,
             is_read: false,
             is_overdue: false,
@@ -216,8 +216,8 @@ impl<P: Host> Layer<'_, P> {
                 let seconds = MAX_CONFLICT_WAIT.as_secs();
                 cx.emit(P::warning(format!(
                     "the worker for {pattern:?} has been held up for {seconds} s by {count} of its \
-                     jobs, because a job that was lost {SUSPECT} times should run alone: accept or \
-                     reject every job that is read"
+                     jobs, because a job that was lost {SUSPECT_LOSSES} times should run alone: \
+                     accept or reject every job that is read"
                 )));
             }
             self.permit_job(subscription, cx);

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Cx;
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::batch::{Batch, MAX_UNREAD, Position, Progress, cost};
 use super::commands::{Backlog, Delivery, Receipt};
 use super::wire::Version;
@@ -153,7 +153,7 @@ impl<P: Host> Layer<'_, P> {
             is_credit_due = is_behind;
             layer.received += count as u64;
         }
-        layer.note_missed(Miss::Lost, "", lost as usize, cx);
+        layer.note_dropped(DropReason::Lost, "", lost as usize, cx);
         if let Some((tag, _)) = reader {
             let backlog = layer.incoming.backlogs.entry(member.1).or_default();
             backlog.add(count);
@@ -218,7 +218,7 @@ impl<P: Host> Layer<'_, P> {
         let own = &self.state.own;
         let backlogs = &mut self.state.incoming.backlogs;
         for (id, backlog) in Vec::from_iter(backlogs.extract_if(.., |id, _| !own.is_open(*id))) {
-            (self.state).note_missed(Miss::Unsubscribed, "", backlog.discard(), cx);
+            (self.state).note_dropped(DropReason::Unsubscribed, "", backlog.discard(), cx);
             // Without a last credit, publishers would count the latest ones as unconfirmed too.
             let streams = self.state.incoming.streams.iter().filter(|it| it.0.1 == id);
             for (member, is_private) in Vec::from_iter(streams.map(|it| (*it.0, it.1.is_private))) {

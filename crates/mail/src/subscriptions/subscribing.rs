@@ -5,7 +5,7 @@
 
 use peerglass_core::Cx;
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::{Host, Layer, Reply, Subscribe, TopicError, pattern, reply};
 use crate::headers::Headers;
 use crate::interface::{Command, Letter, Tag};
@@ -101,7 +101,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn discard_copy(&mut self, letter: &Letter, cx: &mut Cx<'_, P>) {
         self.state
-            .note_missed(Miss::Unsubscribed, &letter.topic, 1, cx);
+            .note_dropped(DropReason::Unsubscribed, &letter.topic, 1, cx);
         self.remove_received(letter.number, cx);
     }
 

@@ -10,7 +10,7 @@ use crate::envelope::{Channel, Id};
 use crate::headers::Headers;
 use crate::interface::Letter;
 use crate::mail::control::Control;
-use crate::mail::presence::here;
+use crate::mail::presence::announcement;
 use crate::{Command, Message, Public, Strangers, dialling, endpoint};
 
 /// Returns a publisher with a visitor that has a durable subscription.
@@ -35,7 +35,7 @@ fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> Public {
 fn subscribe_with(host: &mut Machine, number: u8, interest: Interest) -> Public {
     let visitor = Machine::new(number);
     let carrier = 0;
-    let frame = here(visitor.endpoint.mail.card(), false);
+    let frame = announcement(visitor.endpoint.mail.card(), false);
     host.call(|it, cx| it.on_message(Peer(number.into()), Message { carrier, frame }, cx));
     let notice = Notice {
         version: (1, 1),

@@ -19,9 +19,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
-use super::account::Miss;
+use super::account::DropReason;
 use super::batch::Batch;
-use super::outflow::{Need, Outflow};
+use super::outflow::{Outflow, WaitCondition};
 use super::publishing::Target;
 use super::waiting::Call;
 use super::wire::of_peer;
@@ -189,7 +189,7 @@ impl<P: Host> Layer<'_, P> {
         let at = waiting.iter().position(|it| it.tag == tag);
         if let Some(Pending { call, owed, .. }) = at.and_then(|at| waiting.remove(at)) {
             let count = call.publish.transient.len() * owed.map_or(0, |it| it.len());
-            (self.state).note_missed(Miss::Cancelled, &call.publish.draft.topic, count, cx);
+            (self.state).note_dropped(DropReason::Cancelled, &call.publish.draft.topic, count, cx);
         }
     }
 
@@ -207,7 +207,7 @@ impl<P: Host> Layer<'_, P> {
         if let Some(owed) = &pending.owed {
             audiences.retain(|it| owed.contains(&AudienceId::of(it)));
             let ended = owed.len().saturating_sub(audiences.len()) * publish.transient.len();
-            (self.state).note_missed(Miss::Ended, &publish.draft.topic, ended, cx);
+            (self.state).note_dropped(DropReason::Ended, &publish.draft.topic, ended, cx);
         }
         if publish.skips_full && !publish.waits && deadline.is_none() {
             let peers = audiences.iter().flatten().map(|it| it.member.0);
@@ -222,12 +222,12 @@ impl<P: Host> Layer<'_, P> {
         {
             self.open_stream(target, cx);
             self.retry_stream(target.member, is_private, cx);
-            let need = match pending.awaited.contains(&target.member) {
-                true => Need::Room,
-                false => Need::Nothing,
+            let condition = match pending.awaited.contains(&target.member) {
+                true => WaitCondition::Room,
+                false => WaitCondition::Nothing,
             };
             if !self.would_overtake(target.member, publish) {
-                self.probe_stream(target.member, is_private, need, cx);
+                self.probe_stream(target.member, is_private, condition, cx);
             }
         }
         let choose = |it: &Vec<Target>| self.choose_member(it, publish, is_late, cx);
@@ -249,11 +249,11 @@ impl<P: Host> Layer<'_, P> {
                 Choice::Skip => {
                     self.state.outgoing.note_slow(audience);
                     self.state
-                        .note_missed(Miss::Skipped, &publish.draft.topic, size, cx);
+                        .note_dropped(DropReason::Skipped, &publish.draft.topic, size, cx);
                 }
                 Choice::Absent => {
                     self.state
-                        .note_missed(Miss::Absent, &publish.draft.topic, size, cx)
+                        .note_dropped(DropReason::Absent, &publish.draft.topic, size, cx)
                 }
                 Choice::Wait => {}
             }
@@ -270,8 +270,8 @@ impl<P: Host> Layer<'_, P> {
     }
 
     fn refuse_transient(&mut self, tag: Tag, publish: &Publish, peer: Public, cx: &mut Cx<'_, P>) {
-        self.state.note_missed(
-            Miss::Refused,
+        self.state.note_dropped(
+            DropReason::Refused,
             &publish.draft.topic,
             publish.transient.len(),
             cx,
@@ -390,7 +390,7 @@ impl<P: Host> Layer<'_, P> {
                 has_sent = true;
             } else {
                 self.state
-                    .note_missed(Miss::Skipped, &publish.draft.topic, 1, cx);
+                    .note_dropped(DropReason::Skipped, &publish.draft.topic, 1, cx);
             }
         }
         has_sent

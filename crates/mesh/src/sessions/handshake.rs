@@ -26,13 +26,13 @@ const REPEAT: Duration = Duration::from_millis(1500);
 const FOREIGN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A handshake message that may have to be repeated.
-pub(super) struct Flight<T> {
+pub(super) struct SentMessage<T> {
     state: T,
     message: Vec<u8>,
     sent: Time,
 }
 
-impl<T> Flight<T> {
+impl<T> SentMessage<T> {
     fn new(state: T, message: &[u8], sent: Time) -> Self {
         let message = message.to_vec();
         Self {
@@ -61,10 +61,10 @@ impl Mesh {
         let is_foreign = self.peers.is_foreign(to);
         let channel = self.sessions.channel(to, cx);
         let message = match &mut channel.initiating {
-            Some(flight) if !is_foreign => flight.repeat(now),
-            Some(flight) if now.since(flight.sent) < FOREIGN_TIMEOUT => None,
+            Some(outgoing) if !is_foreign => outgoing.repeat(now),
+            Some(outgoing) if now.since(outgoing.sent) < FOREIGN_TIMEOUT => None,
             _ => Handshake::initiate(&self.identity, self.entropy.seed()).map(|(state, first)| {
-                channel.initiating = Some(Flight::new(state, &first, now));
+                channel.initiating = Some(SentMessage::new(state, &first, now));
                 first
             }),
         };
@@ -80,8 +80,11 @@ impl Mesh {
         let Some(channel) = self.sessions.channels.get_mut(&from) else {
             return;
         };
-        let initiator = channel.initiating.as_mut().map(|flight| &mut flight.state);
-        let responder = (channel.responding.as_mut()).map(|flight| &mut flight.state.0);
+        let initiator = channel
+            .initiating
+            .as_mut()
+            .map(|outgoing| &mut outgoing.state);
+        let responder = (channel.responding.as_mut()).map(|outgoing| &mut outgoing.state.0);
         let mut handshakes = initiator.into_iter().chain(responder);
         if let Some((session, last)) =
             handshakes.find_map(|handshake| handshake.finish(&self.identity, from, message))
@@ -101,13 +104,14 @@ impl Mesh {
         }
         channel.last_handshake = Some(cx.now());
         let second = match &channel.responding {
-            Some(flight) if flight.state.1 == first => flight.message.clone(),
+            Some(outgoing) if outgoing.state.1 == first => outgoing.message.clone(),
             _ => {
                 let seed = self.entropy.seed();
                 let Some((state, second)) = Handshake::respond(&self.identity, seed, first) else {
                     return;
                 };
-                channel.responding = Some(Flight::new((state, first.clone()), &second, cx.now()));
+                channel.responding =
+                    Some(SentMessage::new((state, first.clone()), &second, cx.now()));
                 second
             }
         };
@@ -129,7 +133,7 @@ impl Mesh {
         (channel.initiating, channel.responding) = (None, None);
         channel.last_handshake = Some(now);
         let repeatable = last.as_ref().filter(|_| !is_foreign);
-        channel.unconfirmed = repeatable.map(|last| Flight::new((), last, now));
+        channel.unconfirmed = repeatable.map(|last| SentMessage::new((), last, now));
         let waiting = take(&mut channel.waiting);
         let early = take(&mut channel.early);
         if let Some(last) = last {

@@ -72,7 +72,7 @@ impl Client {
                 let from = self.mailbox;
                 self.packet(Kind::Payload, to, &Content::Addressed { from, body }, cx)
             }
-            Outgoing::Hidden(to, body) => self.hidden(to, body, cx),
+            Outgoing::Hidden(to, body) => self.anonymous_packet(to, body, cx),
             Outgoing::Reply(to, body) => self.reply(to, body, cx),
         };
         if built.is_none() {
@@ -81,7 +81,7 @@ impl Client {
         Some((built?, cx.now().since(since)))
     }
 
-    fn hidden(
+    fn anonymous_packet(
         &mut self,
         to: Mailbox,
         body: Option<Vec<u8>>,

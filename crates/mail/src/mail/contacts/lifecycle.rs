@@ -205,18 +205,20 @@ impl Mail {
             return;
         };
         // `open` has the (lane, outbox number) of each message that is not in a final state.
-        for turn in open {
+        for queue_key in open {
             let position = contact.next_position(self.identity.card(false));
-            if let Some(row) = self.outbox.readdress(turn.1, new, position) {
-                cx.save((Outbox::ROW, turn.1), row);
-                contact.open.insert(turn);
-                contact.due.insert(turn);
+            if let Some(row) = self.outbox.readdress(queue_key.1, new, position) {
+                cx.save((Outbox::ROW, queue_key.1), row);
+                contact.open.insert(queue_key);
+                contact.due.insert(queue_key);
             }
         }
         if let Some(before) = self.contacts.get_mut(old) {
-            before
-                .open
-                .retain(|turn| self.outbox.get(turn.1).is_some_and(|draft| draft.to == old));
+            before.open.retain(|queue_key| {
+                self.outbox
+                    .get(queue_key.1)
+                    .is_some_and(|draft| draft.to == old)
+            });
         }
         self.remove_contact(old, cx);
         self.expedite_search(new, cx);

@@ -29,9 +29,9 @@ const BACKLOG: (usize, usize) = (16 << 10, 1 << 20);
 /// The total limit for this peer's own frames, and for forwarded ones, as a multiple of the
 /// per-peer limit. The two are counted separately, so that a flood cannot keep a gateway from
 /// answering its clients.
-const BACKLOGS: usize = 16;
+const TOTAL_BACKLOG_FACTOR: usize = 16;
 /// The same for one sender of forwarded frames.
-const SENDER_BACKLOGS: usize = 3;
+const SENDER_BACKLOG_FACTOR: usize = 3;
 /// Transient publications may exceed a sender's share by this much, or by the limit if that is
 /// less. It holds the smallest congestion window, below which no sender can slow down.
 const TRANSIENT_RESERVE: usize = 64 << 10;
@@ -122,14 +122,14 @@ impl Link {
         let limit = self.backlog_limit();
         let backlog = self.queue.backlog(sender, class, peer);
         if sender.is_none() {
-            return backlog.flow < limit && backlog.sender < limit * BACKLOGS;
+            return backlog.flow < limit && backlog.sender < limit * TOTAL_BACKLOG_FACTOR;
         }
         // Senders divide the limit, or the delay would grow with their number.
         let share = limit.div_ceil(backlog.senders.max(1));
         let share = share + usize::from(is_transient) * limit.min(TRANSIENT_RESERVE);
         backlog.flow < share
-            && backlog.sender < limit * SENDER_BACKLOGS
-            && backlog.forwarded < limit * BACKLOGS
+            && backlog.sender < limit * SENDER_BACKLOG_FACTOR
+            && backlog.forwarded < limit * TOTAL_BACKLOG_FACTOR
     }
 
     /// Removes the next frame, if it may leave now. Frames that are not needed cost no time.

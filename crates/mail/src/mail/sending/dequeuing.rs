@@ -13,7 +13,7 @@ use crate::headers::{Lane, Priority};
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::mail::contacts::Liveness;
-use crate::outbox::Turn;
+use crate::outbox::QueueKey;
 use crate::paths::Path;
 
 /// The bytes that a lane may always have in flight.
@@ -28,10 +28,10 @@ impl Mail {
         peer: Public,
         priority: Priority,
         cx: &Cx<'_, Self>,
-    ) -> Option<Turn> {
+    ) -> Option<QueueKey> {
         let contact = self.contacts.get(peer)?;
-        let turn @ (lane, _) = *contact.due.range(((priority, false), 0)..).next()?;
-        (lane.0 == priority && self.admits(peer, lane, None, cx)).then_some(turn)
+        let queue_key @ (lane, _) = *contact.due.range(((priority, false), 0)..).next()?;
+        (lane.0 == priority && self.admits(peer, lane, None, cx)).then_some(queue_key)
     }
 
     /// Returns the oldest suspended flight of the most urgent lane that can proceed. A flight that
@@ -84,7 +84,7 @@ impl Mail {
         // On a slow link, a message that shared its rounds with later ones would be minutes late.
         let may_follow = count < MAX_FLIGHTS && !has_unsent;
         bytes < RESERVE
-            || may_follow && path.is_some_and(|it| self.is_turn_of(peer, lane.0, it, cx))
+            || may_follow && path.is_some_and(|it| self.may_send_first(peer, lane.0, it, cx))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::mail::presence::MIN_SEARCH_INTERVAL;
 use crate::paths::{Constraints, Path};
 
 /// A contact counts as silent after this multiple of its longest path timeout without a response.
-const SILENCE: u32 = 4;
+const SILENT_TIMEOUT_FACTOR: u32 = 4;
 /// Maximum pause between attempts at a peer that is present but acknowledges nothing.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
@@ -110,7 +110,7 @@ impl Mail {
                 bytes,
                 is_private,
                 except,
-                barred: self.barred_flight(peer, id),
+                excluded: self.excluded_for_flight(peer, id),
             };
             if let Some(path) = self.path_to(peer, constraints, cx)
                 && self.may_retransmit(peer, id, Some(path), cx)
@@ -167,13 +167,13 @@ impl Mail {
             bytes,
             is_private,
             except: None,
-            barred: self.barred_flight(peer, id),
+            excluded: self.excluded_for_flight(peer, id),
         };
         let path = self.path_to(peer, constraints, cx);
         if let Some(path) = path {
             self.start_flight(peer, id, path, cx);
         } else if let Some(contact) = self.contacts.get_mut(peer) {
-            if constraints.barred != 0 {
+            if constraints.excluded != 0 {
                 // As a suspended flight, it would block those that the routes do carry.
                 contact.remove_flight(id);
                 self.put_back(peer, id, content);
@@ -198,7 +198,7 @@ impl Mail {
                     + self.pacer.limits(known.path, config).slack
             })
             .max();
-        let timeout = timeout.unwrap_or_default() * SILENCE;
+        let timeout = timeout.unwrap_or_default() * SILENT_TIMEOUT_FACTOR;
         if contact.unanswered.is_none_or(|since| now < since + timeout) {
             return false;
         }

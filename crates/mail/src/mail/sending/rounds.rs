@@ -40,9 +40,9 @@ use crate::pipe::{Batch, BatchQueue, Head, Pipe, SendPathState, Switch};
 
 /// The minimum cost of a batch's round is a full frame divided by this. Unlike messages, batches
 /// have no other limit on their number, but a transport's queue does.
-const MIN_SHARE: usize = 24;
+const MIN_COST_DIVISOR: usize = 24;
 /// The time without an answer after which the queued batches are lost.
-const ABANDONED: Duration = Duration::from_secs(10);
+const ABANDON_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The source of the next round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +95,7 @@ impl Mail {
             let items = vec![Item::Control { channel, body }];
             let constraints = Constraints {
                 is_private: number == 1,
-                barred: self.barred(peer, &items[0]),
+                excluded: self.excluded_paths(peer, &items[0]),
                 ..Constraints::default()
             };
             let path = self.path_to(peer, constraints, cx);
@@ -196,10 +196,10 @@ impl Mail {
             return;
         };
         for path in Vec::from_iter(contact.pipes.keys().copied()) {
-            self.fill(peer, path, cx);
+            self.fill_window(peer, path, cx);
         }
         while let Some(path) = (0..2).find_map(|number| self.switch_path(peer, number, cx)) {
-            self.fill(peer, path, cx);
+            self.fill_window(peer, path, cx);
         }
         self.set_alarm(peer, cx);
     }
@@ -242,7 +242,7 @@ impl Mail {
     }
 
     /// Sends rounds by a path while its window has room.
-    fn fill(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
+    fn fill_window(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
         while self.send_next_round(peer, path, cx) {}
         let limits = self.pacer.limits(path, cx.config());
         if let Some(contact) = self.contacts.get_mut(peer)
@@ -276,7 +276,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let limits = self.pacer.limits(path, cx.config());
-        match self.next_in_turn(peer, path, limits, cx.now()) {
+        match self.next_source(peer, path, limits, cx.now()) {
             Some((.., Source::Flight(id))) => self.send_round(peer, id, path, false, cx),
             Some((.., Source::Queue(number))) => self.send_batch_round(peer, number, limits, cx),
             None => return false,
@@ -285,7 +285,7 @@ impl Mail {
     }
 
     /// Returns whether a path's window is open for a new message, before any round that waits.
-    pub(super) fn is_turn_of(
+    pub(super) fn may_send_first(
         &self,
         peer: Public,
         priority: Priority,
@@ -297,12 +297,12 @@ impl Mail {
         let pipe = self.contacts.get(peer).and_then(|it| it.pipes.get(&path));
         pipe.is_some_and(|pipe| {
             pipe.congestion.is_open(limits, now)
-                && (self.next_in_turn(peer, path, limits, now))
+                && (self.next_source(peer, path, limits, now))
                     .is_none_or(|(other, turn, _)| (priority, pipe.admitted) < (other, turn))
         })
     }
 
-    fn next_in_turn(
+    fn next_source(
         &self,
         peer: Public,
         path: Path,
@@ -402,7 +402,7 @@ impl Mail {
         let is_over = !head.flight.has_unsent();
         (queue.left, queue.is_counted) = (now, batch.is_answered || !is_over);
         if queue.is_counted {
-            let cost = round.cost.max(limits.frame * UNIT / MIN_SHARE);
+            let cost = round.cost.max(limits.frame * UNIT / MIN_COST_DIVISOR);
             queue.turn = congestion.send(cost, limits, now);
             // Shutdown waits for the `GOT` of the last batch in the queue.
             let is_last = is_over && batch.has_waited && queue.batches.len() == 1;
@@ -424,8 +424,8 @@ impl Mail {
         }
         head.sent += round.bytes;
         let metadata = (head.label.clone(), Share::TRANSIENT);
-        self.routed.posted(path, parcel, metadata);
-        self.pacer.label(path, parcel, Share::TRANSIENT);
+        self.routed.record_metadata(path, parcel, metadata);
+        self.pacer.set_class(path, parcel, Share::TRANSIENT);
         if is_over {
             self.pacer
                 .note_contents(path, (peer, parcel, batch.publications));
@@ -491,7 +491,7 @@ impl Mail {
                 pipe.awaited = None;
                 pipe.waited += pipe.timeout;
                 pipe.overdue.get_or_insert(cx.now() - pipe.timeout);
-                let limit = ABANDONED.max(contact.paths.ack_timeout(*path, cx.config()) * 2);
+                let limit = ABANDON_TIMEOUT.max(contact.paths.ack_timeout(*path, cx.config()) * 2);
                 let limit = limit + pipe.slack(self.pacer.limits(*path, cx.config())) * 2;
                 let queues = (0..2).filter(|number| contact.queues[*number].is_ready(*path));
                 unanswered.extend(queues.map(|number| (number, *path, pipe.waited >= limit)));
@@ -511,9 +511,9 @@ impl Mail {
     /// Forgets the windows that are not in use, and the batches whose answers were lost.
     pub(in crate::mail) fn sweep_pipes(&mut self, now: Time) {
         for contact in self.contacts.known.values_mut() {
-            let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDONED;
+            let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDON_TIMEOUT;
             let is_recent =
-                |queue: &BatchQueue| queue.head.is_some() || now < queue.left + ABANDONED;
+                |queue: &BatchQueue| queue.head.is_some() || now < queue.left + ABANDON_TIMEOUT;
             // A silent contact's unanswered rounds would count as losses when it returns.
             let is_heard = !contact.is_silent();
             contact.pipes.retain(|path, pipe| {

@@ -21,7 +21,7 @@ use crate::subscriptions::{Host, Layer, Timer};
 
 /// The minimum interval between checks of all unreachable workers. This is a fallback: a worker
 /// that comes back is usually noticed at once.
-const RECHECK: Duration = Duration::from_secs(1);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause in which other inputs are handled while a backlog is sorted into lanes.
 const SORT_PAUSE: Duration = Duration::from_millis(1);
 
@@ -49,7 +49,7 @@ impl<P: Host> Layer<'_, P> {
                 .set(cx.now() + SORT_PAUSE, P::timer(Timer::Jobs), cx);
         }
         if self.state.jobs.next_recheck <= cx.now() {
-            self.state.jobs.next_recheck = cx.now() + RECHECK;
+            self.state.jobs.next_recheck = cx.now() + RECHECK_INTERVAL;
             self.recheck_absent();
         }
         let mut blocked = BTreeSet::new();
@@ -183,7 +183,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns whether a member may take any of the waiting jobs.
-    pub(super) fn wants(&self, member: Member, cx: &Cx<'_, P>) -> bool {
+    pub(super) fn has_job_for(&self, member: Member, cx: &Cx<'_, P>) -> bool {
         let Some(Interest { pattern, queue, .. }) = self.interest_of(member) else {
             return false;
         };

@@ -25,7 +25,7 @@ use crate::subscriptions::{Host, Layer};
 
 /// The time after which a local worker takes over a silent worker's jobs, even if no other peer has
 /// shown that this peer's network works.
-const UNWITNESSED: Duration = Duration::from_secs(300);
+const LOCAL_TAKEOVER_DELAY: Duration = Duration::from_secs(300);
 /// The minimum delay after a rejection, so that a worker cannot keep the publisher busy with one
 /// job.
 const MIN_DELAY: Duration = Duration::from_millis(1);
@@ -41,13 +41,13 @@ impl<P: Host> Layer<'_, P> {
         for (id, outcome) in outcomes {
             self.on_outcome(member, *id, *outcome, cx);
         }
-        self.reclaim(member, &self.stranded(member, cx), cx);
+        self.reclaim(member, &self.undeliverable_leases(member, cx), cx);
     }
 
     /// Reclaims the jobs that a member loses, and forgets the recalled ones that are over.
-    pub(super) fn reclaim_forfeited(&mut self, member: Member, cx: &mut Cx<'_, P>) {
-        let forfeited = self.forfeited(member, cx);
-        self.reclaim(member, &forfeited, cx);
+    pub(super) fn revoke_leases(&mut self, member: Member, cx: &mut Cx<'_, P>) {
+        let revocable_leases = self.revocable_leases(member, cx);
+        self.reclaim(member, &revocable_leases, cx);
         let Jobs { workers, table, .. } = &mut self.state.jobs;
         if let Some(worker) = workers.get_mut(member) {
             worker.recalled.retain(|it| table.was_leased(it.number));
@@ -114,7 +114,8 @@ impl<P: Host> Layer<'_, P> {
             return false;
         }
         let is_failure = outcome == Outcome::Failed
-            || outcome == Outcome::Lost && self.is_to_blame(member, held, is_oldest && has_arrived);
+            || outcome == Outcome::Lost
+                && self.counts_as_failure(member, held, is_oldest && has_arrived);
         let mut attempts = self.state.jobs.table.attempts(held.number);
         attempts.failures = attempts.failures.saturating_add(is_failure.into());
         match outcome {
@@ -146,7 +147,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns whether a job that its worker cannot account for counts as a failed attempt.
-    fn is_to_blame(&self, member: Member, held: Held, is_oldest: bool) -> bool {
+    fn counts_as_failure(&self, member: Member, held: Held, is_oldest: bool) -> bool {
         // One that is too long for its workers would otherwise be redelivered until it expires.
         let copy = self.mail.outbox().by_id(member.0, held.id);
         let is_too_long = copy.is_some_and(|it| it.state == State::Refused(Refusal::TooLong));
@@ -180,7 +181,7 @@ impl<P: Host> Layer<'_, P> {
     /// because it may still be working on them, until they expire. One that has closed its
     /// subscription but still answers reports the outcomes itself: the subscription may be open
     /// again when a copy arrives.
-    fn forfeited(&mut self, member @ (peer, _): Member, cx: &mut Cx<'_, P>) -> Vec<Held> {
+    fn revocable_leases(&mut self, member @ (peer, _): Member, cx: &mut Cx<'_, P>) -> Vec<Held> {
         let now = cx.now();
         let me = self.mail.identity.key();
         let date = self.date(cx);
@@ -195,10 +196,10 @@ impl<P: Host> Layer<'_, P> {
         let is_lost = self.is_lost(member, now);
         let is_overdue = worker
             .silence
-            .is_some_and(|silence| silence.since + UNWITNESSED <= now);
+            .is_some_and(|silence| silence.since + LOCAL_TAKEOVER_DELAY <= now);
         let may_replace = |other: &&Member| is_lost || is_overdue && other.0 == me;
         let table = &self.state.jobs.table;
-        let is_forfeited = |held: &Held, job: &Job| {
+        let is_revocable = |held: &Held, job: &Job| {
             let pools = self.state.index.workers_for(&job.group, &job.topic);
             let mut others = pools.flat_map(|pool| &pool.members).filter(may_replace);
             table.attempts(held.number).expiry(job) <= date
@@ -208,21 +209,21 @@ impl<P: Host> Layer<'_, P> {
         let leases = worker.leases.iter().copied();
         // A private lease has its own timeout, which answers to plain polls do not reset.
         let leases = leases.filter(|held| is_silent || held.silent_at.is_some_and(|at| at <= now));
-        let is_forfeited =
-            |held: &Held| (table.leased(held.number)).is_some_and(|job| is_forfeited(held, job));
-        leases.filter(is_forfeited).collect()
+        let is_revocable =
+            |held: &Held| (table.leased(held.number)).is_some_and(|job| is_revocable(held, job));
+        leases.filter(is_revocable).collect()
     }
 
     /// Returns the leases of a member that answers, whose copies it has not acknowledged and may
     /// never get: it has left, or they are private and have no path.
-    fn stranded(&self, member: Member, cx: &Cx<'_, P>) -> Vec<Held> {
+    fn undeliverable_leases(&self, member: Member, cx: &Cx<'_, P>) -> Vec<Held> {
         let has_left = self.has_left(member);
-        let is_stranded = |held: &Held| {
+        let is_undeliverable = |held: &Held| {
             (has_left || held.is_private && !self.is_reachable(member, true, cx))
                 && self.mail.outbox().is_open(member.0, held.id)
         };
         let worker = self.state.jobs.workers.get(member);
         let leases = worker.into_iter().flat_map(|it| &it.leases).copied();
-        leases.filter(is_stranded).collect()
+        leases.filter(is_undeliverable).collect()
     }
 }

@@ -20,11 +20,11 @@ use crate::subscriptions::{Host, Layer, Timer};
 
 /// The grace period after a poll's timeout, after which a member counts as silent. This much of the
 /// silence must also be witnessed before the member loses its jobs.
-const SILENCE: Duration = Duration::from_secs(10);
+const SILENCE_GRACE: Duration = Duration::from_secs(10);
 /// The interval between the polls of a silent member, unless its jobs are about to move.
-const SILENT_POLL: Duration = Duration::from_secs(30);
+const SILENT_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// The longest backoff with which a transport redials.
-const REDIAL: Duration = Duration::from_secs(60);
+const MAX_REDIAL_BACKOFF: Duration = Duration::from_secs(60);
 /// The number of idle workers that are polled as witnesses at a time.
 const WITNESSES: usize = 3;
 /// The shortest interval between those polls, which is below any timeout. A polling round that
@@ -34,7 +34,7 @@ const WITNESS_PAUSE: Duration = Duration::from_secs(1);
 impl Jobs {
     /// Gives workers the time to reconnect after an outage of this peer.
     pub(super) fn recover_from(&mut self, outage: Duration, now: Time) {
-        let until = now + outage.min(REDIAL) + SILENCE;
+        let until = now + outage.min(MAX_REDIAL_BACKOFF) + SILENCE_GRACE;
         self.recovering_until = self.recovering_until.max(until);
     }
 }
@@ -56,7 +56,7 @@ impl<P: Host> Layer<'_, P> {
         let was_silent = worker.is_silent(cx.now());
         worker.silence = None;
         self.update_free_list(member);
-        if was_busy && report.is_free && !self.wants(member, cx) {
+        if was_busy && report.is_free && !self.has_job_for(member, cx) {
             // The worker may have reserved a slot for this publisher, which has no job for it. The
             // poll says so, which frees the slot for other publishers.
             self.poll(member, cx);
@@ -117,14 +117,14 @@ impl<P: Host> Layer<'_, P> {
             .workers
             .next_poll()
             .map(|at| cx.now().since(at));
-        if let Some(outage) = lateness.filter(|it| *it > SILENCE) {
+        if let Some(outage) = lateness.filter(|it| *it > SILENCE_GRACE) {
             self.state.jobs.recover_from(outage, cx.now());
         }
         for member in members {
             self.refresh_index();
             let is_due = self.state.jobs.workers.is_due(member, cx.now());
             let is_witnessed = is_due && self.end_round(member, cx);
-            self.reclaim_forfeited(member, cx);
+            self.revoke_leases(member, cx);
             if !self.retire_if_idle(member, cx) && is_due {
                 self.begin_round(member, is_witnessed, cx);
             }
@@ -144,10 +144,10 @@ impl<P: Host> Layer<'_, P> {
         // An idle worker's silence is tracked only to withhold new jobs. An absent worker gets none
         // anyway, and silence on a private path says nothing about plain jobs.
         let is_absent = worker.silence.is_some() && !self.is_reachable(member, false, cx);
-        let is_excused = is_absent || worker.is_private() && worker.is_silent(cx.now());
-        let is_needed = worker.silence.is_some() && !is_excused
+        let ignores_silence = is_absent || worker.is_private() && worker.is_silent(cx.now());
+        let is_needed = worker.silence.is_some() && !ignores_silence
             || !worker.recalled.is_empty()
-            || worker.is_busy && self.wants(member, cx);
+            || worker.is_busy && self.has_job_for(member, cx);
         let has_left = self.has_left(member);
         if is_needed && !has_left {
             return false;
@@ -170,7 +170,7 @@ impl<P: Host> Layer<'_, P> {
             && !self.is_lost(member, cx.now());
         let is_private = worker.leases.iter().all(|it| it.is_private);
         if worker.is_silent(cx.now()) && !(is_in_doubt && was_witnessed) {
-            self.poll_with_pause(member, SILENT_POLL, cx);
+            self.poll_with_pause(member, SILENT_POLL_INTERVAL, cx);
         } else {
             self.poll(member, cx);
         }
@@ -202,7 +202,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn is_lost(&self, member: Member, now: Time) -> bool {
         let jobs = &self.state.jobs;
         let silence = jobs.workers.get(member).and_then(|it| it.silence);
-        silence.is_some_and(|it| it.silent_at <= now && it.witnessed >= SILENCE)
+        silence.is_some_and(|it| it.silent_at <= now && it.witnessed >= SILENCE_GRACE)
             && jobs.recovering_until <= now
     }
 
@@ -262,14 +262,14 @@ impl<P: Host> Layer<'_, P> {
         let (to, subscription) = member;
         let now = cx.now();
         let timeout = self.mail.exchange_timeout(to, cx.config());
-        let is_wanted = self.wants(member, cx);
+        let is_wanted = self.has_job_for(member, cx);
         let Some(worker) = self.state.jobs.workers.get_mut(member) else {
             return;
         };
         let first = Silence {
             since: now,
             polled: now,
-            silent_at: now + timeout + SILENCE,
+            silent_at: now + timeout + SILENCE_GRACE,
             witnessed: Duration::ZERO,
         };
         worker.silence.get_or_insert(first).polled = now;

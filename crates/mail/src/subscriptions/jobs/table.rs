@@ -12,7 +12,7 @@ use peerglass_core::{Cx, Protocol, Time};
 
 use super::job::{Attempts, Job, Lease, MAX_FAILURES};
 use super::queue::{Class, Queue};
-use crate::paging::{Backlog, Rows};
+use crate::paging::{Rows, StartupState};
 use crate::sample::Sample;
 use crate::subscriptions::index::Index;
 
@@ -59,19 +59,19 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub(super) fn restore(backlog: Backlog<'_>, index: &Index) -> Self {
+    pub(super) fn restore(startup: StartupState<'_>, index: &Index) -> Self {
         let mut table = Self {
-            disk: backlog.rows.cloned(),
+            disk: startup.rows.cloned(),
             ..Self::default()
         };
         let mut leases = BTreeMap::new();
-        backlog.scan(LEASE, |number, row| {
+        startup.scan(LEASE, |number, row| {
             if let Ok((attempts, lease)) = Attempts::decode(row) {
                 table.attempts.insert(number, attempts);
                 leases.extend(lease.map(|lease| (number, lease)));
             }
         });
-        backlog.scan(JOB, |number, row| {
+        startup.scan(JOB, |number, row| {
             table.next = number + 1;
             let Ok((job, _)) = Job::decode(row) else {
                 return;

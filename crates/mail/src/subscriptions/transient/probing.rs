@@ -10,9 +10,9 @@ use peerglass_core::{Cx, Time};
 use super::{GRACE, Outgoing, Trigger};
 use crate::keys::Public;
 use crate::pipe::SendPathState;
-use crate::subscriptions::account::Miss;
+use crate::subscriptions::account::DropReason;
 use crate::subscriptions::batch::Batch;
-use crate::subscriptions::outflow::{Need, Outflow};
+use crate::subscriptions::outflow::{Outflow, WaitCondition};
 use crate::subscriptions::{Host, Layer, Member, Timer};
 
 /// The interval at which streams are checked for losses that no credit has reported.
@@ -76,7 +76,7 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         member: Member,
         is_private: bool,
-        need: Need,
+        condition: WaitCondition,
         cx: &mut Cx<'_, P>,
     ) -> bool {
         let now = cx.now();
@@ -94,7 +94,7 @@ impl<P: Host> Layer<'_, P> {
             timeout += send_path.slack;
         }
         if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
-            && stream.probe(is_stalled, need, timeout, now)
+            && stream.probe(is_stalled, condition, timeout, now)
         {
             // It has no topic, so it crosses every gateway that subscriptions cross.
             let probe = Batch {
@@ -119,9 +119,9 @@ impl<P: Host> Layer<'_, P> {
         cx: &mut Cx<'_, P>,
     ) -> Vec<Public> {
         let mut awaited = Vec::new();
-        let need = match trigger {
-            Trigger::Finish => Need::Drain,
-            Trigger::Timer | Trigger::Maintenance => Need::Nothing,
+        let condition = match trigger {
+            Trigger::Finish => WaitCondition::Drain,
+            Trigger::Timer | Trigger::Maintenance => WaitCondition::Nothing,
         };
         let streams = self.state.outgoing.streams.iter();
         let unacked = streams.filter(|(_, it)| it.has_unacked());
@@ -131,13 +131,13 @@ impl<P: Host> Layer<'_, P> {
             let send_path = self.mail.send_path(peer, is_private, cx.now(), cx.config());
             if self.interest_of(member).is_none() {
                 self.state.outgoing.streams.remove(&member);
-                (self.state).note_missed(Miss::Unconfirmed, "", stream.unacked(), cx);
+                (self.state).note_dropped(DropReason::Unconfirmed, "", stream.unacked(), cx);
                 continue;
             }
             if self.may_stream(member, is_private, cx)
                 && (trigger == Trigger::Maintenance
                     || !self.is_stalled(peer, &stream, send_path, cx))
-                && !self.probe_stream(member, is_private, need, cx)
+                && !self.probe_stream(member, is_private, condition, cx)
             {
                 awaited.push(peer);
             }
@@ -157,7 +157,8 @@ impl<P: Host> Layer<'_, P> {
         }
         for (peer, count) in unacked {
             let count = count.saturating_sub(self.mail.unsent_publications(peer, cx.now()));
-            self.state.note_missed(Miss::Unconfirmed, "", count, cx);
+            self.state
+                .note_dropped(DropReason::Unconfirmed, "", count, cx);
         }
         let contacts = self.mail.contacts.select(|_| true).into_iter();
         contacts
@@ -180,9 +181,10 @@ impl<P: Host> Layer<'_, P> {
                 stream.is_slow = send_path.congested_for >= GRACE;
             }
             self.state.outgoing.has_credit |= stream.has_room();
-            self.state.note_missed(Miss::Lost, "", lost as usize, cx);
             self.state
-                .note_missed(Miss::Unconfirmed, "", forgotten as usize, cx);
+                .note_dropped(DropReason::Lost, "", lost as usize, cx);
+            self.state
+                .note_dropped(DropReason::Unconfirmed, "", forgotten as usize, cx);
         }
     }
 }
