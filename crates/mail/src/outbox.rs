@@ -203,7 +203,7 @@ impl Outbox {
         self.iter().filter(|(_, draft)| !draft.state.is_final())
     }
 
-    /// Returns each body with its place on disk.
+    /// Returns each body with its disk location.
     pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, BodyLocation)> {
         (self.waiting()).map(|(number, draft)| (&draft.body, draft.location(number)))
     }

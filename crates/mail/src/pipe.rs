@@ -1,4 +1,8 @@
 //! [`Pipe`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient publications.
+//!
+//! A *batch* holds publications that are neither stored nor retransmitted. It is sent in *rounds*
+//! (bursts of frames), and an *answer* is the selective acknowledgement (`GOT`) of one. The
+//! *window* is the path's congestion window.
 
 use core::time::Duration;
 use std::collections::VecDeque;

@@ -95,7 +95,7 @@ impl Mail {
         self.outbox.find_for_any_receiver(id).map(|it| it.state)
     }
 
-    /// Returns the bodies of the outbox and the inbox, each with its place on disk.
+    /// Returns the bodies of the outbox and the inbox, each with its disk location.
     pub(crate) fn bodies(&self) -> impl Iterator<Item = (&Body, BodyLocation)> {
         self.outbox.bodies().chain(self.inbox.bodies())
     }

@@ -157,7 +157,7 @@ impl Inbox {
         Some(&self.messages.get(&number)?.0.body)
     }
 
-    /// Returns the body of each publication, with its place on disk. The application's queues hold
+    /// Returns the body of each publication, with its disk location. The application's queues hold
     /// those of other messages anyway.
     pub(super) fn bodies(&self) -> impl Iterator<Item = (&Body, paging::BodyLocation)> {
         let all = (self.messages.iter()).filter(|(_, it)| it.0.headers.subscription.is_some());

@@ -1,4 +1,4 @@
-//! [`Account`]: the publications that were dropped, by cause.
+//! [`Account`]: counters of the publications that were dropped, by cause.
 //!
 //! A publication is delivered, waits, or is counted here. Each count also reaches the application's
 //! log: the first of a cause and topic at once, and the others as a sum at the next announcement or
@@ -62,7 +62,8 @@ impl DropReason {
     }
 
     /// Returns whether it counts in `publications_missed` and has a line in the log file. Programs
-    /// rely on the reasons that those had in 0.1.3, so later ones are only in the full account.
+    /// rely on the reasons that those had in 0.1.3, so later ones are only in
+    /// `publications_dropped`.
     pub(super) const fn is_legacy_reason(self) -> bool {
         matches!(
             self,

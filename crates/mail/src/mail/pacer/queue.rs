@@ -88,7 +88,7 @@ pub(super) struct Queue {
     acks: VecDeque<Queued>,
     data: RoundRobin<Priority, RoundRobin<Sender, RoundRobin<Peer, Subqueues>>>,
     frames: usize,
-    /// The figures of [`Backlog`].
+    /// The queued bytes of frames that are sent only once, for each flow.
     flows: BTreeMap<(Sender, Class, Peer), usize>,
     /// The sum of `flows` for each sender, in bytes.
     senders: BTreeMap<Sender, usize>,

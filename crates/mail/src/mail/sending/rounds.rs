@@ -184,7 +184,7 @@ impl Mail {
         })
     }
 
-    /// Returns whether an [`SendPathState`] has got room since the last call.
+    /// Returns whether a queue of batches has got room since the last call.
     pub(crate) fn take_send_path_ready(&mut self) -> bool {
         core::mem::take(&mut self.upcalls.has_freed_outlet)
     }
