@@ -17,7 +17,7 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn work_that_meets_the_end_of_the_runtime_neither_panics_nor_counts_as_done() {
+    fn work_during_runtime_shutdown_neither_panics_nor_completes() {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let handle = runtime.handle().clone();
         drop(runtime);

@@ -112,7 +112,7 @@ pub struct Book {
     /// Peers whose handles the application holds.
     pinned: BTreeSet<Peer>,
     /// The peers most recently passed to `add_peer`, newest first. Sweeps keep them.
-    entered: VecDeque<Peer>,
+    recently_added: VecDeque<Peer>,
     rows: HashMap<Peer, Row>,
     handles: HashMap<PeerId, Peer>,
     /// The number of the next handle, unless that one is in use.
@@ -134,7 +134,7 @@ impl Book {
             internal: Vec::new(),
             me: ME,
             pinned: BTreeSet::new(),
-            entered: VecDeque::new(),
+            recently_added: VecDeque::new(),
             rows: HashMap::new(),
             handles: HashMap::new(),
             next: 0,
@@ -182,8 +182,8 @@ impl Book {
         for address in &info.addresses {
             self.learn(peer, address, Source::User);
         }
-        self.entered.truncate(self.bounds.peers / 16);
-        self.entered.push_front(peer);
+        self.recently_added.truncate(self.bounds.peers / 16);
+        self.recently_added.push_front(peer);
         Some(peer)
     }
 
@@ -446,7 +446,7 @@ impl Book {
     /// application holds or entered recently. Returns the number removed.
     pub fn sweep(&mut self, mark: impl FnOnce(&mut dyn FnMut(Peer))) -> usize {
         let mut held = std::collections::HashSet::from([self.me]);
-        held.extend(self.pinned.iter().chain(&self.entered));
+        held.extend(self.pinned.iter().chain(&self.recently_added));
         mark(&mut |peer| {
             held.insert(peer);
         });

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_comes_back_when_the_last_slice_is_gone_and_is_lent_to_frames_of_that_size_only() {
+    fn a_buffer_returns_to_the_pool_with_its_last_slice_and_is_reused_for_its_size() {
         let pool = BufferPool::default();
         let body = Bytes::from_owner(pool.body(&[], 1 << 20));
         let at = body.as_ptr();

@@ -18,7 +18,7 @@ use crate::driver::clock::unix_time;
 use crate::driver::requests::Request;
 use crate::node::{Node, PeerInfo};
 use crate::streams::frame::{Budget, FrameReader};
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::way::relay_of;
 
 /// A framed `HopMessage` of the type `RESERVE`.
@@ -59,7 +59,7 @@ impl Node {
         let addresses = Vec::new();
         let open = |reply| Request::Open {
             peer: PeerInfo { id, addresses },
-            opening: Opening::new(HOP_PROTOCOL_NAME, reply),
+            opening: StreamRequest::new(HOP_PROTOCOL_NAME, reply),
         };
         let mut stream = self.request(open).await.ok()?.ok()?;
         stream.write_all(&RESERVE).await.ok()?;

@@ -170,7 +170,7 @@ impl Codes {
         let give = Command::Give {
             code: code.clone(),
             seed: seed()?,
-            tries: wrong_tries(code.words(), times),
+            tries: max_wrong_guesses(code.words(), times),
             times,
         };
         self.protocol.command(give).await?;
@@ -277,7 +277,7 @@ impl Codes {
     #[doc(hidden)]
     pub async fn is_reachable(&self, code: &Code) -> Option<bool> {
         let announcement = self.open.get(code.number())?;
-        Some(announcement.leads_to(&self.node.info().await.ok()?.addresses))
+        Some(announcement.is_reachable_at(&self.node.info().await.ok()?.addresses))
     }
 
     /// Repeatedly queries the peers that announced the code for the hour at offset `hours`. Never
@@ -344,7 +344,7 @@ impl OpenCodes {
 ///
 /// Each receiver may mistype it. With two words, a guesser who uses all tries succeeds for one code
 /// in 400,000 if it is for one receiver, and never for more than one in 10,000.
-fn wrong_tries(words: usize, receivers: u32) -> u32 {
+fn max_wrong_guesses(words: usize, receivers: u32) -> u32 {
     match words > WORDS {
         true => 10_000,
         false => 10 + 3 * receivers.saturating_sub(1).min(130),
@@ -374,10 +374,10 @@ mod tests {
 
     #[test]
     fn more_receivers_may_mistype_more_often_and_guessing_stays_bounded() {
-        let tries = [1, 2, 20, 130, 131, 132].map(|receivers| wrong_tries(2, receivers));
+        let tries = [1, 2, 20, 130, 131, 132].map(|receivers| max_wrong_guesses(2, receivers));
         assert_eq!(tries, [10, 13, 67, 397, 400, 400]);
         let odds = |words, receivers| {
-            2048_u64.pow(words as u32) / u64::from(wrong_tries(words, receivers))
+            2048_u64.pow(words as u32) / u64::from(max_wrong_guesses(words, receivers))
         };
         assert!(odds(2, 1) > 400_000 && odds(2, u32::MAX) > 10_000 && odds(3, u32::MAX) > 800_000);
     }

@@ -15,14 +15,14 @@ use peerglass_store::{
 };
 use peerglass_transfer::{FetchError, FetchSummary};
 
-use crate::disk::Running;
+use crate::disk::DownloadGuard;
 use crate::driver::clock::unix_time;
 use crate::driver::requests::{Answer, OperationKind, Request, Wanted};
 use crate::error::{GetError, ShareError, Stopped};
 use crate::node::{Node, PeerInfo};
+use crate::resolve::RAW;
 use crate::ticket::Ticket;
 use crate::way::Way;
-use crate::within::RAW;
 
 /// Maximum number of times a fetch repairs output that another program has changed meanwhile.
 const MAX_REPAIR_ROUNDS: u32 = 10;
@@ -171,7 +171,7 @@ impl Node {
             let now = unix_time().as_secs();
             let imported =
                 store.share_as(&path, &options, is_temporary, &excludes, now, &mut watch)?;
-            disk.offer().add(&imported.root, disk.store());
+            disk.served().add(&imported.root, disk.store());
             Ok::<_, ImportError>(imported)
         };
         let imported = tokio::task::spawn_blocking(import)
@@ -196,7 +196,7 @@ impl Node {
         let mut watch = stop.watch(progress);
         let protect = move || {
             let protection = disk.store().protect(&root, code, &mut watch)?;
-            disk.offer().add(&protection.manifest, disk.store());
+            disk.served().add(&protection.manifest, disk.store());
             Ok::<_, ParityError>(protection)
         };
         let protection = tokio::task::spawn_blocking(protect).await;
@@ -336,7 +336,7 @@ impl Node {
     /// Runs `finish` on a thread for blocking work, and offers the result to peers.
     async fn finish<T: Send + 'static>(
         &self,
-        running: &Running,
+        running: &DownloadGuard,
         finish: fn(&Download) -> Result<T, DownloadError>,
     ) -> Result<Result<T, DownloadError>, Stopped> {
         let active = Arc::clone(running.active());
@@ -344,7 +344,7 @@ impl Node {
         let finish = move || {
             let finished = finish(&active.download)?;
             // The root may have been stored before as private, and so be withheld.
-            disk.offer().add(active.download.root(), disk.store());
+            disk.served().add(active.download.root(), disk.store());
             Ok(finished)
         };
         tokio::task::spawn_blocking(finish)
@@ -356,7 +356,7 @@ impl Node {
     async fn fetch(
         &self,
         wanted: Wanted,
-        running: &Running,
+        running: &DownloadGuard,
         tally: &mut Tally,
         progress: &mut impl FnMut(Progress),
     ) -> Result<FetchSummary, GetError> {
@@ -401,7 +401,7 @@ impl Node {
     #[doc(hidden)]
     pub async fn offer(&self, root: Cid) -> Result<(), Stopped> {
         let disk = Arc::clone(&self.inner.disk);
-        let offer = move || disk.offer().add(&root, disk.store());
+        let offer = move || disk.served().add(&root, disk.store());
         tokio::task::spawn_blocking(offer)
             .await
             .map_err(|_| Stopped)
@@ -410,7 +410,7 @@ impl Node {
     /// Returns whether this node may serve `root`. A store can hold more than its node serves.
     #[must_use]
     pub fn gives(&self, root: &Cid) -> bool {
-        self.inner.disk.offer().has(root)
+        self.inner.disk.served().has(root)
     }
 
     /// Returns the ID of this node's closed group, if any: see [`Invitation::group`].
@@ -418,14 +418,14 @@ impl Node {
     /// [`Invitation::group`]: crate::Invitation::group
     #[must_use]
     pub fn group(&self) -> Option<[u8; 16]> {
-        self.inner.disk.offer().group()
+        self.inner.disk.served().group()
     }
 
     /// Recomputes which blocks are withheld from peers. Call this after making a root private in
     /// the store while the node runs.
     pub async fn look_at_audiences(&self) -> Result<(), ShareError> {
         let disk = Arc::clone(&self.inner.disk);
-        let refresh = move || disk.offer().refresh(disk.store());
+        let refresh = move || disk.served().refresh(disk.store());
         let result = tokio::task::spawn_blocking(refresh).await;
         Ok(result.map_err(|_| Stopped)??)
     }
@@ -464,7 +464,7 @@ impl Node {
         let unshare = move || {
             let removed = disk.store().unshare(&root)?;
             disk.store().collect()?;
-            disk.offer().refresh(disk.store())?;
+            disk.served().refresh(disk.store())?;
             Ok::<_, StorageError>(removed)
         };
         let removed = tokio::task::spawn_blocking(unshare)

@@ -16,9 +16,9 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinError;
 
 use self::read_ahead::ReadAhead;
-use crate::asked::OutstandingWants;
 use crate::buffers::Budget;
-use crate::offer::Offer;
+use crate::offer::ServedBlocks;
+use crate::outstanding_wants::OutstandingWants;
 
 /// Maximum number of concurrent blocking jobs.
 const THREADS: usize = 4;
@@ -34,9 +34,9 @@ pub(crate) struct Disk {
     sending: Budget,
     /// Limits the blocking tasks that run at once.
     threads: Arc<Semaphore>,
-    downloads: RwLock<Vec<Arc<Active>>>,
-    asked: Mutex<OutstandingWants>,
-    offer: Offer,
+    downloads: RwLock<Vec<Arc<ActiveDownload>>>,
+    wants: Mutex<OutstandingWants>,
+    served: ServedBlocks,
     read_ahead: ReadAhead,
 }
 
@@ -44,16 +44,16 @@ impl Disk {
     pub(crate) fn new(
         store: DiskStore,
         source: Option<Arc<dyn BlockSource>>,
-        offer: Offer,
+        served: ServedBlocks,
     ) -> Self {
         Self {
-            offer,
+            served,
             store,
             source,
             sending: Budget::new(SEND_BUDGET),
             threads: Arc::new(Semaphore::new(THREADS)),
             downloads: RwLock::default(),
-            asked: Mutex::default(),
+            wants: Mutex::default(),
             read_ahead: ReadAhead::default(),
         }
     }
@@ -69,8 +69,8 @@ impl Disk {
     }
 
     /// Returns the set of blocks that may be served.
-    pub(crate) fn offer(&self) -> &Offer {
-        &self.offer
+    pub(crate) fn served(&self) -> &ServedBlocks {
+        &self.served
     }
 
     /// Runs `work` on a thread for blocking work. Fails if it panics.
@@ -88,8 +88,8 @@ impl Disk {
     }
 
     /// Locks the record of outstanding wants.
-    pub(crate) fn asked(&self) -> MutexGuard<'_, OutstandingWants> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn wants(&self) -> MutexGuard<'_, OutstandingWants> {
+        self.wants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns a block's metadata if it is present and can be served. A download that needs the
@@ -102,7 +102,7 @@ impl Disk {
         if active.is_empty() {
             return match &self.source {
                 Some(source) => source.local(cid).ok_or(ReadError::NotFound(*cid)),
-                None if self.offer.has(cid) => self.find_for_others(cid),
+                None if self.served.has(cid) => self.look_up_for_peer(cid),
                 None => Err(ReadError::NotFound(*cid)),
             };
         }
@@ -127,7 +127,7 @@ impl Disk {
     }
 
     /// Looks up a block that a peer has requested, and caches its data if it is small.
-    fn find_for_others(&self, cid: &Cid) -> Result<Local, ReadError> {
+    fn look_up_for_peer(&self, cid: &Cid) -> Result<Local, ReadError> {
         self.read_ahead.take(cid);
         let (local, data) = self.store.find_or_read(cid, read_ahead::SMALL)?;
         if let Some(data) = data {
@@ -145,7 +145,7 @@ impl Disk {
         let mut reads = active.iter().filter_map(|active| active.download.read(cid));
         match reads.next() {
             Some(bytes) => Ok(bytes),
-            None if self.offer.has(cid) => match self.read_ahead.take(cid) {
+            None if self.served.has(cid) => match self.read_ahead.take(cid) {
                 Some(bytes) => Ok(bytes),
                 None => self.store.read_for_others(cid),
             },
@@ -164,7 +164,7 @@ impl Disk {
 
     /// Writes a block to the downloads that need it, or else to the store. This call blocks.
     pub(crate) fn keep(&self, block: &Block) -> Result<(), StorageError> {
-        self.offer.add_block(block.cid());
+        self.served.add_block(block.cid());
         let active = self.active_for(block.cid());
         if active.is_empty() {
             return self.store.put(block);
@@ -178,8 +178,8 @@ impl Disk {
     }
 
     /// Routes the blocks of `download` to it until the returned guard is dropped.
-    pub(crate) fn begin(self: &Arc<Self>, download: Download) -> Running {
-        let active = Arc::new(Active {
+    pub(crate) fn begin(self: &Arc<Self>, download: Download) -> DownloadGuard {
+        let active = Arc::new(ActiveDownload {
             download,
             failure: Mutex::default(),
             failed: Notify::new(),
@@ -188,13 +188,13 @@ impl Disk {
             .write()
             .unwrap_or_else(PoisonError::into_inner)
             .push(Arc::clone(&active));
-        Running {
+        DownloadGuard {
             disk: Arc::clone(self),
             active,
         }
     }
 
-    fn active_for(&self, cid: &Cid) -> Vec<Arc<Active>> {
+    fn active_for(&self, cid: &Cid) -> Vec<Arc<ActiveDownload>> {
         let downloads = self
             .downloads
             .read()
@@ -217,13 +217,13 @@ impl fmt::Debug for Disk {
 
 /// A download that is receiving blocks.
 #[derive(Debug)]
-pub(crate) struct Active {
+pub(crate) struct ActiveDownload {
     pub(crate) download: Download,
     failure: Mutex<Option<DownloadError>>,
     failed: Notify,
 }
 
-impl Active {
+impl ActiveDownload {
     fn fail(&self, error: DownloadError) {
         self.failure
             .lock()
@@ -234,13 +234,13 @@ impl Active {
 }
 
 /// A guard that keeps a download registered.
-pub(crate) struct Running {
+pub(crate) struct DownloadGuard {
     disk: Arc<Disk>,
-    active: Arc<Active>,
+    active: Arc<ActiveDownload>,
 }
 
-impl Running {
-    pub(crate) fn active(&self) -> &Arc<Active> {
+impl DownloadGuard {
+    pub(crate) fn active(&self) -> &Arc<ActiveDownload> {
         &self.active
     }
 
@@ -261,7 +261,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for DownloadGuard {
     fn drop(&mut self) {
         let mut downloads = self
             .disk

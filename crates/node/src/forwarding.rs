@@ -107,7 +107,7 @@ impl MappingTask {
     }
 
     /// Replaces the node's listen addresses.
-    pub(crate) fn listens<'a>(&self, addresses: impl Iterator<Item = &'a Multiaddr>) {
+    pub(crate) fn set_listen_addresses<'a>(&self, addresses: impl Iterator<Item = &'a Multiaddr>) {
         let local_ports: Option<BTreeSet<LocalPort>> =
             Some(addresses.filter_map(LocalPort::of).collect());
         self.listened.send_if_modified(|known| {
@@ -155,12 +155,12 @@ impl LocalPort {
         }
     }
 
-    fn inside(self) -> SocketAddr {
+    fn internal(self) -> SocketAddr {
         (self.ip, self.port).into()
     }
 
     fn is_target_of(self, mapping: &Mapping) -> bool {
-        (self.protocol(), self.inside()) == (mapping.protocol, mapping.inside)
+        (self.protocol(), self.internal()) == (mapping.protocol, mapping.internal)
     }
 
     fn request(self, external_port: u16, lease: Duration) -> pcp::Request {
@@ -173,7 +173,7 @@ impl LocalPort {
     }
 
     /// Returns the external multiaddr for this port's transport.
-    fn outside(self, ip: IpAddr, port: u16) -> Multiaddr {
+    fn external(self, ip: IpAddr, port: u16) -> Multiaddr {
         let address = Multiaddr::from(ip);
         match self.is_quic {
             true => address.with(Protocol::Udp(port)).with(Protocol::QuicV1),
@@ -201,16 +201,19 @@ impl Mapper {
     async fn map(&self, local_port: LocalPort, port: u16) -> Result<Lease, String> {
         match self {
             Self::Upnp(router) => {
-                let ip = router.outside().await.map_err(|why| self.refuses(&why))?;
-                self.check_public(ip)?;
-                forward(router, local_port, (ip, port).into())
+                let ip = router
+                    .external_ip()
                     .await
-                    .map_err(|why| self.refuses(&why))
+                    .map_err(|why| self.refusal_message(&why))?;
+                self.check_public(ip)?;
+                add_mapping(router, local_port, (ip, port).into())
+                    .await
+                    .map_err(|why| self.refusal_message(&why))
             }
             Self::Pcp(server) => {
                 let granted = server.map(local_port.request(port, LEASE)).await;
                 let pcp::Granted { external, seconds } =
-                    granted.map_err(|why| self.refuses(&why))?;
+                    granted.map_err(|why| self.refusal_message(&why))?;
                 // PCP reveals the external address only with a mapping.
                 if let Err(why) = self.check_public(external.ip()) {
                     self.unmap(local_port, external.port()).await;
@@ -229,9 +232,13 @@ impl Mapper {
     /// removes it.
     async fn unmap(&self, local_port: LocalPort, port: u16) {
         match self {
-            Self::Upnp(router) => {
-                drop(timeout(UNMAP_TIMEOUT, router.forget(local_port.protocol(), port)).await)
-            }
+            Self::Upnp(router) => drop(
+                timeout(
+                    UNMAP_TIMEOUT,
+                    router.delete_mapping(local_port.protocol(), port),
+                )
+                .await,
+            ),
             Self::Pcp(server) => drop(server.map(local_port.request(0, Duration::ZERO)).await),
         }
     }
@@ -243,7 +250,7 @@ impl Mapper {
         }
     }
 
-    fn refuses(&self, why: &dyn std::error::Error) -> String {
+    fn refusal_message(&self, why: &dyn std::error::Error) -> String {
         let at = self.ip();
         let protocol = self.protocol();
         format!(
@@ -252,12 +259,12 @@ impl Mapper {
         )
     }
 
-    fn check_public(&self, outside: IpAddr) -> Result<(), String> {
-        if is_global(outside) {
+    fn check_public(&self, external: IpAddr) -> Result<(), String> {
+        if is_global(external) {
             return Ok(());
         }
         Err(format!(
-            "the one at {} is behind another one itself (at {outside}), which cannot be asked: \
+            "the one at {} is behind another one itself (at {external}), which cannot be asked: \
              name a peer that others can reach with --relay",
             self.ip()
         ))
@@ -273,7 +280,7 @@ struct Lease {
 }
 
 /// The mappings that this node holds.
-type Open = BTreeMap<LocalPort, Lease>;
+type Leases = BTreeMap<LocalPort, Lease>;
 
 /// Keeps the ports mapped at the router that `find` returns, until `listened` is closed.
 async fn maintain_mappings<F: Future<Output = Result<(Ipv4Addr, Mapper), String>>>(
@@ -283,13 +290,13 @@ async fn maintain_mappings<F: Future<Output = Result<(Ipv4Addr, Mapper), String>
     find: impl Fn(BTreeSet<Ipv4Addr>, Option<Mapper>) -> F,
     renew: Duration,
 ) {
-    let mut open = Open::new();
+    let mut leases = Leases::new();
     if listened.changed().await.is_err() {
         return;
     }
     loop {
         let local_ports = listened.borrow_and_update().clone().unwrap_or_default();
-        let used = open.values().next().map(|lease| lease.router.clone());
+        let used = leases.values().next().map(|lease| lease.router.clone());
         let found = tokio::select! {
             found = find(local_ports.iter().map(|local_port| local_port.ip).collect(), used) => found,
             changed = listened.changed() => match changed {
@@ -299,35 +306,35 @@ async fn maintain_mappings<F: Future<Output = Result<(Ipv4Addr, Mapper), String>
         };
         let protocol = found.as_ref().ok().map(|(_, router)| router.protocol());
         nat.mapping_protocol.send_replace(protocol);
-        let asked = match found {
+        let mapped = match found {
             Ok((ip, router)) => {
                 if let Mapper::Upnp(router) = &router
-                    && !open.keys().any(|local_port| local_port.ip == ip)
+                    && !leases.keys().any(|local_port| local_port.ip == ip)
                 {
                     remove_stale(router, ip, &local_ports).await;
                 }
                 let local_ports = local_ports.iter().filter(|local_port| local_port.ip == ip);
-                ask(&router, local_ports, &mut open).await
+                map_ports(&router, local_ports, &mut leases).await
             }
             Err(why) => Err(why),
         };
         // Unmap the ports that are no longer listened on, including those on a network that this
         // machine has left.
-        let gone = open.extract_if(.., |local_port, _| !local_ports.contains(local_port));
+        let gone = leases.extract_if(.., |local_port, _| !local_ports.contains(local_port));
         close(gone.collect()).await;
-        let is_permanent = open.values().any(|lease| lease.lifetime.is_none());
+        let is_permanent = leases.values().any(|lease| lease.lifetime.is_none());
         nat.permanent_mapping.store(is_permanent, Ordering::Relaxed);
-        let status = asked.map_or_else(Forwarding::Closed, Forwarding::Open);
+        let status = mapped.map_or_else(Forwarding::Closed, Forwarding::Open);
         // If the driver has stopped, this task is about to end too.
         let _ = driver.send(status.into()).await;
-        let shortest = open.values().filter_map(|lease| lease.lifetime).min();
+        let shortest = leases.values().filter_map(|lease| lease.lifetime).min();
         let renew = shortest.map_or(renew, |it| (it / 2).max(MIN_RENEW).min(renew));
         tokio::select! {
             changed = listened.changed() => if changed.is_err() { break },
             () = sleep(renew) => {}
         }
     }
-    close(open).await;
+    close(leases).await;
 }
 
 /// Returns our address on the network of the first router that answers, and that router. The
@@ -372,49 +379,53 @@ async fn find(
 /// Removes the mappings that killed nodes left for `ip`: those to a port without a listener, and
 /// those to our own `local_ports`, which this node has not mapped yet.
 async fn remove_stale(router: &Router, ip: Ipv4Addr, local_ports: &BTreeSet<LocalPort>) {
-    for mapping in listed(router).await {
+    for mapping in list_mappings(router).await {
         let is_ours = local_ports
             .iter()
             .any(|local_port| local_port.is_target_of(&mapping));
-        if mapping.inside.ip() == ip && (is_ours || has_no_listener(&mapping)) {
+        if mapping.internal.ip() == ip && (is_ours || has_no_listener(&mapping)) {
             // The next node tries again.
-            let _ = timeout(UNMAP_TIMEOUT, router.forget(mapping.protocol, mapping.port)).await;
+            let _ = timeout(
+                UNMAP_TIMEOUT,
+                router.delete_mapping(mapping.protocol, mapping.port),
+            )
+            .await;
         }
     }
 }
 
-async fn listed(router: &Router) -> Vec<Mapping> {
+async fn list_mappings(router: &Router) -> Vec<Mapping> {
     let mappings = timeout(LIST_TIMEOUT, router.mappings()).await;
     mappings.unwrap_or_default()
 }
 
 fn has_no_listener(mapping: &Mapping) -> bool {
     // BSD lets a socket bind one address while another holds the wildcard, and the reverse.
-    let wildcard = (Ipv4Addr::UNSPECIFIED, mapping.inside.port()).into();
+    let wildcard = (Ipv4Addr::UNSPECIFIED, mapping.internal.port()).into();
     let is_free = |address: SocketAddr| match mapping.protocol {
         "TCP" => TcpListener::bind(address).is_ok(),
         _ => UdpSocket::bind(address).is_ok(),
     };
-    is_free(mapping.inside) && is_free(wildcard)
+    is_free(mapping.internal) && is_free(wildcard)
 }
 
 /// Maps `local_ports` at `router`. Returns their external addresses, or the last error if all
 /// failed.
-async fn ask(
+async fn map_ports(
     router: &Mapper,
     local_ports: impl Iterator<Item = &LocalPort>,
-    open: &mut Open,
+    leases: &mut Leases,
 ) -> Result<Vec<Multiaddr>, String> {
     let mut addresses = Vec::new();
     let mut why = String::new();
     for local_port in local_ports {
-        let port = open
+        let port = leases
             .get(local_port)
             .map_or(local_port.port, |lease| lease.external.port());
         match router.map(*local_port, port).await {
             Ok(lease) => {
-                addresses.push(local_port.outside(lease.external.ip(), lease.external.port()));
-                open.insert(*local_port, lease);
+                addresses.push(local_port.external(lease.external.ip(), lease.external.port()));
+                leases.insert(*local_port, lease);
             }
             Err(error) => why = error,
         }
@@ -426,7 +437,7 @@ async fn ask(
 }
 
 /// Maps the `external` port at `router`, or one of the next ports if that is taken.
-async fn forward(
+async fn add_mapping(
     router: &Router,
     local_port: LocalPort,
     external: SocketAddr,
@@ -435,12 +446,12 @@ async fn forward(
     const TAKEN: u16 = 718;
     const ONLY_PERMANENT_LEASES: u16 = 725;
     let protocol = local_port.protocol();
-    let inside = local_port.inside();
+    let internal = local_port.internal();
     let mut port = external.port();
     let mut lease = LEASE.as_secs();
     let mut tries = 0..MAX_RETRIES;
     loop {
-        match router.forward(protocol, port, inside, lease).await {
+        match router.add_mapping(protocol, port, internal, lease).await {
             Ok(()) => {
                 return Ok(Lease {
                     router: Mapper::Upnp(router.clone()),
@@ -453,8 +464,8 @@ async fn forward(
                 // kept.
                 let is_ours =
                     |mapping: &Mapping| mapping.port == port && local_port.is_target_of(mapping);
-                match listed(router).await.iter().any(is_ours) {
-                    true => router.forget(protocol, port).await?,
+                match list_mappings(router).await.iter().any(is_ours) {
+                    true => router.delete_mapping(protocol, port).await?,
                     false => port = port.checked_add(1).unwrap_or(FIRST_PORT),
                 }
             }
@@ -468,8 +479,8 @@ async fn forward(
 }
 
 /// Removes these mappings.
-async fn close(open: Open) {
-    for (local_port, lease) in open {
+async fn close(leases: Leases) {
+    for (local_port, lease) in leases {
         lease.router.unmap(local_port, lease.external.port()).await;
     }
 }

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_made_once_and_found_again() {
+    fn a_key_is_created_once_and_reloaded() {
         let directory = tempfile::tempdir().unwrap();
         let first = load_or_create(directory.path()).unwrap();
         let second = load_or_create(directory.path()).unwrap();
@@ -196,7 +196,7 @@ mod tests {
     fn make_private(_: &Path) {}
 
     #[test]
-    fn a_file_that_is_no_key_is_kept_and_refused() {
+    fn a_malformed_key_file_is_kept_and_rejected() {
         let directory = tempfile::tempdir().unwrap();
         for content in [&b"not a key"[..], &[0; 4096], &[]] {
             let path = directory.path().join(FILE);

@@ -72,7 +72,7 @@ pub(crate) struct Mapping {
     pub(crate) protocol: &'static str,
     /// The router's external port.
     pub(crate) port: u16,
-    pub(crate) inside: SocketAddr,
+    pub(crate) internal: SocketAddr,
 }
 
 impl Mapping {
@@ -86,7 +86,7 @@ impl Mapping {
                 .into_iter()
                 .find(|known| *known == protocol)?,
             port: field("NewExternalPort")?.parse().ok()?,
-            inside: (ip, field("NewInternalPort")?.parse().ok()?).into(),
+            internal: (ip, field("NewInternalPort")?.parse().ok()?).into(),
         };
         (field("NewPortMappingDescription")? == DESCRIPTION).then_some(mapping)
     }
@@ -143,22 +143,22 @@ impl Router {
     }
 
     /// Returns the router's external IP address.
-    pub(crate) async fn outside(&self) -> Result<IpAddr, IgdError> {
+    pub(crate) async fn external_ip(&self) -> Result<IpAddr, IgdError> {
         let answer = self.soap_call("GetExternalIPAddress", "").await?;
         let address = element(&answer, "NewExternalIPAddress").map(str::parse);
         address.and_then(Result::ok).ok_or(IgdError::Malformed)
     }
 
-    /// Maps the external `port` to `inside` for `seconds`; 0 means permanently.
-    pub(crate) async fn forward(
+    /// Maps the external `port` to `internal` for `seconds`; 0 means permanently.
+    pub(crate) async fn add_mapping(
         &self,
         protocol: &str,
         port: u16,
-        inside: SocketAddr,
+        internal: SocketAddr,
         seconds: u64,
     ) -> Result<(), IgdError> {
-        let ip = inside.ip();
-        let inner = inside.port();
+        let ip = internal.ip();
+        let inner = internal.port();
         let body = format!(
             "<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort>\
              <NewProtocol>{protocol}</NewProtocol><NewInternalPort>{inner}</NewInternalPort>\
@@ -170,7 +170,7 @@ impl Router {
     }
 
     /// Removes the mapping of the external `port`.
-    pub(crate) async fn forget(&self, protocol: &str, port: u16) -> Result<(), IgdError> {
+    pub(crate) async fn delete_mapping(&self, protocol: &str, port: u16) -> Result<(), IgdError> {
         let body = format!(
             "<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort>\
              <NewProtocol>{protocol}</NewProtocol>"

@@ -24,9 +24,9 @@ use thiserror::Error;
 /// The prefix of an invitation file.
 const PREFIX: &str = peerglass_store::INVITATION;
 /// The separator before the MAC in an agent string.
-const MARK: &str = " invited/";
+const MAC_SEPARATOR: &str = " invited/";
 /// Domain separation for the membership MAC, so that the secret can serve other purposes too.
-const PURPOSE: &[u8] = b"peerglass invitation 1: member ";
+const MEMBERSHIP: &[u8] = b"peerglass invitation 1: member ";
 const MESSAGING: &[u8] = b"peerglass invitation 1: messaging";
 const GROUP: &[u8] = b"peerglass invitation 1: group";
 
@@ -122,19 +122,19 @@ impl Invitation {
 
     /// Returns `agent` with the membership MAC of `id` appended.
     pub(crate) fn sign(&self, agent: &str, id: PeerId) -> String {
-        format!("{agent}{MARK}{}", self.code(id).to_hex())
+        format!("{agent}{MAC_SEPARATOR}{}", self.mac(id).to_hex())
     }
 
     /// Returns whether `agent` contains a valid membership MAC for the peer `id`.
     pub(crate) fn admits(&self, id: PeerId, agent: &str) -> bool {
-        let code = agent.rsplit_once(MARK);
-        let code = code.and_then(|(_, code)| blake3::Hash::from_hex(code).ok());
+        let mac = agent.rsplit_once(MAC_SEPARATOR);
+        let mac = mac.and_then(|(_, mac)| blake3::Hash::from_hex(mac).ok());
         // This comparison runs in constant time.
-        code.is_some_and(|code| code == self.code(id))
+        mac.is_some_and(|mac| mac == self.mac(id))
     }
 
-    fn code(&self, id: PeerId) -> blake3::Hash {
-        let message = [PURPOSE, &id.to_bytes()].concat();
+    fn mac(&self, id: PeerId) -> blake3::Hash {
+        let message = [MEMBERSHIP, &id.to_bytes()].concat();
         blake3::keyed_hash(&self.0, &message)
     }
 }

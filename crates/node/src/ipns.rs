@@ -20,7 +20,7 @@ use time::format_description::well_known::Rfc3339;
 /// The prefix of a record's DHT key.
 const NAMESPACE: &[u8] = b"/ipns/";
 /// The prefix of the signed bytes.
-const SIGNED: &[u8] = b"ipns-signature:";
+const SIGNATURE_PREFIX: &[u8] = b"ipns-signature:";
 /// Maximum size of a record, in bytes.
 const MAX_LENGTH: usize = 10 << 10;
 /// The record's TTL: how long other peers may cache it.
@@ -49,25 +49,25 @@ pub(crate) struct Record {
     /// The sequence number. The record with the higher one wins.
     pub(crate) sequence: u64,
     /// The expiry time.
-    until: OffsetDateTime,
+    expiry: OffsetDateTime,
     /// A path, as `/ipfs/CID`.
     pub(crate) value: String,
 }
 
 impl Record {
-    /// Creates a record that is valid for `lasts` from `now`.
-    pub(crate) fn new(value: String, sequence: u64, now: Time, lasts: Duration) -> Self {
+    /// Creates a record that is valid for `lifetime` from `now`.
+    pub(crate) fn new(value: String, sequence: u64, now: Time, lifetime: Duration) -> Self {
         Self {
             sequence,
-            until: date(now) + lasts,
+            expiry: date(now) + lifetime,
             value,
         }
     }
 
     /// Returns the sequence number and the expiry in Unix nanoseconds.
     pub(crate) fn version(&self) -> (u64, u64) {
-        let until = self.until.unix_timestamp_nanos().clamp(0, u64::MAX.into());
-        (self.sequence, until as u64)
+        let expiry = self.expiry.unix_timestamp_nanos().clamp(0, u64::MAX.into());
+        (self.sequence, expiry as u64)
     }
 
     /// Signs and encodes the record.
@@ -76,12 +76,12 @@ impl Record {
             ttl: TTL.as_nanos() as u64,
             value: ByteBuf::from(self.value.clone()),
             sequence: self.sequence,
-            validity: ByteBuf::from(self.until.format(&Rfc3339).unwrap_or_default()),
+            validity: ByteBuf::from(self.expiry.format(&Rfc3339).unwrap_or_default()),
             validity_type: 0,
         };
         // Serializing only integers and bytes cannot fail.
         let data = serde_ipld_dagcbor::to_vec(&signed_data).unwrap_or_default();
-        let signature = key.sign(&[SIGNED, &data].concat())?;
+        let signature = key.sign(&[SIGNATURE_PREFIX, &data].concat())?;
         let mut record = Vec::new();
         put_bytes_field(&mut record, 8, &signature);
         put_bytes_field(&mut record, 9, &data);
@@ -101,7 +101,7 @@ impl Record {
         let owner = owner.ok_or(Invalid::Value(
             "it does not hold the key that it is named by",
         ))?;
-        let signed = [SIGNED, fields.data].concat();
+        let signed = [SIGNATURE_PREFIX, fields.data].concat();
         if fields.data.is_empty() || !owner.verify(&signed, fields.signature) {
             return Err(Invalid::Value("its signature is wrong"));
         }
@@ -110,15 +110,15 @@ impl Record {
         if !fields.agree_with(&signed_data) {
             return Err(Invalid::Value("it says something else than what is signed"));
         }
-        let until = str::from_utf8(&signed_data.validity).ok();
-        let until = until.and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
-        match (until, String::from_utf8(signed_data.value.into_vec())) {
-            (Some(until), Ok(value))
+        let expiry = str::from_utf8(&signed_data.validity).ok();
+        let expiry = expiry.and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
+        match (expiry, String::from_utf8(signed_data.value.into_vec())) {
+            (Some(expiry), Ok(value))
                 if signed_data.validity_type == 0 && value.starts_with('/') =>
             {
                 Ok(Self {
                     sequence: signed_data.sequence,
-                    until,
+                    expiry,
                     value,
                 })
             }
@@ -195,7 +195,7 @@ pub(crate) struct Ipns;
 
 impl Validator for Ipns {
     fn validate(&self, key: &[u8], value: &[u8], now: Time) -> Result<(), Invalid> {
-        match Record::read(key, value)?.until > date(now) {
+        match Record::read(key, value)?.expiry > date(now) {
             true => Ok(()),
             false => Err(Invalid::Value("its time is over")),
         }

@@ -35,9 +35,9 @@
 //! | [`reach`], [`way`] | reachability; connection types |
 //! | [`forwarding`] | port forwarding on a home router (NAT) with UPnP, PCP or NAT-PMP |
 //! | `nat`, `interfaces` | NAT types, hole punching, relay problems; this machine's addresses |
-//! | `entry`, `peer_cache` | joining through entry peers, or through peers of earlier runs |
+//! | `bootstrap`, `peer_cache` | joining through entry peers, or through peers of earlier runs |
 //! | `firewall`, `clock_offset` | diagnostics: a blocked LAN; a wrong system clock |
-//! | `within` | resolution of a path below a CID |
+//! | `resolve` | resolution of a path below a CID |
 //! | `proof` | proof that a peer knows a CID, without disclosing it |
 //! | `reports` | a receiver's progress and receipt, sent to the sender |
 //! | [`rate`] | upload and download rate limits |
@@ -52,9 +52,9 @@
 //! | [`control`], [`otlp`], [`http`] | monitoring of a running node |
 //! | [`notice`], [`error`] | notifications and errors |
 
-mod asked;
 mod blocking;
 pub mod book;
+mod bootstrap;
 mod buffers;
 mod clock_offset;
 pub mod codes;
@@ -62,7 +62,6 @@ mod content;
 pub mod control;
 mod disk;
 pub mod driver;
-mod entry;
 pub mod error;
 mod findable;
 #[doc(hidden)]
@@ -82,6 +81,7 @@ pub mod notice;
 mod offer;
 pub mod options;
 pub mod otlp;
+mod outstanding_wants;
 mod pcp;
 mod peer_cache;
 pub mod profile;
@@ -92,6 +92,7 @@ pub mod rate;
 pub mod reach;
 #[doc(hidden)]
 pub mod reports;
+mod resolve;
 pub mod run;
 pub mod scope;
 mod start;
@@ -101,7 +102,6 @@ mod survey;
 pub mod swarm;
 pub mod ticket;
 pub mod way;
-mod within;
 pub mod words;
 
 pub use blocking::blocking;
@@ -130,9 +130,9 @@ pub use profile::Network;
 pub use published::PublishError;
 pub use rate::{Rate, Rates};
 pub use reach::Reach;
+#[doc(hidden)]
+pub use resolve::Arrival;
+pub use resolve::{Inside, Listing};
 pub use run::{News, Running};
 pub use ticket::Ticket;
 pub use way::Way;
-#[doc(hidden)]
-pub use within::Arrival;
-pub use within::{Inside, Listing};

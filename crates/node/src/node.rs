@@ -26,7 +26,7 @@ use crate::notice::Notice;
 use crate::peer_cache::PeerCache;
 use crate::profile::Network;
 use crate::rate::Rates;
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::streams::reports;
 
 pub use crate::status::{
@@ -148,7 +148,7 @@ impl Node {
     #[doc(hidden)]
     pub async fn serve_again(&self, root: Cid) -> Result<bool, StorageError> {
         let disk = Arc::clone(&self.inner.disk);
-        crate::blocking(move || disk.offer().add_if_kept(&root, disk.store())).await
+        crate::blocking(move || disk.served().add_if_kept(&root, disk.store())).await
     }
 
     /// Returns the message and event counters since the node started.
@@ -287,7 +287,7 @@ impl Node {
     pub async fn connect(&self, peer: PeerInfo) -> bool {
         let open = |reply| Request::Open {
             peer,
-            opening: Opening::new(reports::PROTOCOL, reply),
+            opening: StreamRequest::new(reports::PROTOCOL, reply),
         };
         matches!(self.request(open).await, Ok(Ok(_)))
     }

@@ -18,7 +18,7 @@ type Blocks = HashSet<u64>;
 
 /// The set of blocks that may be served.
 #[derive(Debug, Default)]
-pub(crate) struct Offer {
+pub(crate) struct ServedBlocks {
     /// The allowlist. With `None`, all blocks that are not withheld are served.
     allowlist: Option<RwLock<Blocks>>,
     withheld: RwLock<Blocks>,
@@ -26,7 +26,7 @@ pub(crate) struct Offer {
     group: Option<[u8; 16]>,
 }
 
-impl Offer {
+impl ServedBlocks {
     /// Creates the offer of a node in `group`, if any. Without `earlier_shares`, it starts empty.
     pub(crate) fn new(group: Option<[u8; 16]>, earlier_shares: bool) -> Self {
         Self {

@@ -100,7 +100,7 @@ impl Otlp {
         sending.spawn(send(collector, waiting, status_sender, Arc::clone(&losses)));
         let lost = Arc::clone(&losses);
         let task = tokio::spawn(async move {
-            gather(records, OtlpStream::new(&header), batches, &lost).await;
+            collect_spans(records, OtlpStream::new(&header), batches, &lost).await;
             // The remaining batches must not delay shutdown for long.
             let _ = timeout(FLUSH_TIMEOUT, sending.join_next()).await;
         });
@@ -136,14 +136,14 @@ impl Drop for Otlp {
 }
 
 /// Converts records to spans until the node stops.
-async fn gather(
+async fn collect_spans(
     mut records: mpsc::Receiver<Watched>,
     mut spans: OtlpStream,
     batches: mpsc::Sender<Vec<u8>>,
     losses: &Losses,
 ) {
     let mut next = Instant::now() + INTERVAL;
-    let hand_over = |spans: &mut OtlpStream| {
+    let flush = |spans: &mut OtlpStream| {
         if let Some(json) = spans.take()
             && batches.try_send(json).is_err()
         {
@@ -166,15 +166,15 @@ async fn gather(
             () = sleep_until(next) => {
                 next = Instant::now() + INTERVAL;
                 spans.end_before(Time::from_nanos(newest.as_nanos().saturating_sub(SPAN_TIMEOUT.as_nanos() as u64)));
-                hand_over(&mut spans);
+                flush(&mut spans);
             }
         }
         if spans.waiting() >= BATCH {
-            hand_over(&mut spans);
+            flush(&mut spans);
         }
     }
     spans.end();
-    hand_over(&mut spans);
+    flush(&mut spans);
 }
 
 /// Posts batches in order until the queue closes.

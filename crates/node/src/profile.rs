@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_networks_are_read_as_they_are_written() {
+    fn network_names_round_trip() {
         for network in [Network::Lan, Network::Private, Network::Ipfs] {
             assert_eq!(network.to_string().parse(), Ok(network));
         }

@@ -19,12 +19,12 @@ pub(crate) type Proof = [u8; blake3::OUT_LEN];
 
 /// The two ends of a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ends {
+pub(crate) struct PeerPair {
     pub(crate) local: PeerId,
     pub(crate) remote: PeerId,
 }
 
-impl Ends {
+impl PeerPair {
     /// Returns the local peer's proof that it knows `cid`.
     pub(crate) fn prove(&self, cid: &Cid) -> Proof {
         mac(cid, self.local, self.remote).into()
@@ -53,13 +53,13 @@ mod tests {
         let ids = [(); 3].map(|()| PeerId::random());
         let cids = [b"one", b"two"].map(|bytes| cid_of(0x55, HashKind::Blake3, bytes));
         let (local, remote) = (ids[0], ids[1]);
-        let proof = Ends { local, remote }.prove(&cids[0]);
+        let proof = PeerPair { local, remote }.prove(&cids[0]);
         let mut accepted = Vec::new();
         for cid in cids {
             for local in ids {
                 let valid = |remote: &PeerId| {
                     let remote = *remote;
-                    Ends { local, remote }.verify(&cid, &proof)
+                    PeerPair { local, remote }.verify(&cid, &proof)
                 };
                 accepted.extend(ids.into_iter().filter(valid).map(|from| (cid, from, local)));
             }

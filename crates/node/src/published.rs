@@ -24,7 +24,7 @@ use crate::error::{AskError, FindValueError, FindValueErrorKind, GetError, Share
 use crate::findable;
 use crate::ipns::{self, Record};
 use crate::node::{Node, PeerInfo};
-use crate::within::Listing;
+use crate::resolve::Listing;
 
 /// The prefix of a record's value that names a directory.
 const FOLDER: &str = "/ipfs/";
@@ -100,7 +100,7 @@ impl Node {
             let before = store.published().map_err(disk::PublishError::from)?;
             let before = before.as_ref().map(words).transpose()?;
             let published = store.publish(shares, are_findable)?;
-            disk.offer().add(&published.folder, store);
+            disk.served().add(&published.folder, store);
             let (all, now) = words(&published)?;
             let before = before.map_or_else(BTreeSet::new, |(_, words)| words);
             Ok::<_, PublishError>((published.folder, all, [before, now]))

@@ -134,12 +134,12 @@ pub struct Rates {
 pub struct Limit {
     /// Admits waiters in FIFO order.
     turn: tokio::sync::Mutex<()>,
-    account: Mutex<Account>,
+    state: Mutex<LimiterState>,
     changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Account {
+struct LimiterState {
     rate: Option<Rate>,
     /// The time at which the admitted bytes have passed at the rate.
     free_at: Option<Instant>,
@@ -154,12 +154,12 @@ impl Limit {
 
     /// Sets the rate. The change also applies to tasks that are already waiting.
     pub fn set(&self, rate: Option<Rate>) {
-        let mut account = self.lock();
-        *account = Account {
+        let mut state = self.lock();
+        *state = LimiterState {
             rate,
-            ..Account::default()
+            ..LimiterState::default()
         };
-        drop(account);
+        drop(state);
         self.changed.notify_waiters();
     }
 
@@ -188,12 +188,12 @@ impl Limit {
         self.lock().charge(bytes)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Account> {
-        self.account.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, LimiterState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Account {
+impl LimiterState {
     /// Charges at most one slice of `bytes`, and returns its size.
     fn charge(&mut self, bytes: u64) -> u64 {
         let Some(Rate(rate)) = self.rate else {
@@ -215,7 +215,7 @@ mod tests {
     const BLOCK: u64 = 1 << 20;
 
     #[tokio::test(start_paused = true)]
-    async fn many_streams_together_get_what_the_limit_says() {
+    async fn concurrent_streams_share_the_limit() {
         let limit = Arc::new(Limit::default());
         limit.set(Some("2M".parse().unwrap()));
         let began = Instant::now();
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_are_read_as_people_write_them() {
+    fn rates_are_parsed_with_units() {
         for (text, bytes) in [
             ("50000", 50_000),
             ("20k", 20 << 10),

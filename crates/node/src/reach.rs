@@ -136,7 +136,7 @@ pub(crate) struct Evidence {
 
 impl Evidence {
     /// Replaces the node's listen addresses.
-    pub(crate) fn listens(&mut self, addresses: &[Multiaddr]) {
+    pub(crate) fn set_listen_addresses(&mut self, addresses: &[Multiaddr]) {
         self.own = addresses.iter().filter_map(ip_of).collect();
     }
 
@@ -149,7 +149,7 @@ impl Evidence {
         observed: &Multiaddr,
         dialled: bool,
     ) {
-        let Some(at) = ip_of(observed).filter(|ip| self.can_judge(*ip)) else {
+        let Some(at) = ip_of(observed).filter(|ip| self.is_informative(*ip)) else {
             return;
         };
         let is_outside = ip_of(remote).is_some_and(is_global);
@@ -193,7 +193,7 @@ impl Evidence {
 
     /// Returns whether `ip` is evidence: it is not loopback, and the node listens on its IP
     /// version.
-    fn can_judge(&self, ip: IpAddr) -> bool {
+    fn is_informative(&self, ip: IpAddr) -> bool {
         !ip.is_loopback() && self.own.iter().any(|own| own.is_ipv4() == ip.is_ipv4())
     }
 
@@ -272,7 +272,7 @@ mod tests {
     fn a_node_behind_a_nat_is_unreachable_until_a_peer_connects_to_it() {
         let mut evidence = Evidence::default();
         assert!(!evidence.is_reachable(), "it listens nowhere");
-        evidence.listens(&all(&["/ip4/127.0.0.1/tcp/1", "/ip4/192.168.1.5/tcp/1"]));
+        evidence.set_listen_addresses(&all(&["/ip4/127.0.0.1/tcp/1", "/ip4/192.168.1.5/tcp/1"]));
         assert!(evidence.is_reachable(), "nobody says otherwise");
         let router = at("/ip4/203.1.113.7/tcp/555");
         let remote = at("/ip4/8.8.8.8/tcp/4001");
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn an_inbound_peer_of_the_same_network_vouches_only_for_the_address_that_it_names() {
         let mut evidence = Evidence::default();
-        evidence.listens(&all(&["/ip4/172.17.0.2/tcp/1"]));
+        evidence.set_listen_addresses(&all(&["/ip4/172.17.0.2/tcp/1"]));
         let near = at("/ip4/192.168.1.9/tcp/1");
         let host = at("/ip4/192.168.1.5/tcp/1");
         evidence.seen(Peer(1), &near, &host, false);
@@ -309,7 +309,7 @@ mod tests {
     #[test]
     fn a_node_observed_at_its_own_address_is_not_behind_a_nat() {
         let mut evidence = Evidence::default();
-        evidence.listens(&all(&["/ip4/8.8.4.4/tcp/1", "/ip6/2a00::5/tcp/1"]));
+        evidence.set_listen_addresses(&all(&["/ip4/8.8.4.4/tcp/1", "/ip6/2a00::5/tcp/1"]));
         let remote = at("/ip4/8.8.8.8/tcp/4001");
         evidence.seen(Peer(1), &remote, &at("/ip4/8.8.4.4/tcp/9"), true);
         // A temporary address of the same network.
@@ -322,7 +322,7 @@ mod tests {
         assert!(evidence.is_reachable());
         // Loopback addresses and unused IP versions are no evidence.
         let mut evidence = Evidence::default();
-        evidence.listens(&all(&["/ip4/127.0.0.1/tcp/1"]));
+        evidence.set_listen_addresses(&all(&["/ip4/127.0.0.1/tcp/1"]));
         evidence.seen(Peer(1), &remote, &at("/ip6/2a00::77/tcp/9"), true);
         evidence.seen(Peer(2), &remote, &at("/ip4/127.0.0.1/tcp/9"), true);
         assert!(evidence.is_reachable());

@@ -20,11 +20,11 @@ use peerglass_core::Key;
 use peerglass_store::DiskStore;
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 
+use crate::bootstrap::Bootstrapper;
 use crate::disk::Disk;
 use crate::driver::clock::unix_time;
 use crate::driver::requests::{OperationKind, Request};
 use crate::driver::{Driver, Setup};
-use crate::entry::Entry;
 use crate::error::StartError;
 use crate::forwarding::Forwarding;
 use crate::identity;
@@ -32,7 +32,7 @@ use crate::invitation::Invitation;
 use crate::ipns::Ipns;
 use crate::nat::Nat;
 use crate::node::{Inner, Node, PeerInfo, report};
-use crate::offer::Offer;
+use crate::offer::ServedBlocks;
 use crate::options::Options;
 use crate::peer_cache::PeerCache;
 use crate::profile::{BITSWAP, Network};
@@ -91,7 +91,7 @@ impl Node {
         let relays = relays(&options)?;
         let (disk, roots) = open_store(&options).await?;
         if has_restarted {
-            disk.asked().expect_leftovers();
+            disk.wants().expect_leftovers();
         }
         let nat = Arc::new(Nat::new(&key));
         let mut swarm = compose(&key, &options, &nat)?;
@@ -100,7 +100,7 @@ impl Node {
         for address in &announced {
             swarm.add_external_address(address.clone());
         }
-        let (requests, asked) = mpsc::channel(REQUEST_QUEUE);
+        let (requests, request_receiver) = mpsc::channel(REQUEST_QUEUE);
         let (notices, _) = broadcast::channel(NOTICE_QUEUE);
         let (forwarding_sender, forwarding) = watch::channel(Forwarding::default());
         let config = stack_config(&mut options);
@@ -116,7 +116,7 @@ impl Node {
             nat: Arc::clone(&nat),
             disk: Arc::clone(&disk),
             seed: seed(&key),
-            requests: asked,
+            requests: request_receiver,
             notices: notices.clone(),
         };
         let (reply, began) = oneshot::channel();
@@ -153,7 +153,7 @@ impl Node {
             share: None,
         };
         node.announce_again(roots);
-        tokio::spawn(Entry::new(&node, bootstrap).run(began, result));
+        tokio::spawn(Bootstrapper::new(&node, bootstrap).run(began, result));
         Ok(node)
     }
 
@@ -192,7 +192,7 @@ fn configure_for_anywhere(options: &mut Options) {
         .stack
         .get_or_insert_with(|| Network::Ipfs.stack_config());
     // Filling or refreshing every bucket takes hundreds of connections. The node's own lookups
-    // evict the dead contacts on their way, and `entry` joins again if none is left.
+    // evict the dead contacts on their way, and `bootstrap` joins again if none is left.
     stack.kad.refresh_on_join = false;
     (stack.kad.refresh_interval, stack.kad.rejoin_interval) = (NEVER, NEVER);
     // Failed announcements are retried every second, and each would dial the public entry peers.
@@ -206,17 +206,17 @@ fn open_store(
 ) -> impl Future<Output = Result<(Arc<Disk>, BTreeSet<peerglass_store::Cid>), StartError>> + use<> {
     let directory = options.data_dir.clone();
     let source = options.source.clone();
-    let again = options.earlier_shares;
+    let earlier_shares = options.earlier_shares;
     let group = options.invitation.as_ref().map(Invitation::group);
     let open = move || {
         let store = DiskStore::open(&directory)?;
         if let Some(group) = group {
             store.belong_to(group);
         }
-        let offer = Offer::new(group, again);
+        let offer = ServedBlocks::new(group, earlier_shares);
         offer.refresh(&store)?;
         let roots = store.roots()?.into_iter();
-        let roots = roots.filter(|root| again && offer.admits(root));
+        let roots = roots.filter(|root| earlier_shares && offer.admits(root));
         let roots = roots.map(|root| root.cid).collect();
         Ok::<_, StartError>((Arc::new(Disk::new(store, source, offer)), roots))
     };

@@ -9,7 +9,7 @@ use peerglass_store::{BlockSource, Cid};
 use crate::driver::requests::{Answer, OperationKind};
 use crate::error::{GetError, Stopped};
 use crate::node::{Node, PeerInfo};
-use crate::within::RAW;
+use crate::resolve::RAW;
 
 impl Node {
     /// Returns the distinct blocks below `root` in the order of the content, or `None` if there are

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_relay_is_what_stands_before_the_circuit() {
+    fn the_relay_is_the_address_before_p2p_circuit() {
         let id = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
         let relay: Multiaddr = "/ip4/203.0.113.9/tcp/4001".parse().unwrap();
         let through = |text: &str| relay_of(&format!("{relay}{text}").parse().unwrap());

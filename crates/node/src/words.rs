@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_and_addresses_are_written_as_people_write_them() {
+    fn ids_and_addresses_have_their_standard_text_forms() {
         let address_bytes = [0x04, 192, 0, 2, 7, 0x06, 0x0f, 0xa1];
         assert_eq!(
             address(&address_bytes).as_deref(),

@@ -37,7 +37,7 @@ async fn a_file_goes_from_one_node_to_another_by_its_ticket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cid_alone_is_enough_when_two_have_it_and_both_give_some() {
+async fn a_fetch_by_cid_uses_both_providers() {
     let nodes = network(5, TCP).await;
     let ticket = nodes[1].share("file", 20_000_000, 2).await;
     assert_eq!(nodes[2].share("same", 20_000_000, 2).await.cid, ticket.cid);
@@ -63,7 +63,7 @@ async fn a_directory_arrives_with_its_names() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_fetch_goes_on_where_it_was() {
+async fn an_interrupted_fetch_resumes() {
     let (a, b) = (start(TCP, &[]).await, start(TCP, &[]).await);
     let ticket = a.share("file", 30_000_000, 3).await;
     let get = || Get::by_ticket(&ticket, b.path("copy"));

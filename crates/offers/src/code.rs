@@ -321,7 +321,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_form_of_a_code_says_where_to_look(random: [u8; 20], words in 2..=MOST_WORDS) {
+        fn the_form_of_a_code_determines_its_rendezvous(random: [u8; 20], words in 2..=MOST_WORDS) {
             let near = Code::new(&random, words);
             let anywhere = Code::anywhere(&random, words);
             prop_assert!(anywhere.is_anywhere() && !near.is_anywhere());

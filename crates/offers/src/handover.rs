@@ -278,8 +278,8 @@ impl Protocol for Handover {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
             Command::Met { peer } => {
-                self.neighbours.meet(peer, cx.config().neighbours);
-                self.ask_newcomer(peer, cx);
+                self.neighbours.insert(peer, cx.config().neighbours);
+                self.on_peer_discovered(peer, cx);
             }
             Command::Give {
                 code,

@@ -150,7 +150,7 @@ impl Protocol for Listing {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
             Command::Met { peer } => {
-                if self.neighbours.meet(peer, cx.config().neighbours) && self.query.is_some() {
+                if self.neighbours.insert(peer, cx.config().neighbours) && self.query.is_some() {
                     cx.send(peer, Message::Look);
                 }
             }

@@ -11,16 +11,16 @@ pub(crate) struct Neighbours {
     /// The sequence number of each peer's latest discovery, for LRU eviction.
     peers: BTreeMap<Peer, u64>,
     /// The sequence number of the latest discovery.
-    meetings: u64,
+    sequence: u64,
 }
 
 impl Neighbours {
     /// Inserts or refreshes `peer`, and returns whether it was newly added.
-    pub(crate) fn meet(&mut self, peer: Peer, capacity: u32) -> bool {
-        self.meetings += 1;
-        let is_new = self.peers.insert(peer, self.meetings).is_none();
+    pub(crate) fn insert(&mut self, peer: Peer, capacity: u32) -> bool {
+        self.sequence += 1;
+        let is_new = self.peers.insert(peer, self.sequence).is_none();
         if self.peers.len() > capacity as usize
-            && let Some((&oldest, _)) = self.peers.iter().min_by_key(|(_, meeting)| **meeting)
+            && let Some((&oldest, _)) = self.peers.iter().min_by_key(|(_, sequence)| **sequence)
         {
             self.remove(oldest);
         }
@@ -45,9 +45,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newcomer_replaces_the_peer_that_was_met_longest_ago() {
+    fn a_new_peer_evicts_the_least_recently_discovered() {
         let mut neighbours = Neighbours::default();
-        let added = [1, 2, 1, 3].map(|peer| neighbours.meet(Peer(peer), 2));
+        let added = [1, 2, 1, 3].map(|peer| neighbours.insert(Peer(peer), 2));
         assert_eq!(added, [true, true, false, true]);
         assert!(neighbours.iter().eq([Peer(1), Peer(3)]));
     }

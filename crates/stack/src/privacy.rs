@@ -66,7 +66,7 @@ impl Privacy {
     }
 
     /// Returns the key of the provider records for `cid`.
-    pub(crate) fn name(&self, cid: &Cid) -> Option<Name> {
+    pub(crate) fn provider_key(&self, cid: &Cid) -> Option<Name> {
         if !self.one_way {
             return provider_name(cid);
         }
@@ -75,14 +75,14 @@ impl Privacy {
     }
 
     /// Returns the keys under which a fetch of `root` searches for providers.
-    pub(crate) fn searched_names(&self, root: &Cid) -> impl Iterator<Item = Name> + use<> {
+    pub(crate) fn search_keys(&self, root: &Cid) -> impl Iterator<Item = Name> + use<> {
         let other = match self.share {
-            Some(share) if share != *root => self.name(&share),
+            Some(share) if share != *root => self.provider_key(&share),
             // The wants of this fetch disclose the CID anyway, and other implementations announce
             // under the multihash.
             None if self.one_way => provider_name(root),
             _ => None,
         };
-        self.name(root).into_iter().chain(other)
+        self.provider_key(root).into_iter().chain(other)
     }
 }

@@ -136,7 +136,7 @@ impl Stack {
                     // The store has grown, so it may now have blocks that other peers wait for.
                     self.with_transfer(cx, |transfer, cx| transfer.look_again(cx));
                 }
-                match privacy.name(&root) {
+                match privacy.provider_key(&root) {
                     Some(name) => {
                         self.start_kad(Purpose::Share { tag }, cx, |kad, cx| kad.provide(name, cx))
                     }
@@ -147,7 +147,7 @@ impl Stack {
                 }
             }
             Command::Unshare { root } => {
-                if let Some(name) = privacy.name(&root) {
+                if let Some(name) = privacy.provider_key(&root) {
                     self.kad.stop_providing(&name);
                 }
             }
@@ -181,7 +181,7 @@ impl Stack {
                     kad.find_node(target, cx)
                 })
             }
-            Command::FindProviders { tag, cid, wanted } => match privacy.name(&cid) {
+            Command::FindProviders { tag, cid, wanted } => match privacy.provider_key(&cid) {
                 Some(name) => self.start_kad(Purpose::FindProviders { tag }, cx, |kad, cx| {
                     kad.find_providers(name, wanted, cx)
                 }),
@@ -425,7 +425,7 @@ impl Stack {
         let Some(Purpose::Fetch { privacy, .. }) = self.pending.get(fetch) else {
             return;
         };
-        for name in privacy.searched_names(root) {
+        for name in privacy.search_keys(root) {
             self.start_kad(Purpose::Sources { fetch }, cx, |kad, cx| {
                 kad.find_providers(name, 0, cx)
             });

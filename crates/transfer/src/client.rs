@@ -5,14 +5,14 @@
 //! that two fetches want is therefore requested once, and a source has one window however many
 //! fetches it serves.
 //!
-//! A want passes through three phases: `Looking` (in the local store), `Wanted` (from sources) and
-//! `Learning` (the links of the received block). It counts as *open* in all three. A wanted block
+//! A want passes through three phases: `LocalLookup` (in the local store), `Wanted` (from sources) and
+//! `LinkLookup` (the links of the received block). It counts as *open* in all three. A wanted block
 //! that is outstanding at no source is *waiting*: *ready* if a source may be asked for it, and
 //! *stuck* otherwise. The *endgame* begins when few or no wants are left to assign.
 //!
 //! A want tracks its peers: `asked` has the outstanding want-block, `sent_to` have the want in
 //! their copy of our wantlist, `haves` sent HAVE, `tried` lacked the block or failed, and `late`
-//! timed out. `is_offered` marks a leaf of a rarest-first fetch, whether or not it has been offered
+//! timed out. `is_swarm_leaf` marks a leaf of a rarest-first fetch, whether or not it has been offered
 //! yet.
 //!
 //! A source is *unconfirmed* until it responds, and *active* until the fetch drops it. A retry
@@ -47,7 +47,7 @@ use crate::{Config, Event, FetchError, Local, RAW, Timer, Transfer};
 /// The number of lookups for a received block's links before the block counts as lost.
 const LINK_LOOKUPS: u8 = 3;
 /// The minimum look-ahead of a fetch, in blocks.
-const AHEAD: usize = 16;
+const MIN_LOOK_AHEAD: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Client {
@@ -205,18 +205,18 @@ impl Client {
             return;
         };
         match (want.phase, found) {
-            (Phase::Looking, None) => {
+            (Phase::LocalLookup, None) => {
                 want.phase = Phase::Wanted;
                 for fetch in want.fetches.clone() {
-                    self.set(fetch, |it| it.looking -= 1);
+                    self.set(fetch, |it| it.pending_lookups -= 1);
                 }
                 self.wants.make_ready(&cid);
             }
-            (Phase::Learning(tries), None) if tries < LINK_LOOKUPS => {
-                want.phase = Phase::Learning(tries + 1);
+            (Phase::LinkLookup(tries), None) if tries < LINK_LOOKUPS => {
+                want.phase = Phase::LinkLookup(tries + 1);
                 env.lookups.request(cid, env.cx);
             }
-            (Phase::Learning(_), None) => {
+            (Phase::LinkLookup(_), None) => {
                 for fetch in want.fetches.clone() {
                     self.fail(fetch, FetchError::NotKept { cid }, env);
                 }
@@ -246,10 +246,10 @@ impl Client {
         };
         let links = if session.shallow { Vec::new() } else { links };
         session.open -= 1;
-        session.looking -= usize::from(phase == Phase::Looking);
+        session.pending_lookups -= usize::from(phase == Phase::LocalLookup);
         session.progressed(now);
         // A block that has not just arrived was already in the store.
-        if !matches!(phase, Phase::Learning(_)) {
+        if !matches!(phase, Phase::LinkLookup(_)) {
             session.summary.found_blocks += 1;
             session.summary.found_bytes += u64::from(size);
         }
@@ -309,12 +309,15 @@ impl Client {
         let ahead = if session.is_swarming() {
             config.wants.div_ceil(2 * swarms)
         } else {
-            (2 * windows).max(AHEAD).max(quota).min(config.wants)
+            (2 * windows)
+                .max(MIN_LOOK_AHEAD)
+                .max(quota)
+                .min(config.wants)
         };
         if session.open == 0 {
             session.resume();
         }
-        while session.open < ahead && session.looking < config.lookups {
+        while session.open < ahead && session.pending_lookups < config.lookups {
             let limit = config.blocks;
             if session.walk.met() >= limit {
                 return self.fail(number, FetchError::TooManyBlocks { limit }, env);
@@ -325,10 +328,10 @@ impl Client {
             if self.wants.get(&cid).is_none() {
                 env.lookups.request(cid, env.cx);
             }
-            let is_offered = session.rarest_first && cid.codec() == RAW;
-            if let Some(phase) = self.wants.join(&cid, number, is_offered) {
+            let is_swarm_leaf = session.rarest_first && cid.codec() == RAW;
+            if let Some(phase) = self.wants.join(&cid, number, is_swarm_leaf) {
                 session.open += 1;
-                session.looking += usize::from(phase == Phase::Looking);
+                session.pending_lookups += usize::from(phase == Phase::LocalLookup);
             }
         }
         if session.open == 0 && session.walk.is_done() {
@@ -393,7 +396,7 @@ impl Client {
     /// Moves a want to the history, and cancels it everywhere.
     fn retire(&mut self, cid: &Cid, env: &mut Env<'_, '_>) -> Option<Want> {
         let want = self.wants.remove(cid)?;
-        if want.phase != Phase::Looking {
+        if want.phase != Phase::LocalLookup {
             self.history.insert(cid, env.cx.now());
         }
         self.withdraw(cid, &want.sent_to, env);
@@ -444,14 +447,15 @@ impl Client {
     fn requeue_stuck(&mut self, number: u32) {
         let session = self.sessions.get(&number).into_iter();
         let members: Vec<&Source> = session.flat_map(Session::members).collect();
-        let has_list = |peer: &Peer| Some(members.iter().find(|it| it.peer == *peer)?.has_list);
+        let has_wantlist =
+            |peer: &Peer| Some(members.iter().find(|it| it.peer == *peer)?.has_wantlist);
         for cid in self.wants.stuck_of(number) {
             if let Some(want) = self.wants.get_mut(&cid) {
                 let late = core::mem::take(&mut want.late);
                 want.sent_to.retain(|peer| {
-                    !late.contains(peer) && has_list(peer).unwrap_or(!want.tried.contains(peer))
+                    !late.contains(peer) && has_wantlist(peer).unwrap_or(!want.tried.contains(peer))
                 });
-                want.tried.retain(|peer| has_list(peer) == Some(true));
+                want.tried.retain(|peer| has_wantlist(peer) == Some(true));
             }
             self.wants.make_ready(&cid);
         }
@@ -463,10 +467,10 @@ impl Client {
         let now = env.cx.now();
         let config = env.config();
         for session in self.sessions.values() {
-            let alone = session.active_sources().nth(1).is_none();
+            let is_sole_source = session.active_sources().nth(1).is_none();
             for source in session.active() {
                 if let Some(link) = self.links.get_mut(&source.peer) {
-                    link.alone = alone;
+                    link.is_sole_source = is_sole_source;
                 }
             }
         }
@@ -474,7 +478,7 @@ impl Client {
         let is_endgame = self.wants.ready() == 0;
         for (peer, link) in &mut self.links {
             let deadline = link.deadline(config);
-            let overdue = (is_endgame && !link.alone).then(|| link.next_overdue(stats));
+            let overdue = (is_endgame && !link.is_sole_source).then(|| link.next_overdue(stats));
             if let Some(at) = overdue.flatten().into_iter().chain(deadline).min() {
                 link.alarm.set(at, Timer::Answer(*peer), env.cx);
             }
@@ -488,12 +492,12 @@ impl Client {
     }
 
     /// Drops a source from a fetch.
-    fn lose(&mut self, number: u32, peer: Peer, why: LossReason, env: &mut Env<'_, '_>) {
+    fn mark_lost(&mut self, number: u32, peer: Peer, why: LossReason, env: &mut Env<'_, '_>) {
         let now = env.cx.now();
         let Some(session) = self.sessions.get_mut(&number) else {
             return;
         };
-        if session.lose(peer, why, now) {
+        if session.mark_lost(peer, why, now) {
             env.cx.step(session.operation(), |step| {
                 step.named("drop_source")
                     .with("peer", peer)

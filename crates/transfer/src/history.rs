@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use peerglass_core::Time;
 use peerglass_store::Cid;
 
-/// A block is remembered for at least this long, and for at least [`WANTS`] later wants. The
+/// A block is remembered for at least this long, and for at least [`MIN_WANTS`] later wants. The
 /// largest stream window drains in a quarter of this time on the slowest link.
-const TIME: Duration = Duration::from_secs(3600);
-const WANTS: usize = 1 << 16;
+const MIN_AGE: Duration = Duration::from_secs(3600);
+const MIN_WANTS: usize = 1 << 16;
 /// The size at which a generation ends regardless of its age. This bounds the memory.
 const MAX_GENERATION: usize = 1 << 21;
 
@@ -30,7 +30,7 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn insert(&mut self, cid: &Cid, now: Time) {
-        let is_old = self.newer.len() >= WANTS && now.since(self.since) >= TIME;
+        let is_old = self.newer.len() >= MIN_WANTS && now.since(self.since) >= MIN_AGE;
         if is_old || self.newer.len() >= MAX_GENERATION {
             self.older = core::mem::take(&mut self.newer);
             self.since = now;
@@ -59,9 +59,9 @@ mod tests {
     fn a_block_is_forgotten_only_after_both_the_time_and_the_number_of_wants() {
         for (wants, hours, is_kept) in [(3, 0, true), (0, 9, true), (1, 9, true), (3, 9, false)] {
             let mut history = History::default();
-            let wants = 1 + wants * WANTS as u32;
+            let wants = 1 + wants * MIN_WANTS as u32;
             for number in 0..wants {
-                history.insert(&leaf(number), Time::ZERO + TIME * hours / wants * number);
+                history.insert(&leaf(number), Time::ZERO + MIN_AGE * hours / wants * number);
             }
             assert_eq!(history.contains(&leaf(0)), is_kept, "{wants} {hours}");
             assert!(!history.contains(&leaf(wants)));

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_peer_that_was_quiet_longest_is_forgotten_and_the_total_is_not() {
+    fn the_least_recently_active_peer_is_evicted_and_the_total_is_kept() {
         let mut ledger = Ledger::default();
         ledger.sent(Peer(1), 10, Time::from_secs(1), 2);
         ledger.received(Peer(2), 20, Time::from_secs(2), 2);

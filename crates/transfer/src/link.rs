@@ -99,7 +99,7 @@ pub(crate) struct Link {
     /// Whether the first message was sent, which replaces the peer's copy of our wantlist.
     pub(crate) sent_full_list: bool,
     /// Whether this is the only source.
-    pub(crate) alone: bool,
+    pub(crate) is_sole_source: bool,
     pub(crate) alarm: Alarm,
     /// The time to upload 1 MiB, as reported by a swarm member.
     pub(crate) upload_time: Option<Duration>,
@@ -228,7 +228,7 @@ impl Link {
         let is_measured = self.partial.is_some() || self.estimator.is_measured();
         !is_measured
             || transfer_time(ahead.saturating_sub(SEND_BUFFER), queue.rate)
-                <= queue.latency + crate::wantlist::AHEAD
+                <= queue.latency + crate::wantlist::SEND_AHEAD
     }
 
     pub(crate) fn expected_size(&self, stats: &LinkStats<'_>) -> u64 {

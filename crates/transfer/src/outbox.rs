@@ -41,7 +41,7 @@ struct Batch {
 }
 
 impl Outbox {
-    /// Queues a want for `peer`. `fresh` marks the first want since the peer was reached, which
+    /// Queues a want for `peer`. `is_full_list` marks the first want since the peer was reached, which
     /// replaces its copy of our wantlist.
     pub(crate) fn want(
         &mut self,
@@ -49,7 +49,7 @@ impl Outbox {
         cid: Cid,
         kind: WantKind,
         priority: i32,
-        fresh: bool,
+        is_full_list: bool,
     ) {
         let batch = self.open.entry(peer).or_default();
         // Only the last entry per block counts, and only a cancel withdraws a queued block.
@@ -60,7 +60,7 @@ impl Outbox {
         {
             self.ready.push((peer, core::mem::take(batch).message));
         }
-        batch.message.full |= fresh;
+        batch.message.full |= is_full_list;
         batch.push(Want {
             cid,
             priority,

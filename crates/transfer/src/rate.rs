@@ -25,9 +25,9 @@ use peerglass_core::protocol::PROGRESS_INTERVAL;
 const MIN_SAMPLE_BYTES: u64 = 64 << 10;
 /// The minimum duration of the first sample, so that a burst from a socket buffer is not mistaken
 /// for the rate.
-const FIRST: Duration = Duration::from_millis(10);
+const MIN_FIRST_SAMPLE: Duration = Duration::from_millis(10);
 /// The minimum duration of later samples.
-const SAMPLE: Duration = Duration::from_millis(100);
+const MIN_SAMPLE: Duration = Duration::from_millis(100);
 /// The minimum size of a block that yields a sample on its own.
 const LARGE_BLOCK: u32 = 64 << 10;
 
@@ -37,7 +37,7 @@ pub(crate) struct RateEstimator {
     rate: Option<u64>,
     /// A provisional rate from a large first block. It includes the round trip, so it is too low,
     /// and the first sample replaces it.
-    guess: Option<u64>,
+    provisional: Option<u64>,
     /// The bytes counted towards the next sample.
     bytes: u64,
     /// The time that the source spent sending `bytes`.
@@ -51,7 +51,7 @@ pub(crate) struct RateEstimator {
 impl RateEstimator {
     /// Returns the rate in bytes per second, once there is enough data.
     pub(crate) fn rate(&self) -> Option<u64> {
-        self.rate.or(self.guess)
+        self.rate.or(self.provisional)
     }
 
     /// Returns whether the rate comes from a sample, as opposed to the provisional estimate.
@@ -75,7 +75,9 @@ impl RateEstimator {
         let over = now.since(reached);
         match base {
             Some(base) if size >= LARGE_BLOCK && over > base => self.count(size, over),
-            None if size >= LARGE_BLOCK => self.guess = Some(per_second(u64::from(size), over)),
+            None if size >= LARGE_BLOCK => {
+                self.provisional = Some(per_second(u64::from(size), over))
+            }
             _ => {}
         }
     }
@@ -84,7 +86,12 @@ impl RateEstimator {
         self.bytes += u64::from(size);
         self.busy += busy;
         if self.bytes < MIN_SAMPLE_BYTES
-            || self.busy < if self.rate.is_some() { SAMPLE } else { FIRST }
+            || self.busy
+                < if self.rate.is_some() {
+                    MIN_SAMPLE
+                } else {
+                    MIN_FIRST_SAMPLE
+                }
         {
             return;
         }
@@ -110,7 +117,9 @@ impl Partial {
     /// Returns the state after a report of `bytes`.
     pub(crate) fn after(before: Option<Self>, bytes: u64, now: Time) -> Self {
         let rate = match before.filter(|before| before.bytes <= bytes) {
-            Some(it) => (it.rate + per_second(bytes - it.bytes, now.since(it.at).max(FIRST))) / 2,
+            Some(it) => {
+                (it.rate + per_second(bytes - it.bytes, now.since(it.at).max(MIN_FIRST_SAMPLE))) / 2
+            }
             None => per_second(bytes, PROGRESS_INTERVAL),
         };
         Self {

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn full_windows_mean_waiting_and_no_sources_mean_nobody() {
+    fn pick_distinguishes_full_windows_from_no_candidates() {
         assert_eq!(
             pick(&[candidate(1, false, 1), candidate(2, false, 2)]),
             Choice::Wait
@@ -253,7 +253,7 @@ mod tests {
 
         /// `pick` distributes blocks among sources in proportion to their rates.
         #[test]
-        fn shares_follow_rates(rates in proptest::collection::vec(1u64..100, 1..6)) {
+        fn load_is_proportional_to_source_rates(rates in proptest::collection::vec(1u64..100, 1..6)) {
             let blocks = 500u64;
             let mut given = vec![0u64; rates.len()];
             for _ in 0..blocks {

@@ -49,7 +49,7 @@ pub(crate) struct Server {
     /// The number of wants in all wantlists.
     entries: usize,
     /// Clients with a new block in their queue, or new room on their stream.
-    busy: BTreeSet<Peer>,
+    sendable: BTreeSet<Peer>,
     offers: Offers,
     /// Clients outside a swarm that recently requested a leaf, with the expiry of each entry. Their
     /// wantlists are empty between two windows, and so do not show that they need more.
@@ -118,7 +118,7 @@ impl Server {
                 self.readers.insert(from, cx.now() + config.patience);
             }
         }
-        self.review(from);
+        self.update_client(from);
     }
 
     /// Returns the peers that download from us: members that want a block, were sent a HAVE for one
@@ -196,7 +196,7 @@ impl Server {
     }
 
     /// Updates whether a client waits for an offer, and removes the client if it is idle.
-    fn review(&mut self, peer: Peer) {
+    fn update_client(&mut self, peer: Peer) {
         let Some(list) = self.clients.get(&peer) else {
             return;
         };
@@ -253,7 +253,7 @@ impl Server {
                 Some(size) => self.serve(peer, Block { cid: *cid, size }, config, out),
                 None => self.refuse(peer, cid, config, out),
             }
-            self.review(peer);
+            self.update_client(peer);
         }
     }
 
@@ -274,7 +274,7 @@ impl Server {
             }
             _ => {
                 list.push(block, want);
-                self.busy.insert(peer);
+                self.sendable.insert(peer);
             }
         }
         self.remove_entry(peer, &cid);
@@ -303,7 +303,7 @@ impl Server {
         ledger: &mut Ledger,
         out: &mut Outbox,
     ) {
-        for peer in core::mem::take(&mut self.busy) {
+        for peer in core::mem::take(&mut self.sendable) {
             if self.offers.is_contended() {
                 self.defer_queued(peer, config, out);
             }
@@ -322,7 +322,7 @@ impl Server {
                 out.block(peer, block, config);
             }
             out.pending(peer, list.queued_bytes());
-            self.review(peer);
+            self.update_client(peer);
         }
     }
 
@@ -331,7 +331,7 @@ impl Server {
         if let Some(list) = self.clients.get_mut(&peer) {
             at.inspect(|at| list.measure(bytes, *at));
             list.written(bytes);
-            self.busy.insert(peer);
+            self.sendable.insert(peer);
         }
     }
 

@@ -42,7 +42,7 @@ pub(crate) struct Session {
     /// The number of blocks in flight.
     pub(crate) open: usize,
     /// The number of `open` blocks with a pending store lookup.
-    pub(crate) looking: usize,
+    pub(crate) pending_lookups: usize,
     pub(crate) summary: FetchSummary,
     pub(crate) alarm: Alarm,
     started: Time,
@@ -51,7 +51,7 @@ pub(crate) struct Session {
     /// The last time that a busy source deferred one of our wants.
     queued: Time,
     /// The last time that the wantlist was resent to all members.
-    listed: Time,
+    wantlist_resent: Time,
     sourceless_since: Option<Time>,
     /// The time of the next periodic progress check.
     check: Time,
@@ -80,13 +80,13 @@ impl Session {
             walk: Walk::new(root),
             sources: Vec::new(),
             open: 0,
-            looking: 0,
+            pending_lookups: 0,
             summary: FetchSummary::default(),
             alarm: Alarm::default(),
             started: now,
             progress: now,
             queued: now,
-            listed: now,
+            wantlist_resent: now,
             sourceless_since: Some(now),
             check: now + config.retry,
             retry_interval: config.retry,
@@ -215,7 +215,7 @@ impl Session {
     }
 
     /// Postpones the timeout, because a source has the blocks but serves other peers first.
-    pub(crate) fn was_queued(&mut self, now: Time, config: &Config) {
+    pub(crate) fn on_deferred(&mut self, now: Time, config: &Config) {
         self.queued = now.min(self.progress + config.patience.saturating_mul(MAX_POSTPONEMENT));
     }
 
@@ -228,12 +228,12 @@ impl Session {
     }
 
     /// Marks a source as lost. Returns whether it was active.
-    pub(crate) fn lose(&mut self, peer: Peer, why: LossReason, now: Time) -> bool {
+    pub(crate) fn mark_lost(&mut self, peer: Peer, why: LossReason, now: Time) -> bool {
         let Some(source) = self.source(peer).filter(|it| it.is_active()) else {
             return false;
         };
         source.state = State::Lost(why);
-        source.has_list = false;
+        source.has_wantlist = false;
         if self.active_sources().next().is_none() {
             self.sourceless_since.get_or_insert(now);
         }
@@ -276,11 +276,11 @@ impl Session {
 
     /// Returns the time of the next progress check.
     pub(crate) fn due(&self, config: &Config) -> Time {
-        self.check.min(self.ends(config))
+        self.check.min(self.deadline(config))
     }
 
     /// Returns the time at which the fetch fails, unless it makes progress.
-    fn ends(&self, config: &Config) -> Time {
+    fn deadline(&self, config: &Config) -> Time {
         let progress = self.progress.max(self.queued);
         let sourceless = self.sourceless_since.map_or(Time::MAX, |since| {
             since.max(progress) + config.patience_alone
@@ -290,7 +290,7 @@ impl Session {
 
     /// Checks progress. `stuck` is true if the fetch has wants for which no source can be asked.
     pub(crate) fn check(&mut self, now: Time, stuck: bool, config: &Config) -> Verdict {
-        if now >= self.ends(config) {
+        if now >= self.deadline(config) {
             return Verdict::Fail(self.failure(now));
         }
         if now < self.check {
@@ -316,13 +316,13 @@ impl Session {
     /// dropped them.
     pub(crate) fn revive(&mut self, now: Time, config: &Config) {
         let is_starved =
-            self.is_starved(now, config) && now.since(self.listed) > config.patience / 3;
+            self.is_starved(now, config) && now.since(self.wantlist_resent) > config.patience / 3;
         if is_starved {
-            self.listed = now;
+            self.wantlist_resent = now;
         }
         for source in &mut self.sources {
             source.on_retry();
-            source.has_list &= !is_starved;
+            source.has_wantlist &= !is_starved;
         }
     }
 

@@ -30,7 +30,7 @@ pub(crate) struct Source {
     /// Whether the peer has delivered a block.
     pub(crate) has_delivered: bool,
     /// Whether the peer holds all our waiting wants.
-    pub(crate) has_list: bool,
+    pub(crate) has_wantlist: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Source {
             role: Role::Server,
             misses: 0,
             has_delivered: false,
-            has_list: false,
+            has_wantlist: false,
         }
     }
 
@@ -118,10 +118,10 @@ impl Source {
         matches!(self.role, Role::Seeder { .. } | Role::Member)
     }
 
-    /// Returns whether a want-block needs no prior HAVE. `is_offered` marks a leaf of a swarm.
-    pub(crate) fn can_request(&self, is_offered: bool) -> bool {
+    /// Returns whether a want-block needs no prior HAVE. `is_swarm_leaf` marks a leaf of a swarm.
+    pub(crate) fn can_request(&self, is_swarm_leaf: bool) -> bool {
         let must_offer = matches!(self.role, Role::Seeder { is_busy: true } | Role::Member);
-        self.blocks == Blocks::All && !(is_offered && must_offer)
+        self.blocks == Blocks::All && !(is_swarm_leaf && must_offer)
     }
 
     /// Returns whether the last response was DONT_HAVE.

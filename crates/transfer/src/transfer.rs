@@ -298,7 +298,9 @@ impl Protocol for Transfer {
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
-            Timer::Answer(peer) => self.run(cx, |client, env| client.on_late(peer, env)),
+            Timer::Answer(peer) => {
+                self.run(cx, |client, env| client.on_response_timeout(peer, env))
+            }
             Timer::Fetch(number) => self.run(cx, |client, env| client.check(number, env)),
             Timer::Flush => {
                 self.flushing = false;

@@ -46,7 +46,7 @@ pub struct Walk {
     walked: BTreeSet<Cid>,
     walked_order: VecDeque<Cid>,
     /// The number of CIDs yielded.
-    met: u64,
+    yielded: u64,
     /// Blocks to yield again after [`Walk::resume`], by depth.
     deferred: BTreeMap<u32, Vec<Cid>>,
 }
@@ -81,7 +81,7 @@ impl Walk {
             expected: Vec::new(),
             walked: BTreeSet::new(),
             walked_order: VecDeque::new(),
-            met: 0,
+            yielded: 0,
             deferred: BTreeMap::new(),
         }
     }
@@ -104,7 +104,7 @@ impl Walk {
                 self.holes += 1;
                 self.segments.insert(index, Segment::Hole { cid, depth });
             }
-            self.met += 1;
+            self.yielded += 1;
             return Some(cid);
         }
     }
@@ -178,7 +178,7 @@ impl Walk {
     /// Returns the number of CIDs yielded.
     #[must_use]
     pub fn met(&self) -> u64 {
-        self.met
+        self.yielded
     }
 
     /// Returns the number of buffered links.
@@ -348,7 +348,7 @@ mod tests {
         /// In any arrival order, the walk yields every distinct inner block and every leaf, and
         /// terminates.
         #[test]
-        fn every_walk_meets_all_blocks_and_ends(dag in Dag::any(), picks in proptest::collection::vec(any::<u16>(), 1..50)) {
+        fn every_walk_visits_all_blocks_and_terminates(dag in Dag::any(), picks in proptest::collection::vec(any::<u16>(), 1..50)) {
             let mut walk = Walk::new(dag.root);
             let mut open = Vec::new();
             let mut met = BTreeSet::new();

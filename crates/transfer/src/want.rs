@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!              not here                 asked of one source            arrived, may link to others
-//!   Looking ───────────────▶ Wanted ─────────────────────────┬───────────────────▶ Learning
+//!   LocalLookup ───────────▶ Wanted ─────────────────────────┬───────────────────▶ LinkLookup
 //!      │ here                  ready ⇄ asked ⇄ stuck          │ arrived, a leaf         │ links known
 //!      └───────────────────────────────────────────▶ settled ◀┴────────────────────────┘
 //! ```
@@ -25,11 +25,11 @@ pub(crate) type Peers = SmallVec<[Peer; 4]>;
 pub(crate) enum Phase {
     /// The store lookup is pending.
     #[default]
-    Looking,
+    LocalLookup,
     /// The block is not in the store.
     Wanted,
     /// The block has arrived. Holds the number of lookups issued for its links.
-    Learning(u8),
+    LinkLookup(u8),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct Want {
     /// The sort key: the order of discovery in the DAG, or [`Want::rank`] for rarest-first.
     pub(crate) order: u64,
     /// Whether this is a leaf of a rarest-first fetch. Members offer such blocks.
-    pub(crate) is_offered: bool,
+    pub(crate) is_swarm_leaf: bool,
     /// The fetches that want it.
     pub(crate) fetches: SmallVec<[u32; 1]>,
     pub(crate) phase: Phase,
@@ -93,7 +93,7 @@ pub(crate) struct Wants {
     /// The `Want::order` of the next new want.
     next: u64,
     /// The wants that became ready since [`Wants::take_newly_ready`].
-    freed: Vec<Cid>,
+    newly_ready: Vec<Cid>,
 }
 
 impl Wants {
@@ -118,12 +118,12 @@ impl Wants {
     }
 
     /// Adds `fetch` to a want, which may be new. Returns its phase, unless `fetch` had it already.
-    pub(crate) fn join(&mut self, cid: &Cid, fetch: u32, is_offered: bool) -> Option<Phase> {
+    pub(crate) fn join(&mut self, cid: &Cid, fetch: u32, is_swarm_leaf: bool) -> Option<Phase> {
         let want = self.table.entry(*cid).or_default();
         if want.fetches.contains(&fetch) {
             return None;
         } else if want.fetches.is_empty() {
-            (want.order, want.is_offered) = (self.next, is_offered);
+            (want.order, want.is_swarm_leaf) = (self.next, is_swarm_leaf);
             self.next += 1;
         }
         want.fetches.push(fetch);
@@ -152,17 +152,17 @@ impl Wants {
     pub(crate) fn make_ready(&mut self, cid: &Cid) {
         if let Some(want) = self.dequeue(cid) {
             want.asked = None;
-            if want.is_offered {
+            if want.is_swarm_leaf {
                 want.order = want.rank();
             }
             let key = (want.fetches[0], want.order);
             self.ready.insert(key, *cid);
-            self.freed.push(*cid);
+            self.newly_ready.push(*cid);
         }
     }
 
     pub(crate) fn take_newly_ready(&mut self) -> Vec<Cid> {
-        core::mem::take(&mut self.freed)
+        core::mem::take(&mut self.newly_ready)
     }
 
     /// Removes `fetch` from a want if other fetches share it, and returns whether they do.

@@ -15,9 +15,9 @@ use crate::{Block, Want};
 
 /// A stream may have as many bytes outstanding as it accepts in this time. The driver then reads
 /// the next blocks while it writes, and on a slow link all blocks but one can still be cancelled.
-pub(crate) const AHEAD: Duration = Duration::from_millis(100);
-/// The cap on the bytes that `AHEAD` allows.
-const MAX_AHEAD: u64 = 4 << 20;
+pub(crate) const SEND_AHEAD: Duration = Duration::from_millis(100);
+/// The cap on the bytes that `SEND_AHEAD` allows.
+const MAX_SEND_AHEAD_BYTES: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
@@ -52,10 +52,10 @@ pub(crate) struct Wantlist {
     writing: VecDeque<Block>,
     /// The number of blocks queued so far, which keeps equal priorities in FIFO order.
     counter: u64,
-    /// The start of the current [`AHEAD`] period.
+    /// The start of the current [`SEND_AHEAD`] period.
     period: Time,
     /// The bytes written in the previous period and in this one.
-    taken: [u64; 2],
+    written_bytes: [u64; 2],
 }
 
 impl Wantlist {
@@ -155,7 +155,9 @@ impl Wantlist {
     /// Dequeues the next block, if the outstanding bytes are below `limit`. A block may overshoot
     /// it.
     pub(crate) fn pop(&mut self, limit: Option<u64>) -> Option<(Block, Want)> {
-        let ahead = self.taken[0].max(self.taken[1]).min(MAX_AHEAD);
+        let ahead = self.written_bytes[0]
+            .max(self.written_bytes[1])
+            .min(MAX_SEND_AHEAD_BYTES);
         if limit.is_some_and(|limit| self.outstanding >= limit.max(ahead)) {
             return None;
         }
@@ -171,12 +173,12 @@ impl Wantlist {
     /// Records that the stream has accepted `bytes`, to measure its throughput.
     pub(crate) fn measure(&mut self, bytes: u64, now: Time) {
         let elapsed = now.since(self.period);
-        if elapsed >= AHEAD {
-            let is_recent = elapsed < 2 * AHEAD;
-            let last = if is_recent { self.taken[1] } else { 0 };
-            (self.period, self.taken) = (now, [last, 0]);
+        if elapsed >= SEND_AHEAD {
+            let is_recent = elapsed < 2 * SEND_AHEAD;
+            let last = if is_recent { self.written_bytes[1] } else { 0 };
+            (self.period, self.written_bytes) = (now, [last, 0]);
         }
-        self.taken[1] += bytes.min(self.outstanding);
+        self.written_bytes[1] += bytes.min(self.outstanding);
     }
 
     /// Records that the driver has written `bytes` of the outstanding blocks.

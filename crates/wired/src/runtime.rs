@@ -27,7 +27,7 @@ pub struct Runtime<P: Protocol> {
     timers: Timers<P::Timer>,
     /// The last snapshot of the state's fields (`Protocol::show`), to detect changes. `None` unless
     /// steps are recorded.
-    shown: Option<Shown>,
+    snapshot: Option<Shown>,
 }
 
 /// The inputs that the driver supplies for one call of a handler.
@@ -70,7 +70,7 @@ impl<P: Protocol> Runtime<P> {
         Self {
             protocol,
             timers: Timers::new(),
-            shown: None,
+            snapshot: None,
         }
     }
 
@@ -101,7 +101,7 @@ impl<P: Protocol> Runtime<P> {
             self.show(env.me, env.config, env.acquaintances, &mut sink);
         } else {
             // When recording resumes, it must start with all fields, not only the changed ones.
-            self.shown = None;
+            self.snapshot = None;
         }
         result
     }
@@ -113,7 +113,7 @@ impl<P: Protocol> Runtime<P> {
         acquaintances: Acquaintances<'_>,
         sink: &mut BatchSink<'_, P>,
     ) {
-        self.shown.get_or_insert_default().update(
+        self.snapshot.get_or_insert_default().update(
             sink.now,
             me,
             acquaintances,

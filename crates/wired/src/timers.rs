@@ -8,25 +8,25 @@ use peerglass_record::Cause;
 
 /// A pending timer, ordered by deadline and then by sequence number.
 #[derive(Debug)]
-struct Waiting<T> {
+struct Entry<T> {
     /// The deadline, and a sequence number that fires ties in the order in which they were set.
     at: (Time, u64),
     timer: T,
     cause: Cause,
 }
 
-impl<T> PartialEq for Waiting<T> {
+impl<T> PartialEq for Entry<T> {
     fn eq(&self, other: &Self) -> bool {
         self.at == other.at
     }
 }
-impl<T> Eq for Waiting<T> {}
-impl<T> PartialOrd for Waiting<T> {
+impl<T> Eq for Entry<T> {}
+impl<T> PartialOrd for Entry<T> {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
-impl<T> Ord for Waiting<T> {
+impl<T> Ord for Entry<T> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.at.cmp(&other.at)
     }
@@ -35,16 +35,16 @@ impl<T> Ord for Waiting<T> {
 /// A queue of timers.
 #[derive(Debug)]
 pub struct Timers<T> {
-    heap: BinaryHeap<Reverse<Waiting<T>>>,
+    heap: BinaryHeap<Reverse<Entry<T>>>,
     /// The number of timers set so far, which gives each its sequence number.
-    set: u64,
+    sequence: u64,
 }
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
         Self {
             heap: BinaryHeap::new(),
-            set: 0,
+            sequence: 0,
         }
     }
 }
@@ -58,9 +58,9 @@ impl<T> Timers<T> {
 
     /// Schedules `timer` for `time`. `cause` is returned with it when it fires.
     pub fn set(&mut self, time: Time, timer: T, cause: Cause) {
-        self.set += 1;
-        self.heap.push(Reverse(Waiting {
-            at: (time, self.set),
+        self.sequence += 1;
+        self.heap.push(Reverse(Entry {
+            at: (time, self.sequence),
             timer,
             cause,
         }));
@@ -69,7 +69,7 @@ impl<T> Timers<T> {
     /// Returns the deadline of the earliest timer.
     #[must_use]
     pub fn next(&self) -> Option<Time> {
-        self.heap.peek().map(|Reverse(waiting)| waiting.at.0)
+        self.heap.peek().map(|Reverse(entry)| entry.at.0)
     }
 
     /// Removes and returns the earliest timer that is due at `now`, with its cause.
@@ -79,7 +79,7 @@ impl<T> Timers<T> {
         }
         self.heap
             .pop()
-            .map(|Reverse(waiting)| (waiting.timer, waiting.cause))
+            .map(|Reverse(entry)| (entry.timer, entry.cause))
     }
 }
 

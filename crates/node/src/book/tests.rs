@@ -153,7 +153,7 @@ fn loopback_is_given_to_others_only_when_there_is_nothing_else() {
 }
 
 #[test]
-fn entered_peers_survive_the_next_sweep_and_never_fill_the_book() {
+fn added_peers_survive_the_next_sweep_and_never_fill_the_book() {
     let mut book = book(Scope::Any, 32);
     let info = |id| PeerInfo {
         id,

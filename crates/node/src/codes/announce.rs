@@ -37,8 +37,8 @@ struct Record {
 impl Announcement {
     /// Returns whether the record is fresh and lets peers reach this node, whose current addresses
     /// are `addresses`.
-    pub(super) fn leads_to(&self, addresses: &[Multiaddr]) -> bool {
-        self.get().leads_to(addresses, unix_time())
+    pub(super) fn is_reachable_at(&self, addresses: &[Multiaddr]) -> bool {
+        self.get().is_reachable_at(addresses, unix_time())
     }
 
     fn get(&self) -> Record {
@@ -56,7 +56,7 @@ impl Announcement {
 impl Record {
     /// Only relayed addresses count: a direct address may be behind a firewall, and stays when the
     /// machine goes offline.
-    fn leads_to(&self, addresses: &[Multiaddr], now: Duration) -> bool {
+    fn is_reachable_at(&self, addresses: &[Multiaddr], now: Duration) -> bool {
         let mut common = self.addresses.iter().filter(|it| addresses.contains(it));
         self.stored.abs_diff(now) < LIFETIME && common.any(is_relayed)
     }
@@ -121,9 +121,12 @@ mod tests {
         let record = Record { addresses, stored };
         let second = Duration::from_secs(1);
         assert!(!record.is_due(&all, RENEWAL - second) && record.is_due(&all, RENEWAL));
-        assert!(record.leads_to(&all, LIFETIME - second) && !record.leads_to(&all, LIFETIME));
-        assert!(record.leads_to(&all[..2], second) && record.is_due(&all[..2], second));
-        assert!(!record.leads_to(&[own, relayed(3)], second));
-        assert!(!Record::default().leads_to(&[], second));
+        assert!(
+            record.is_reachable_at(&all, LIFETIME - second)
+                && !record.is_reachable_at(&all, LIFETIME)
+        );
+        assert!(record.is_reachable_at(&all[..2], second) && record.is_due(&all[..2], second));
+        assert!(!record.is_reachable_at(&[own, relayed(3)], second));
+        assert!(!Record::default().is_reachable_at(&[], second));
     }
 }

@@ -41,9 +41,9 @@ pub(super) async fn answer(
         Ok(()) => route(&request, &node, is_streaming)
             .await
             .unwrap_or_else(|Stopped| {
-                refuse(StatusCode::SERVICE_UNAVAILABLE, &Stopped.to_string())
+                error_response(StatusCode::SERVICE_UNAVAILABLE, &Stopped.to_string())
             }),
-        Err((status, why)) => refuse(status, why),
+        Err((status, why)) => error_response(status, why),
     })
 }
 
@@ -53,23 +53,26 @@ async fn route(
     is_streaming: StreamingFlag,
 ) -> Result<Response<Body>, Stopped> {
     Ok(match request.uri.path() {
-        "/" => plain("text/plain; charset=utf-8", INDEX),
-        "/status" => plain(
+        "/" => ok_response("text/plain; charset=utf-8", INDEX),
+        "/status" => ok_response(
             "application/json",
             status(&node.status().await?).to_string(),
         ),
-        "/metrics" => plain(metrics::TYPE, metrics::of(&node.status().await?)),
-        "/topology" => plain(
+        "/metrics" => ok_response(
+            metrics::CONTENT_TYPE,
+            metrics::render(&node.status().await?),
+        ),
+        "/topology" => ok_response(
             "application/json",
-            topology::of(&node.status().await?, &node.contacts().await?).to_string(),
+            topology::node_link_graph(&node.status().await?, &node.contacts().await?).to_string(),
         ),
         path @ ("/records" | "/replay") => {
             match watching::StreamQuery::from_query(request.uri.query().unwrap_or_default()) {
-                Ok(asked) => watching::stream(node, asked, path == "/replay", is_streaming).await?,
-                Err(why) => refuse(StatusCode::BAD_REQUEST, &why),
+                Ok(query) => watching::stream(node, query, path == "/replay", is_streaming).await?,
+                Err(why) => error_response(StatusCode::BAD_REQUEST, &why),
             }
         }
-        _ => refuse(
+        _ => error_response(
             StatusCode::NOT_FOUND,
             "there is nothing of this name: / tells what there is",
         ),
@@ -133,19 +136,19 @@ fn is_address(host: &str) -> bool {
     without_port == "localhost" || without_port.parse::<IpAddr>().is_ok()
 }
 
-pub(super) fn plain(kind: &'static str, text: impl Into<Bytes>) -> Response<Body> {
-    with(StatusCode::OK, kind, Full::new(text.into()).boxed_unsync())
+pub(super) fn ok_response(kind: &'static str, text: impl Into<Bytes>) -> Response<Body> {
+    response_with(StatusCode::OK, kind, Full::new(text.into()).boxed_unsync())
 }
 
-pub(super) fn refuse(status: StatusCode, why: &str) -> Response<Body> {
-    with(
+pub(super) fn error_response(status: StatusCode, why: &str) -> Response<Body> {
+    response_with(
         status,
         "text/plain; charset=utf-8",
         Full::new(Bytes::from(format!("{why}\n"))).boxed_unsync(),
     )
 }
 
-pub(super) fn with(status: StatusCode, kind: &'static str, body: Body) -> Response<Body> {
+pub(super) fn response_with(status: StatusCode, kind: &'static str, body: Body) -> Response<Body> {
     let mut response = Response::new(body);
     *response.status_mut() = status;
     for (name, value) in [
@@ -220,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_in_browsers_get_nothing() {
+    fn requests_from_web_pages_are_rejected() {
         for host in ["127.0.0.1:4180", "[::1]:4180", "localhost", "192.0.2.7"] {
             assert_eq!(asked(host, None, Method::GET), 200, "{host}");
         }
@@ -248,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn pictures_and_scripts_of_foreign_pages_are_none() {
+    fn cross_origin_image_and_script_requests_are_rejected() {
         for (header, from, status) in [
             ("sec-fetch-site", "cross-site", 403),
             ("sec-fetch-site", "same-site", 403),

@@ -14,10 +14,10 @@ use crate::node::Status;
 use crate::way::is_quic;
 
 /// The content type of the response.
-pub(super) const TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Renders the metrics of a node.
-pub(super) fn of(status: &Status) -> String {
+pub(super) fn render(status: &Status) -> String {
     let mut registry = Registry::with_prefix("peerglass");
     registry.register_collector(Box::new(Snapshot(status.clone())));
     let mut text = String::new();
@@ -32,7 +32,7 @@ struct Snapshot(Status);
 impl Collector for Snapshot {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let status = &self.0;
-        let mut out = Out(&mut encoder);
+        let mut out = MetricWriter(&mut encoder);
         out.messages(status)?;
         let drops = status
             .totals
@@ -116,9 +116,9 @@ impl Collector for Snapshot {
     }
 }
 
-struct Out<'a, 'e>(&'a mut DescriptorEncoder<'e>);
+struct MetricWriter<'a, 'e>(&'a mut DescriptorEncoder<'e>);
 
-impl Out<'_, '_> {
+impl MetricWriter<'_, '_> {
     fn messages(&mut self, status: &Status) -> Result<(), fmt::Error> {
         let all = status.totals.messages();
         let by_type = |count: fn(&peerglass_trace::MessageTotal) -> u64| {

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_oldest_that_streams_nothing_makes_room() {
+    async fn the_oldest_non_streaming_connection_is_evicted() {
         let mut slots = Slots::new(3);
         let mut tasks = Vec::new();
         for is_streaming in [true, false, false] {

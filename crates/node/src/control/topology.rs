@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::node::{ContactInfo, PeerInfo, Status};
 
 /// Returns the graph of this node, its contacts and its connections.
-pub(super) fn of(status: &Status, contacts: &[ContactInfo]) -> Value {
+pub(super) fn node_link_graph(status: &Status, contacts: &[ContactInfo]) -> Value {
     let mut nodes = BTreeMap::new();
     let mut edges = Vec::new();
     let id = status.id.to_string();

@@ -20,7 +20,7 @@ use peerglass_trace::{Capture, Filter, Record, RunHeader, What, json};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use tokio::sync::mpsc;
 
-use super::answers::{Body, refuse, with};
+use super::answers::{Body, error_response, response_with};
 use super::slots::StreamingFlag;
 use crate::book::ME;
 use crate::driver::watchers::Watched;
@@ -42,7 +42,7 @@ pub(super) struct StreamQuery {
 impl StreamQuery {
     /// Parses `capture=…&filter=…`.
     pub(super) fn from_query(query: &str) -> Result<Self, String> {
-        let mut asked = StreamQuery {
+        let mut parameters = StreamQuery {
             capture: Capture::Full,
             filter: None,
         };
@@ -51,9 +51,9 @@ impl StreamQuery {
             let value =
                 decoded(value).ok_or_else(|| format!("`{name}` is not encoded as in addresses"))?;
             match name {
-                "capture" => asked.capture = capture(&value)?,
+                "capture" => parameters.capture = capture(&value)?,
                 "filter" => {
-                    asked.filter = Some(
+                    parameters.filter = Some(
                         value
                             .parse()
                             .map_err(|error: peerglass_trace::FilterError| error.to_string())?,
@@ -62,7 +62,7 @@ impl StreamQuery {
                 _ => return Err(format!("`{name}` is not known: capture and filter are")),
             }
         }
-        Ok(asked)
+        Ok(parameters)
     }
 }
 
@@ -101,24 +101,24 @@ fn encoded(text: &str) -> String {
 
 pub(super) async fn stream(
     node: &Node,
-    asked: StreamQuery,
+    parameters: StreamQuery,
     as_replay: bool,
     is_streaming: StreamingFlag,
 ) -> Result<Response<Body>, Stopped> {
-    let Some(mut records) = node.watch(asked.capture).await? else {
-        return Ok(refuse(
+    let Some(mut records) = node.watch(parameters.capture).await? else {
+        return Ok(error_response(
             StatusCode::TOO_MANY_REQUESTS,
             "too many watch this node already: try again later",
         ));
     };
     let header = RunHeader::node(&node.inner.network.to_string(), 0);
     let (mut encoder, header) = if as_replay {
-        let mut rows = LiveRows::new(&header, Selection::default().filter(asked.filter));
+        let mut rows = LiveRows::new(&header, Selection::default().filter(parameters.filter));
         let document = rows.take();
         (Encoder::Replay(Box::new(rows)), document)
     } else {
         (
-            Encoder::Records(asked.filter),
+            Encoder::Records(parameters.filter),
             (header.to_json() + "\n").into_bytes(),
         )
     };
@@ -144,7 +144,7 @@ pub(super) async fn stream(
     let body = StreamBody::new(futures::StreamExt::map(lines, |chunk| {
         Ok::<_, Infallible>(Frame::data(chunk))
     }));
-    Ok(with(
+    Ok(response_with(
         StatusCode::OK,
         "application/x-ndjson",
         body.boxed_unsync(),
@@ -252,13 +252,16 @@ mod tests {
         ] {
             assert_eq!(decoded(&encoded(text)).as_deref(), Some(text));
         }
-        let asked = StreamQuery::from_query(&format!(
+        let parameters = StreamQuery::from_query(&format!(
             "capture=summary&filter={}",
             encoded("kind == sent")
         ))
         .unwrap();
         assert_eq!(
-            (asked.capture, asked.filter.map(|filter| filter.to_string())),
+            (
+                parameters.capture,
+                parameters.filter.map(|filter| filter.to_string())
+            ),
             (Capture::Summary, Some("kind == sent".to_owned()))
         );
         for (bad, why) in [

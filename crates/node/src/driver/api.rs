@@ -86,7 +86,7 @@ impl Driver {
 
     /// Overrides whether the downloaders of `share` learn of each other. `None` ends the override.
     fn introduce_for(&mut self, share: Cid, choice: Option<bool>) {
-        self.introductions.choose(share, choice);
+        self.introductions.set_override(share, choice);
         self.update_protocols();
     }
 

@@ -62,7 +62,7 @@ impl Attempts {
         self.0.push(known.unwrap_or((peer, role, outcome)));
     }
 
-    pub(super) fn worked(&mut self, peer: Peer) {
+    pub(super) fn succeeded(&mut self, peer: Peer) {
         self.end(peer, Outcome::Connected);
     }
 

@@ -29,7 +29,7 @@ use libp2p::Multiaddr;
 use libp2p::swarm::ConnectionId;
 use peerglass_core::{Peer, Time};
 
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::swarm::OpenError;
 use crate::way::{Way, is_quic};
 
@@ -51,7 +51,7 @@ const SIMULTANEOUS: Duration = Duration::from_secs(1);
 pub(crate) struct Attempt {
     pub(crate) peer: Peer,
     pub(crate) connection: ConnectionId,
-    pub(crate) opening: Opening,
+    pub(crate) opening: StreamRequest,
 }
 
 /// An established connection.
@@ -78,18 +78,18 @@ impl Connection {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct PeerState {
     connections: Vec<Connection>,
     dialling: bool,
     /// Set during the backoff before the next dial.
-    pausing: bool,
+    is_backing_off: bool,
     /// The number of failed handshakes for the pending requests.
-    broken: u32,
+    failed_handshakes: u32,
     /// The stream requests that wait for a connection.
-    waiting: Vec<Opening>,
+    waiting: Vec<StreamRequest>,
 }
 
-impl Entry {
+impl PeerState {
     /// Returns the newest usable connection, a relayed one only if there is no other. QUIC is
     /// preferred among simultaneous ones: under loss, the system's TCP may be ten times slower.
     fn best(&self) -> Option<ConnectionId> {
@@ -115,7 +115,7 @@ impl Entry {
 /// The connection state of all peers.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
-    peers: BTreeMap<Peer, Entry>,
+    peers: BTreeMap<Peer, PeerState>,
     /// Peers to dial once there is a slot.
     queue: VecDeque<Peer>,
     /// The number of dials in progress.
@@ -128,7 +128,7 @@ pub(crate) struct Connections {
 
 /// The driver's next action for a stream request.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub(crate) enum OpenAction {
     /// Open a stream on this connection.
     Open(Attempt),
     /// Dial the peer.
@@ -139,53 +139,53 @@ pub(crate) enum Next {
 
 /// The driver's next action for the pending requests after a failed dial.
 #[derive(Debug)]
-pub(crate) enum Failed {
+pub(crate) enum FailureAction {
     /// Dial again after a backoff.
-    Again,
+    Retry,
     /// Open these streams on an existing connection.
     Open(Vec<Attempt>),
     /// Fail these requests.
-    GiveUp(Vec<Opening>),
+    GiveUp(Vec<StreamRequest>),
 }
 
 impl Connections {
     /// Handles a request for a stream to `peer`.
-    pub(crate) fn open(&mut self, peer: Peer, opening: Opening) -> Next {
+    pub(crate) fn open(&mut self, peer: Peer, opening: StreamRequest) -> OpenAction {
         let entry = self.peers.entry(peer).or_default();
         if let Some(connection) = entry.best() {
-            return Next::Open(attempt(peer, connection, opening));
+            return OpenAction::Open(attempt(peer, connection, opening));
         }
         if entry.waiting.len() >= MAX_WAITING {
             let why = "too many streams wait for it".to_owned();
             opening.answer(Err(OpenError::Unreachable(why)));
-            return Next::Wait;
+            return OpenAction::Wait;
         }
         entry.waiting.push(opening);
         self.want(peer)
     }
 
     /// Requests a connection to `peer`. Returns whether to dial now.
-    pub(crate) fn want(&mut self, peer: Peer) -> Next {
+    pub(crate) fn want(&mut self, peer: Peer) -> OpenAction {
         let entry = self.peers.entry(peer).or_default();
         if entry.dialling || entry.best().is_some() || entry.is_held() {
-            return Next::Wait;
+            return OpenAction::Wait;
         }
         if self.dials >= MAX_DIALS {
             if !self.queue.contains(&peer) {
                 self.queue.push_back(peer);
             }
-            return Next::Wait;
+            return OpenAction::Wait;
         }
         entry.dialling = true;
         self.dials += 1;
-        Next::Dial
+        OpenAction::Dial
     }
 
     /// Returns the next queued peer to dial, if a slot is free.
     pub(crate) fn next_dial(&mut self) -> Option<Peer> {
         while self.dials < MAX_DIALS {
             let peer = self.queue.pop_front()?;
-            if matches!(self.want(peer), Next::Dial) {
+            if matches!(self.want(peer), OpenAction::Dial) {
                 return Some(peer);
             }
         }
@@ -202,7 +202,7 @@ impl Connections {
         let held = connection.held;
         let entry = self.peers.entry(peer).or_default();
         entry.connections.push(connection);
-        entry.broken = 0;
+        entry.failed_handshakes = 0;
         if held {
             return Vec::new();
         }
@@ -210,7 +210,7 @@ impl Connections {
     }
 
     /// Removes and returns the pending requests for `peer`.
-    pub(crate) fn take_waiting(&mut self, peer: Peer) -> Vec<Opening> {
+    pub(crate) fn take_waiting(&mut self, peer: Peer) -> Vec<StreamRequest> {
         let entry = self.peers.get_mut(&peer);
         let waiting = entry.map(|entry| std::mem::take(&mut entry.waiting));
         self.remove_if_unused(peer);
@@ -218,7 +218,7 @@ impl Connections {
     }
 
     /// Returns whether requests for `peer` are pending.
-    pub(crate) fn is_waited_for(&self, peer: Peer) -> bool {
+    pub(crate) fn has_pending_requests(&self, peer: Peer) -> bool {
         let entry = self.peers.get(&peer);
         entry.is_some_and(|entry| !entry.waiting.is_empty())
     }
@@ -277,24 +277,24 @@ impl Connections {
         }
     }
 
-    /// Handles a failed dial. `broken` means that the peer responded but the handshake failed.
-    pub(crate) fn failed(&mut self, peer: Peer, broken: bool) -> Failed {
+    /// Handles a failed dial. `is_handshake_failure` means that the peer responded but the handshake failed.
+    pub(crate) fn failed(&mut self, peer: Peer, is_handshake_failure: bool) -> FailureAction {
         let Some(entry) = self.peers.get_mut(&peer) else {
-            return Failed::GiveUp(Vec::new());
+            return FailureAction::GiveUp(Vec::new());
         };
-        if broken && entry.dialling && !entry.waiting.is_empty() {
-            entry.broken += 1;
-            if entry.broken < MAX_HANDSHAKES {
+        if is_handshake_failure && entry.dialling && !entry.waiting.is_empty() {
+            entry.failed_handshakes += 1;
+            if entry.failed_handshakes < MAX_HANDSHAKES {
                 // The peer keeps its dial slot during the backoff.
-                entry.pausing = true;
-                return Failed::Again;
+                entry.is_backing_off = true;
+                return FailureAction::Retry;
             }
         }
-        entry.broken = 0;
+        entry.failed_handshakes = 0;
         if entry.is_held() {
             // Pending requests keep waiting for the held connection.
             self.dial_ended(peer);
-            return Failed::Open(Vec::new());
+            return FailureAction::Open(Vec::new());
         }
         let waiting = std::mem::take(&mut entry.waiting);
         // A suspect connection is better than none.
@@ -304,24 +304,27 @@ impl Connections {
         match last {
             Some(id) => {
                 let waiting = waiting.into_iter();
-                Failed::Open(waiting.map(|opening| attempt(peer, id, opening)).collect())
+                FailureAction::Open(waiting.map(|opening| attempt(peer, id, opening)).collect())
             }
-            None => Failed::GiveUp(waiting),
+            None => FailureAction::GiveUp(waiting),
         }
     }
 
     /// Handles the end of a dial backoff. Returns whether to dial.
     pub(crate) fn resume(&mut self, peer: Peer) -> bool {
-        let paused = self.peers.get_mut(&peer).filter(|entry| entry.pausing);
+        let paused = self
+            .peers
+            .get_mut(&peer)
+            .filter(|entry| entry.is_backing_off);
         if let Some(entry) = paused {
-            entry.pausing = false;
+            entry.is_backing_off = false;
             if !entry.waiting.is_empty() {
                 return true;
             }
             self.dial_ended(peer);
             self.remove_if_unused(peer);
         }
-        self.neighbours.contains_key(&peer) && matches!(self.want(peer), Next::Dial)
+        self.neighbours.contains_key(&peer) && matches!(self.want(peer), OpenAction::Dial)
     }
 
     /// Remembers a peer discovered on the LAN until it is connected, because discovery reports it
@@ -438,7 +441,7 @@ impl Connections {
     }
 }
 
-fn attempt(peer: Peer, connection: ConnectionId, mut opening: Opening) -> Attempt {
+fn attempt(peer: Peer, connection: ConnectionId, mut opening: StreamRequest) -> Attempt {
     opening.tries += 1;
     Attempt {
         peer,
@@ -455,9 +458,15 @@ mod tests {
     use super::*;
     use crate::swarm::Substream;
 
-    fn opening() -> (Opening, oneshot::Receiver<Result<Substream, OpenError>>) {
+    fn opening() -> (
+        StreamRequest,
+        oneshot::Receiver<Result<Substream, OpenError>>,
+    ) {
         let (reply, answer) = oneshot::channel();
-        (Opening::new(StreamProtocol::new("/test"), reply), answer)
+        (
+            StreamRequest::new(StreamProtocol::new("/test"), reply),
+            answer,
+        )
     }
 
     fn connection(n: usize) -> Connection {
@@ -478,7 +487,7 @@ mod tests {
     /// Returns the connection on which a stream would be opened now.
     fn used(connections: &mut Connections) -> Option<usize> {
         match connections.open(PEER, opening().0) {
-            Next::Open(attempt) => {
+            OpenAction::Open(attempt) => {
                 (0..9).find(|n| attempt.connection == ConnectionId::new_unchecked(*n))
             }
             _ => None,
@@ -492,7 +501,7 @@ mod tests {
         let mut answers = Vec::new();
         for (i, (opening, answer)) in waiting.into_iter().enumerate() {
             let next = connections.open(PEER, opening);
-            assert_eq!(matches!(next, Next::Dial), i == 0);
+            assert_eq!(matches!(next, OpenAction::Dial), i == 0);
             answers.push(answer);
         }
         assert_eq!(connections.connected(PEER, connection(1)).len(), 3);
@@ -531,9 +540,9 @@ mod tests {
         assert_eq!(used(&mut connections), Some(1));
         connections.set_suspect(PEER, ConnectionId::new_unchecked(1), true);
         let (waiting, _answer) = opening();
-        assert!(matches!(connections.open(PEER, waiting), Next::Dial));
+        assert!(matches!(connections.open(PEER, waiting), OpenAction::Dial));
         // The peer cannot be dialled: it may be behind a NAT.
-        let Failed::Open(attempts) = connections.failed(PEER, false) else {
+        let FailureAction::Open(attempts) = connections.failed(PEER, false) else {
             panic!("there are two connections")
         };
         assert_eq!(attempts.len(), 1);
@@ -553,7 +562,10 @@ mod tests {
                 ..connection(1)
             };
             assert!(connections.connected(PEER, relayed).is_empty());
-            assert!(matches!(connections.open(PEER, opening().0), Next::Wait));
+            assert!(matches!(
+                connections.open(PEER, opening().0),
+                OpenAction::Wait
+            ));
             let attempts = match punched {
                 true => connections.connected(PEER, connection(2)),
                 false => connections.release(PEER),
@@ -570,16 +582,22 @@ mod tests {
     fn after_a_broken_handshake_a_peer_is_dialled_again_for_those_who_wait() {
         let mut connections = Connections::default();
         let (waiting, _answer) = opening();
-        assert!(matches!(connections.open(PEER, waiting), Next::Dial));
+        assert!(matches!(connections.open(PEER, waiting), OpenAction::Dial));
         for _ in 1..MAX_HANDSHAKES {
-            assert!(matches!(connections.failed(PEER, true), Failed::Again));
+            assert!(matches!(
+                connections.failed(PEER, true),
+                FailureAction::Retry
+            ));
             assert!(connections.resume(PEER));
         }
         let failed = connections.failed(PEER, true);
-        assert!(matches!(failed, Failed::GiveUp(waiting) if waiting.len() == 1));
+        assert!(matches!(failed, FailureAction::GiveUp(waiting) if waiting.len() == 1));
         // Without pending requests, the dial is not retried.
-        assert!(matches!(connections.want(PEER), Next::Dial));
-        assert!(matches!(connections.failed(PEER, true), Failed::GiveUp(_)));
+        assert!(matches!(connections.want(PEER), OpenAction::Dial));
+        assert!(matches!(
+            connections.failed(PEER, true),
+            FailureAction::GiveUp(_)
+        ));
         assert!(connections.peers.is_empty() && connections.dials == 0);
     }
 
@@ -587,9 +605,12 @@ mod tests {
     fn a_neighbour_is_dialled_again_until_it_is_connected() {
         let mut connections = Connections::default();
         connections.neighbour(PEER);
-        assert!(matches!(connections.want(PEER), Next::Dial));
+        assert!(matches!(connections.want(PEER), OpenAction::Dial));
         for before in 0..3 {
-            assert!(matches!(connections.failed(PEER, false), Failed::GiveUp(_)));
+            assert!(matches!(
+                connections.failed(PEER, false),
+                FailureAction::GiveUp(_)
+            ));
             assert_eq!(connections.neighbour_failed(PEER), Some(before));
             assert!(connections.resume(PEER));
         }
@@ -604,7 +625,10 @@ mod tests {
         let mut connections = Connections::default();
         let (waiting, _answer) = opening();
         connections.open(PEER, waiting);
-        assert!(matches!(connections.failed(PEER, true), Failed::Again));
+        assert!(matches!(
+            connections.failed(PEER, true),
+            FailureAction::Retry
+        ));
         let accepted = Connection {
             dialled: false,
             ..connection(1)
@@ -618,7 +642,7 @@ mod tests {
     fn dials_over_the_limit_wait_for_a_slot_and_none_is_lost() {
         let mut connections = Connections::default();
         let dialled = (0..100)
-            .filter(|i| matches!(connections.open(Peer(*i), opening().0), Next::Dial))
+            .filter(|i| matches!(connections.open(Peer(*i), opening().0), OpenAction::Dial))
             .count();
         assert_eq!(dialled, MAX_DIALS);
         assert!(connections.next_dial().is_none());
@@ -626,7 +650,7 @@ mod tests {
         let mut in_flight: VecDeque<_> = (0..MAX_DIALS as u32).map(Peer).collect();
         while let Some(peer) = in_flight.pop_front() {
             assert!(
-                matches!(connections.failed(peer, false), Failed::GiveUp(all) if all.len() == 1)
+                matches!(connections.failed(peer, false), FailureAction::GiveUp(all) if all.len() == 1)
             );
             done += 1;
             in_flight.extend(connections.next_dial());

@@ -23,7 +23,7 @@ use peerglass_trace::{Cause, What};
 use tokio::sync::oneshot;
 
 use super::attempts::{Attempts, Role};
-use super::connections::{Attempt, Connection, Connections, Failed, Next};
+use super::connections::{Attempt, Connection, Connections, FailureAction, OpenAction};
 use super::dials::Dials;
 use super::env::Env;
 use super::guard::{Guard, Verdict, not_invited};
@@ -35,8 +35,8 @@ use crate::book::{Book, Source};
 use crate::nat::{Nat, RelayUse};
 use crate::options::Options;
 use crate::status::{JoinReport, PeerInfo};
-use crate::streams::inputs::Later;
-use crate::streams::opening::Opening;
+use crate::streams::inputs::DelayedAction;
+use crate::streams::opening::StreamRequest;
 use crate::swarm::failure::{DialFailure, dial_error, innermost};
 use crate::swarm::{Driven, OpenError, RouterEvent, Substream, Token};
 use crate::way::{Way, is_relayed, relay_of};
@@ -169,7 +169,7 @@ impl Dialer {
     }
 
     /// Opens a stream to `peer`, dialling it if necessary.
-    pub(super) fn open(&mut self, env: &mut Env, peer: Peer, opening: Opening) {
+    pub(super) fn open(&mut self, env: &mut Env, peer: Peer, opening: StreamRequest) {
         let now = env.log.now();
         if self.connections.is_banned(peer, now) {
             let why = "it broke the rules and is shut out".to_owned();
@@ -179,9 +179,9 @@ impl Dialer {
             return opening.answer(Err(not_invited()));
         }
         match self.connections.open(peer, opening) {
-            Next::Open(attempt) => self.attempt([attempt]),
-            Next::Dial => self.dial(env, peer),
-            Next::Wait => {}
+            OpenAction::Open(attempt) => self.attempt([attempt]),
+            OpenAction::Dial => self.dial(env, peer),
+            OpenAction::Wait => {}
         }
     }
 
@@ -207,7 +207,7 @@ impl Dialer {
         let peer = attempt.peer;
         let opening = attempt.opening;
         match result {
-            Err(error) if opening.may_try_again(&error) => {
+            Err(error) if opening.may_retry(&error) => {
                 self.connections.set_suspect(peer, attempt.connection, true);
                 self.open(env, peer, opening);
             }
@@ -230,7 +230,7 @@ impl Dialer {
             if self.guard.admits(peer) {
                 return Some(stream);
             }
-            self.guard.keep_waiting(peer, stream);
+            self.guard.queue_stream(peer, stream);
         }
         None
     }
@@ -302,7 +302,7 @@ impl Dialer {
         self.schedule_path_change(env, peer, way);
         self.protect_relays(&env.book);
         self.dial_next(env);
-        self.attempts.worked(peer);
+        self.attempts.succeeded(peer);
         Some(peer)
     }
 
@@ -313,9 +313,9 @@ impl Dialer {
             self.problems.bypassed(&mut env.book, peer);
         }
         if !self.connections.redundant(peer).is_empty() {
-            env.later(RELAY_GRACE, Later::Retire(peer));
+            env.schedule(RELAY_GRACE, DelayedAction::CloseRelayed(peer));
         } else if way == Way::Relayed {
-            env.later(RELAY_HOLD, Later::Release(peer));
+            env.schedule(RELAY_HOLD, DelayedAction::Release(peer));
         }
     }
 
@@ -349,7 +349,7 @@ impl Dialer {
             Verdict::AlreadyAdmitted => return Some(Vec::new()),
             Verdict::Admitted(streams) => {
                 // A connection through a relay still waits for a better one.
-                env.later(self.hold_time(peer), Later::Release(peer));
+                env.schedule(self.hold_time(peer), DelayedAction::Release(peer));
                 return Some(streams);
             }
             Verdict::RelayOnly => true,
@@ -400,37 +400,42 @@ impl Dialer {
         }
     }
 
-    /// Runs an action that was scheduled with `Env::later`.
-    pub(super) fn on_later(&mut self, env: &mut Env, action: Later, behind_nat: bool) {
+    /// Runs an action that was scheduled with `Env::schedule`.
+    pub(super) fn on_delayed_action(
+        &mut self,
+        env: &mut Env,
+        action: DelayedAction,
+        behind_nat: bool,
+    ) {
         match action {
-            Later::Dial(peer) => match self.connections.resume(peer) {
+            DelayedAction::Dial(peer) => match self.connections.resume(peer) {
                 true => self.dial(env, peer),
                 false => self.dial_next(env),
             },
-            Later::Release(peer) => self.release(peer),
-            Later::Retire(peer) => {
+            DelayedAction::Release(peer) => self.release(peer),
+            DelayedAction::CloseRelayed(peer) => {
                 for connection in self.connections.redundant(peer) {
                     self.swarm.close_connection(connection);
                 }
             }
-            Later::CheckOffer(peer) => self.relays.check_offer(&env.book, peer),
-            Later::Reserve(peer) if self.relays.retry(peer) => {
+            DelayedAction::CheckOffer(peer) => self.relays.check_offer(&env.book, peer),
+            DelayedAction::Reserve(peer) if self.relays.retry(peer) => {
                 match self.relays.is_identified(peer) {
                     true => self.reserve(&env.book, behind_nat),
                     false => self.want(env, peer),
                 }
             }
-            Later::CheckAddress => {
+            DelayedAction::CheckAddress => {
                 self.traversal
                     .check_address(env, &mut self.swarm, &self.connections)
             }
-            Later::Reserve(_) | Later::Trim => {}
+            DelayedAction::Reserve(_) | DelayedAction::Trim => {}
         }
     }
 
     /// Requests a connection to `peer` without opening a stream.
     pub(super) fn want(&mut self, env: &mut Env, peer: Peer) {
-        if matches!(self.connections.want(peer), Next::Dial) {
+        if matches!(self.connections.want(peer), OpenAction::Dial) {
             self.dial(env, peer);
         }
     }
@@ -463,7 +468,7 @@ impl Dialer {
                 false => self.want(env, relay),
             }
         }
-        self.conclude(env, peer);
+        self.finish_dial(env, peer);
     }
 
     /// Dials the peers that wait for `relay`, now that it has reported our observed address.
@@ -475,7 +480,7 @@ impl Dialer {
             let mut through = env.book.addresses_of(peer);
             through.retain(|address| relay_of(address).is_some_and(|(by, _)| by == id));
             self.dials.dial(&mut self.swarm, &env.book, peer, through);
-            self.conclude(env, peer);
+            self.finish_dial(env, peer);
         }
     }
 
@@ -489,7 +494,7 @@ impl Dialer {
             self.problems
                 .failed(&env.book, relay, RelayUse::Circuit, fault);
             self.dials.relay_failed(peer, &failure.why);
-            self.conclude(env, peer);
+            self.finish_dial(env, peer);
         }
     }
 
@@ -516,39 +521,47 @@ impl Dialer {
                 env.book.tried(peer, address, false);
             }
         }
-        self.conclude(env, peer);
+        self.finish_dial(env, peer);
     }
 
     /// Retries or fails the dial of `peer` once all paths have failed.
-    fn conclude(&mut self, env: &mut Env, peer: Peer) {
+    fn finish_dial(&mut self, env: &mut Env, peer: Peer) {
         let Some(failure) = &self.dials.take_failure(peer) else {
             return;
         };
-        match self.connections.failed(peer, failure.is_broken) {
-            Failed::Again => {
+        match self.connections.failed(peer, failure.is_handshake_failure) {
+            FailureAction::Retry => {
                 // A short timeout can end before the retries do, and its error needs the cause.
                 self.attempts.failed(peer, &failure.why);
                 Self::dial_later(env, peer, 0);
             }
-            Failed::Open(attempts) => {
+            FailureAction::Open(attempts) => {
                 self.attempt(attempts);
                 self.dial_next(env);
             }
-            Failed::GiveUp(waiting) => self.give_up(env, peer, waiting, failure),
+            FailureAction::GiveUp(waiting) => self.give_up(env, peer, waiting, failure),
         }
     }
 
     fn cannot_dial(&mut self, env: &mut Env, peer: Peer, why: &str) {
         match self.connections.failed(peer, false) {
-            Failed::Open(attempts) => self.attempt(attempts),
-            Failed::GiveUp(waiting) => self.give_up(env, peer, waiting, &DialFailure::new(why)),
+            FailureAction::Open(attempts) => self.attempt(attempts),
+            FailureAction::GiveUp(waiting) => {
+                self.give_up(env, peer, waiting, &DialFailure::new(why))
+            }
             // Only after a broken handshake.
-            Failed::Again => {}
+            FailureAction::Retry => {}
         }
     }
 
     /// Fails all pending requests for the unreachable `peer`.
-    fn give_up(&mut self, env: &mut Env, peer: Peer, waiting: Vec<Opening>, failure: &DialFailure) {
+    fn give_up(
+        &mut self,
+        env: &mut Env,
+        peer: Peer,
+        waiting: Vec<StreamRequest>,
+        failure: &DialFailure,
+    ) {
         let why = &failure.why;
         self.attempts.failed(peer, why);
         self.on_unavailable(env, peer, failure);
@@ -569,7 +582,7 @@ impl Dialer {
     fn dial_later(env: &mut Env, peer: Peer, failures: u32) {
         let base_ms = 100 + env.rng(peer, u64::from(failures)).below(400);
         let pause = backoff::delay(Duration::from_millis(base_ms), failures, Duration::MAX);
-        env.later(pause, Later::Dial(peer));
+        env.schedule(pause, DelayedAction::Dial(peer));
     }
 
     /// Visits every peer referenced here.

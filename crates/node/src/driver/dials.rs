@@ -168,7 +168,7 @@ mod tests {
         assert_eq!(dials.take_failure(peer), None);
         let answered = |why: &str| DialFailure {
             why: why.to_owned(),
-            is_broken: true,
+            is_handshake_failure: true,
             is_wrong_peer: true,
         };
         assert!(dials.failed(through, answered("refused")));

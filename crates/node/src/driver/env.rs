@@ -16,7 +16,7 @@ use crate::book::Book;
 use crate::options::Options;
 use crate::rate::Rates;
 use crate::streams::frame::Budget;
-use crate::streams::inputs::{Input, Later};
+use crate::streams::inputs::{DelayedAction, Input};
 use crate::streams::link::Link;
 
 /// The address book, the log, tasks and randomness.
@@ -85,12 +85,12 @@ impl Env {
     }
 
     /// Schedules `action` for the driver after `pause`.
-    pub(super) fn later(&mut self, pause: Duration, action: Later) {
+    pub(super) fn schedule(&mut self, pause: Duration, action: DelayedAction) {
         let inputs = self.inputs.clone();
         self.tasks.spawn(async move {
             tokio::time::sleep(pause).await;
             // If the driver is gone, there is nothing to do.
-            let _ = inputs.send(Input::Later(action)).await;
+            let _ = inputs.send(Input::Delayed(action)).await;
         });
     }
 }

@@ -29,15 +29,15 @@ impl Gateway {
         inputs: &mpsc::Sender<Input>,
         nat: &Arc<Nat>,
     ) -> Self {
-        let asks = is_enabled && network != Network::Lan;
-        if asks {
+        let should_map = is_enabled && network != Network::Lan;
+        if should_map {
             status.send_replace(Forwarding::Asked);
         } else if is_enabled {
             let why = "the network lan stays on the LAN, so take --network private";
             status.send_replace(Forwarding::Closed(why.to_owned()));
         }
         Self {
-            mapping_task: asks.then(|| MappingTask::start(inputs.clone(), Arc::clone(nat))),
+            mapping_task: should_map.then(|| MappingTask::start(inputs.clone(), Arc::clone(nat))),
             status,
         }
     }
@@ -67,7 +67,7 @@ impl Gateway {
     /// Passes the current listen addresses to the port forwarding task.
     pub(super) fn update_listeners(&self, swarm: &Swarm<Driven>) {
         if let Some(mapping_task) = &self.mapping_task {
-            mapping_task.listens(swarm.listeners());
+            mapping_task.set_listen_addresses(swarm.listeners());
         }
     }
 

@@ -77,7 +77,7 @@ impl Guard {
     }
 
     /// Queues a stream of an unverified peer, or resets it if the queue is full.
-    pub(super) fn keep_waiting(&mut self, peer: Peer, stream: Substream) {
+    pub(super) fn queue_stream(&mut self, peer: Peer, stream: Substream) {
         let waiting = self.waiting.entry(peer).or_default();
         if waiting.len() < MAX_WAITING {
             waiting.push(stream);

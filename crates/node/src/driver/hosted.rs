@@ -29,7 +29,7 @@ use super::record::{Log, Sent};
 use crate::book::Book;
 use crate::error::{Ended, RunError};
 use crate::streams::frame;
-use crate::streams::hosted::{self, Pipe};
+use crate::streams::hosted::{self, FrameQueue};
 use crate::streams::inputs::Input;
 use crate::streams::link::OnWire;
 
@@ -79,7 +79,7 @@ struct Running {
     is_writing: bool,
     /// The inputs that wait for a disk write to end.
     waiting: VecDeque<HostedInput>,
-    sending: BTreeMap<Peer, Pipe>,
+    sending: BTreeMap<Peer, FrameQueue>,
     /// Called for each connected peer that runs the same protocol.
     on_peer: Box<dyn FnMut(Peer) + Send>,
     ended: oneshot::Sender<Ended>,
@@ -215,7 +215,7 @@ impl HostedProtocols {
     ) -> Option<Fault> {
         let hosted = self.running.get_mut(name)?;
         if !hosted.is_writing {
-            return hosted.turn(env, input);
+            return hosted.handle_input(env, input);
         }
         if !matches!(input, HostedInput::Frame(..)) || hosted.waiting.len() < MAX_WAITING {
             hosted.waiting.push_back(input);
@@ -246,7 +246,7 @@ impl HostedProtocols {
 
 impl Running {
     /// Passes one input to the protocol, and starts the disk write if it has state to save.
-    fn turn(&mut self, env: &mut Env, input: HostedInput) -> Option<Fault> {
+    fn handle_input(&mut self, env: &mut Env, input: HostedInput) -> Option<Fault> {
         let mut from = None;
         let turn = self.call(env, |machine, world| match input {
             HostedInput::Start(saved) => machine.start(&saved, world, Cause::NONE),
@@ -298,9 +298,9 @@ impl Running {
         if frame.len() > hosted::LIMIT {
             return Err(DropCause::TooLong);
         }
-        self.sending.retain(|_, pipe| pipe.is_open());
-        let pipe = self.sending.entry(to).or_insert_with(|| {
-            let (pipe, frames) = Pipe::new();
+        self.sending.retain(|_, queue| queue.is_open());
+        let queue = self.sending.entry(to).or_insert_with(|| {
+            let (queue, frames) = FrameQueue::new();
             let link = env.link(to);
             let name = self.machine.name();
             if is_me {
@@ -309,9 +309,9 @@ impl Running {
                 let sending = hosted::send(link, name, self.protocol.clone(), frames);
                 env.tasks.spawn(sending);
             }
-            pipe
+            queue
         });
-        pipe.put(frame).then_some(()).ok_or(DropCause::QueueFull)
+        queue.put(frame).then_some(()).ok_or(DropCause::QueueFull)
     }
 
     fn save(&mut self, env: &mut Env, saves: Vec<Save>) {

@@ -20,20 +20,20 @@ use tokio::task::AbortHandle;
 
 use super::connections::Connections;
 use super::env::Env;
-use super::proofs::ends;
+use super::proofs::peer_pair;
 use crate::streams::members;
 
 /// The maximum number of receivers that are remembered, of all shares together.
-const MAX_ENROLLED: usize = 4096;
+const MAX_REGISTERED: usize = 4096;
 
 #[derive(Debug)]
 pub(super) struct Introductions {
     /// Whether this node tells receivers of each other.
     pub(super) is_enabled: bool,
     /// Per-share overrides of `is_enabled`, set by the sender.
-    choices: BTreeMap<Cid, bool>,
+    overrides: BTreeMap<Cid, bool>,
     /// The peers that have asked for the members of a swarm, the latest last.
-    enrolled: VecDeque<(Cid, PeerId)>,
+    registered: VecDeque<(Cid, PeerId)>,
     downloads: BTreeMap<Tag, Download>,
 }
 
@@ -44,19 +44,19 @@ struct Download {
     task: Option<AbortHandle>,
     asked: BTreeSet<PeerId>,
     /// The members that it has dialled or found connected.
-    met: BTreeSet<PeerId>,
+    contacted: BTreeSet<PeerId>,
     /// The arrival time of the last block on a direct connection.
     last_direct: Option<Time>,
 }
 
 impl Download {
     /// Asks `peer` for members once, unless another request is running.
-    fn ask(&mut self, env: &mut Env, tag: Tag, peer: Peer) {
+    fn request_members(&mut self, env: &mut Env, tag: Tag, peer: Peer) {
         if let Some(id) = env.remote_id(peer)
             && self.task.as_ref().is_none_or(AbortHandle::is_finished)
             && self.asked.insert(id)
         {
-            let task = members::request(env.link(peer), ends(env, id), tag, self.share);
+            let task = members::request(env.link(peer), peer_pair(env, id), tag, self.share);
             self.task = Some(env.tasks.spawn(task));
         }
     }
@@ -72,23 +72,23 @@ impl Introductions {
     pub(super) fn new(is_enabled: bool) -> Self {
         Self {
             is_enabled,
-            choices: BTreeMap::new(),
-            enrolled: VecDeque::new(),
+            overrides: BTreeMap::new(),
+            registered: VecDeque::new(),
             downloads: BTreeMap::new(),
         }
     }
 
     /// Sets whether the receivers of `share` learn of each other, or returns it to the default.
-    pub(super) fn choose(&mut self, share: Cid, choice: Option<bool>) {
+    pub(super) fn set_override(&mut self, share: Cid, choice: Option<bool>) {
         match choice {
-            Some(is_enabled) => self.choices.insert(share, is_enabled),
-            None => self.choices.remove(&share),
+            Some(is_enabled) => self.overrides.insert(share, is_enabled),
+            None => self.overrides.remove(&share),
         };
     }
 
     /// Returns whether peer exchange is enabled for any share, so that its protocol must be served.
     pub(super) fn is_served(&self) -> bool {
-        self.is_enabled || self.choices.values().any(|is_enabled| *is_enabled)
+        self.is_enabled || self.overrides.values().any(|is_enabled| *is_enabled)
     }
 
     /// Registers a download of `share`, or of a part of it.
@@ -97,7 +97,7 @@ impl Introductions {
             share,
             task: None,
             asked: BTreeSet::new(),
-            met: BTreeSet::new(),
+            contacted: BTreeSet::new(),
             last_direct: None,
         };
         self.downloads.insert(tag, download);
@@ -116,7 +116,7 @@ impl Introductions {
         if is_direct {
             download.last_direct = Some(env.log.now());
         }
-        download.ask(env, tag, peer);
+        download.request_members(env, tag, peer);
     }
 
     /// Handles a message from `peer`. Asks it for members if it is too busy to send a root block.
@@ -126,7 +126,7 @@ impl Introductions {
         }
         for (tag, download) in &mut self.downloads {
             if message.presences.iter().any(|it| it.cid == download.share) {
-                download.ask(env, *tag, peer);
+                download.request_members(env, *tag, peer);
             }
         }
     }
@@ -140,26 +140,26 @@ impl Introductions {
 
     /// Registers a peer that has proved that it knows `cid`, and returns the encoded response. It
     /// names no peer unless the receivers of `cid` may learn of each other.
-    pub(super) fn enrol(
+    pub(super) fn register(
         &mut self,
         env: &mut Env,
         connections: &Connections,
         id: PeerId,
         cid: Cid,
     ) -> Vec<u8> {
-        if !*self.choices.get(&cid).unwrap_or(&self.is_enabled) {
+        if !*self.overrides.get(&cid).unwrap_or(&self.is_enabled) {
             return Vec::new();
         }
-        self.enrolled.retain(|it| *it != (cid, id));
-        let others = self.enrolled.iter().filter(|(share, _)| *share == cid);
+        self.registered.retain(|it| *it != (cid, id));
+        let others = self.registered.iter().filter(|(share, _)| *share == cid);
         let mut peers = Vec::from_iter(others.filter_map(|(_, id)| env.book.find(id)));
         peers.retain(|peer| connections.is_connected(*peer));
         env.next_rng().shuffle(&mut peers);
         peers.truncate(INTRODUCTIONS);
-        if self.enrolled.len() >= MAX_ENROLLED {
-            self.enrolled.pop_front();
+        if self.registered.len() >= MAX_REGISTERED {
+            self.registered.pop_front();
         }
-        self.enrolled.push_back((cid, id));
+        self.registered.push_back((cid, id));
         members::encode(&peers, &env.book)
     }
 
@@ -172,15 +172,15 @@ impl Introductions {
         tag: Tag,
         answer: &[u8],
     ) -> Vec<(Peer, PeerId)> {
-        let Some(Download { met, .. }) = self.downloads.get_mut(&tag) else {
+        let Some(Download { contacted, .. }) = self.downloads.get_mut(&tag) else {
             return Vec::new();
         };
-        met.retain(|id| (env.book.find(id)).is_some_and(|it| connections.is_connected(it)));
+        contacted.retain(|id| (env.book.find(id)).is_some_and(|it| connections.is_connected(it)));
         let named = members::decode(answer, &mut env.book).unwrap_or_default();
         let named = named.into_iter();
         named
             .filter_map(|peer| Some((peer, env.remote_id(peer)?)))
-            .filter(|(_, id)| met.len() < INTRODUCTIONS && met.insert(*id))
+            .filter(|(_, id)| contacted.len() < INTRODUCTIONS && contacted.insert(*id))
             .collect()
     }
 }

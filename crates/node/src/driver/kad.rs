@@ -28,7 +28,7 @@ pub(super) struct KadStreams {
     timeout: Duration,
     queues: BTreeMap<Peer, mpsc::Sender<OutboundRequest>>,
     /// The record of each outbound request, which becomes the cause of its response.
-    asked: BTreeMap<(Peer, u64), Cause>,
+    in_flight: BTreeMap<(Peer, u64), Cause>,
     /// Inbound requests that the stack has not answered yet, by assigned ID.
     unanswered: BTreeMap<u64, (Peer, oneshot::Sender<Reply>)>,
     next_request: u64,
@@ -40,7 +40,7 @@ impl KadStreams {
             protocol,
             timeout,
             queues: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             next_request: 0,
         }
@@ -53,7 +53,7 @@ impl KadStreams {
 
     /// Returns whether a request to `peer` is outstanding.
     pub(super) fn awaits(&self, peer: Peer) -> bool {
-        let mut requests = self.asked.range((peer, 0)..=(peer, u64::MAX));
+        let mut requests = self.in_flight.range((peer, 0)..=(peer, u64::MAX));
         requests.next().is_some()
     }
 
@@ -95,9 +95,9 @@ impl KadStreams {
             // Well-formed but invalid: dropping the reply refuses it. This is no reason for a ban.
             Err(_) => return None,
         };
-        let answered =
+        let expects_response =
             !matches!(&message, kad::Message::Request { request, .. } if !request.is_answered());
-        if answered {
+        if expects_response {
             self.unanswered.insert(id, (peer, reply));
         } else {
             // The task may have ended already.
@@ -108,7 +108,7 @@ impl KadStreams {
 
     /// Completes an outbound request. Returns the record of its sending.
     pub(super) fn finish(&mut self, peer: Peer, id: u64) -> Cause {
-        self.asked.remove(&(peer, id)).unwrap_or(Cause::NONE)
+        self.in_flight.remove(&(peer, id)).unwrap_or(Cause::NONE)
     }
 
     pub(super) fn send(&mut self, env: &mut Env, to: Peer, message: kad::Message, cause: Cause) {
@@ -119,18 +119,18 @@ impl KadStreams {
         let Message::Kad(message) = message else {
             return;
         };
-        let refused = match message {
-            kad::Message::Response { id, response } => self.answer(to, id, &response, frame),
+        let result = match message {
+            kad::Message::Response { id, response } => self.send_response(to, id, &response, frame),
             kad::Message::Request { id, request } => {
-                self.ask(env, to, OutboundRequest { id, request, frame }, sent.cause)
+                self.send_request(env, to, OutboundRequest { id, request, frame }, sent.cause)
             }
         };
-        if let Err(why) = refused {
+        if let Err(why) = result {
             env.log.dropped(env.log.now(), sent, why);
         }
     }
 
-    fn answer(
+    fn send_response(
         &mut self,
         to: Peer,
         id: u64,
@@ -149,36 +149,41 @@ impl KadStreams {
             .map_err(|_| DropCause::Closed)
     }
 
-    fn ask(
+    fn send_request(
         &mut self,
         env: &mut Env,
         to: Peer,
-        ask: OutboundRequest,
+        outbound: OutboundRequest,
         cause: Cause,
     ) -> Result<(), DropCause> {
         if env.remote_id(to).is_none() {
             return Err(DropCause::NoSuchPeer);
         }
-        let asked = ask.request.is_answered().then_some((to, ask.id));
+        let in_flight = outbound.request.is_answered().then_some((to, outbound.id));
         let sent = match self.queues.get(&to) {
-            Some(queue) => queue.try_send(ask),
-            None => Err(TrySendError::Closed(ask)),
+            Some(queue) => queue.try_send(outbound),
+            None => Err(TrySendError::Closed(outbound)),
         };
         let sent = match sent {
-            Err(TrySendError::Closed(ask)) => self.start_asking(env, to).try_send(ask),
+            Err(TrySendError::Closed(outbound)) => self.spawn_requester(env, to).try_send(outbound),
             sent => sent,
         };
         sent.map_err(|_| DropCause::QueueFull)?;
-        if let Some(asked) = asked {
-            self.asked.insert(asked, cause);
+        if let Some(in_flight) = in_flight {
+            self.in_flight.insert(in_flight, cause);
         }
         Ok(())
     }
 
     /// Starts a task that sends requests to `peer`, and returns its queue.
-    fn start_asking(&mut self, env: &mut Env, peer: Peer) -> &mpsc::Sender<OutboundRequest> {
-        let (queue, asks) = mpsc::channel(kad_out::QUEUE);
-        let task = kad_out::run(env.link(peer), self.protocol.clone(), self.timeout, asks);
+    fn spawn_requester(&mut self, env: &mut Env, peer: Peer) -> &mpsc::Sender<OutboundRequest> {
+        let (queue, requests) = mpsc::channel(kad_out::QUEUE);
+        let task = kad_out::run(
+            env.link(peer),
+            self.protocol.clone(),
+            self.timeout,
+            requests,
+        );
         env.tasks.spawn(task);
         self.queues.insert(peer, queue);
         &self.queues[&peer]

@@ -16,7 +16,7 @@ use super::traversal::{dial_again, dial_from_new_port};
 use crate::error::Ended;
 use crate::notice::Notice;
 use crate::rate::Rate;
-use crate::streams::inputs::{Input, KadFailure, Later};
+use crate::streams::inputs::{DelayedAction, Input, KadFailure};
 use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
 
@@ -71,9 +71,9 @@ impl Driver {
                     self.search_for(peer, Cause::NONE);
                 }
             }
-            Input::Enrol { id, cid, reply } => {
+            Input::RegisterMember { id, cid, reply } => {
                 let connections = self.dialer.connections();
-                drop(reply.send(self.introductions.enrol(env, connections, id, cid)));
+                drop(reply.send(self.introductions.register(env, connections, id, cid)));
             }
             Input::Members { tag, cid, answer } => self.on_members(tag, cid, &answer),
             Input::HostedFrame { of, peer, frame } => {
@@ -88,10 +88,10 @@ impl Driver {
                 self.on_hosted_saved(of, result.map_err(Ended::Disk))
             }
             Input::Open { peer, opening } => self.dialer.open(env, peer, opening),
-            Input::Later(Later::Trim) => self.trim_periodically(),
-            Input::Later(what) => {
+            Input::Delayed(DelayedAction::Trim) => self.trim_periodically(),
+            Input::Delayed(what) => {
                 self.dialer
-                    .on_later(env, what, self.reachability.is_behind_nat())
+                    .on_delayed_action(env, what, self.reachability.is_behind_nat())
             }
             Input::PortHit { id, remote } => {
                 dial_from_new_port(self.dialer.swarm(), id, vec![remote])
@@ -226,7 +226,7 @@ impl Driver {
         }
         self.on_written(peer, EVERYTHING);
         // The requests to this peer may have been lost, so they are sent again.
-        if self.disk.asked().lost(peer) {
+        if self.disk.wants().lost(peer) {
             let detail = format_args!("block exchange with {peer} ended: {why}");
             let cause = self.env.log.fault("stream_lost", detail);
             self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
@@ -246,7 +246,7 @@ impl Driver {
     /// Notifies the stack that `peer` is unreachable or was lost.
     pub(super) fn unreachable(&mut self, peer: Peer, cause: Cause) {
         let cause = self.env.log.note(cause, |_| What::Unreachable { peer });
-        let awaits_blocks = self.disk.asked().lost(peer);
+        let awaits_blocks = self.disk.wants().lost(peer);
         self.feed(cause, |stack, cx| stack.on_unreachable(peer, cx));
         if awaits_blocks {
             self.search_for(peer, cause);

@@ -417,7 +417,7 @@ impl Driver {
         self.dialer.prune(&self.env.book, now);
         let is_connected = |peer| self.dialer.connections().is_connected(peer);
         // Forget the wants sent to peers that have been disconnected for a while.
-        self.disk.asked().age(is_connected);
+        self.disk.wants().age(is_connected);
         let mut departed = BTreeSet::new();
         if let Some(transfer) = self.stack.transfer() {
             transfer.peers(&mut |peer| {

@@ -132,7 +132,7 @@ impl Driver {
             // Closing an idle connection loses nothing: the peer is disconnected, not unreachable.
             // A running sending task reconnects and repeats the outstanding wants, unless the peer
             // has shut down.
-            let awaits_blocks = self.disk.asked().is_asked(peer);
+            let awaits_blocks = self.disk.wants().has_outstanding(peer);
             let wants = (self.stack.transfer()).is_some_and(|it| it.wantlist_len(peer) > 0);
             // A fetch may remember which blocks the peer has, and would ask it for a block later.
             let mut is_needed = awaits_blocks || wants;
@@ -147,7 +147,7 @@ impl Driver {
                 self.unreachable(peer, cause);
             }
             self.notify(Notice::Disconnected { peer: id });
-            if self.dialer.connections().is_waited_for(peer) {
+            if self.dialer.connections().has_pending_requests(peer) {
                 // The connection was held back, and ended before it was used.
                 self.dialer.want(&mut self.env, peer);
             }
@@ -172,7 +172,7 @@ impl Driver {
                 added,
                 protocols,
                 ..
-            } => self.remote(peer, added, &protocols),
+            } => self.on_remote_protocols(peer, added, &protocols),
         }
     }
 
@@ -209,7 +209,7 @@ impl Driver {
     }
 
     /// Handles a change in the protocols that a peer supports.
-    fn remote(&mut self, id: PeerId, added: bool, protocols: &[StreamProtocol]) {
+    fn on_remote_protocols(&mut self, id: PeerId, added: bool, protocols: &[StreamProtocol]) {
         let Some(peer) = self.env.book.find(&id) else {
             return;
         };

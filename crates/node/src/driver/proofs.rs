@@ -19,7 +19,7 @@ use peerglass_store::Cid;
 use super::env::Env;
 use super::requests::Wanted;
 use crate::disk::Disk;
-use crate::proof::Ends;
+use crate::proof::PeerPair;
 use crate::streams::{members, proof};
 use crate::swarm::Substream;
 
@@ -161,14 +161,14 @@ impl Proofs {
         let fetches = self.fetches.values();
         let fetching = fetches.flat_map(|fetch| &fetch.roots).copied().collect();
         let link = env.link(peer);
-        let ends = ends(env, id);
+        let peer_pair = peer_pair(env, id);
         match *stream.protocol() == members::PROTOCOL {
             true => env
                 .tasks
-                .spawn(members::serve(stream, link, ends, fetching, disk)),
+                .spawn(members::serve(stream, link, peer_pair, fetching, disk)),
             false => env
                 .tasks
-                .spawn(proof::serve(stream, link, ends, fetching, disk)),
+                .spawn(proof::serve(stream, link, peer_pair, fetching, disk)),
         };
     }
 
@@ -196,14 +196,14 @@ impl Proofs {
 }
 
 fn send_request(env: &mut Env, peer: Peer, id: PeerId, cid: Cid) {
-    let request = proof::request(env.link(peer), ends(env, id), cid);
+    let request = proof::request(env.link(peer), peer_pair(env, id), cid);
     env.tasks.spawn(request);
 }
 
 /// Returns the two peer IDs to which a proof is bound.
-pub(super) fn ends(env: &Env, remote: PeerId) -> Ends {
+pub(super) fn peer_pair(env: &Env, remote: PeerId) -> PeerPair {
     let local = env.id;
-    Ends { local, remote }
+    PeerPair { local, remote }
 }
 
 /// The record of an admission.

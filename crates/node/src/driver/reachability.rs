@@ -61,7 +61,7 @@ impl Reachability {
         now: Time,
     ) {
         let listened: Vec<_> = swarm.listeners().cloned().collect();
-        self.evidence.listens(&listened);
+        self.evidence.set_listen_addresses(&listened);
         let is_certain = |it: &Multiaddr| {
             is_relayed(it)
                 || listened.contains(it)

@@ -174,7 +174,7 @@ impl Log {
 
     /// Stops building records for watchers that have disconnected.
     pub(crate) fn clean_up(&mut self) {
-        if self.journal.recorder.forget_gone() {
+        if self.journal.recorder.remove_closed() {
             self.journal.ask_again();
         }
     }

@@ -31,7 +31,7 @@ use crate::options::Options;
 use crate::profile::Network;
 use crate::scope::{ip_of, is_global};
 use crate::status::without_id;
-use crate::streams::inputs::Later;
+use crate::streams::inputs::DelayedAction;
 use crate::swarm::Driven;
 use crate::way::{Way, is_relayed};
 
@@ -275,7 +275,7 @@ impl Relays {
         match named.map(|relay| (relay.state, relay.failures)) {
             Some((State::Identified { offers: false }, 0)) => self.check_offer(&env.book, peer),
             Some((State::Identified { offers: false }, _)) => {
-                env.later(OFFER_TIMEOUT, Later::CheckOffer(peer));
+                env.schedule(OFFER_TIMEOUT, DelayedAction::CheckOffer(peer));
             }
             // It is not needed while enough other reservations are granted.
             Some((State::Identified { offers: true }, _)) => self.problems.works(&env.book, peer),
@@ -378,7 +378,7 @@ impl Relays {
         if let Some(relay) = self.known.get_mut(&peer) {
             let pause = backoff::delay(RETRY_BACKOFF.0, relay.failures, RETRY_BACKOFF.1);
             relay.failures += 1;
-            env.later(pause, Later::Reserve(peer));
+            env.schedule(pause, DelayedAction::Reserve(peer));
         }
     }
 
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_waits_for_relays_only_as_long_as_something_may_come_of_it() {
+    fn a_ticket_waits_only_while_a_reservation_is_possible() {
         let id = ListenerId::next();
         let plain = State::Identified { offers: false };
         for (all, behind_nat, settled) in [

@@ -19,7 +19,7 @@ use super::watchers::Watched;
 use crate::error::RunError;
 use crate::profile::Network;
 use crate::status::{ContactInfo, Found, JoinReport, PeerInfo, Status, Uploads};
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::streams::reports::Incoming;
 use crate::way::Way;
 
@@ -98,7 +98,10 @@ pub(crate) enum Request {
         reply: oneshot::Sender<Option<PeerInfo>>,
     },
     /// Opens a stream to a peer, dialling it if necessary.
-    Open { peer: PeerInfo, opening: Opening },
+    Open {
+        peer: PeerInfo,
+        opening: StreamRequest,
+    },
     /// Passes inbound streams of receivers' progress reports to this queue.
     AcceptReports(mpsc::Sender<Incoming>),
     /// Sets whether the receivers of a share are introduced to each other.

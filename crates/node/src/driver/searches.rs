@@ -18,7 +18,7 @@ const MAX_SEARCHES: usize = 8;
 /// Minimum interval between searches for the same peer.
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
 /// The base of these searches' tags. The API's tags never get this high.
-const TAGS: Tag = 1 << 62;
+const TAG_BASE: Tag = 1 << 62;
 
 #[derive(Debug, Default)]
 pub(super) struct Searches {
@@ -38,7 +38,7 @@ impl Searches {
             return None;
         }
         self.count += 1;
-        let tag = TAGS + self.count;
+        let tag = TAG_BASE + self.count;
         let target = Target::Peer(peer);
         self.recent.insert(peer, now);
         self.running.insert(tag, (peer, book.addresses_of(peer)));

@@ -101,7 +101,7 @@ impl Sending {
             Vec::new()
         };
         let bytes = wire::wire_len(&message) as u64;
-        self.disk.asked().sent(to, &message, self.is_aborting);
+        self.disk.wants().sent(to, &message, self.is_aborting);
         let message = peerglass_stack::Message::Transfer(message);
         let on_wire = OnWire { bytes, kept };
         let sent = env.log.sent(env.log.now(), cause, to, &message, on_wire);

@@ -44,7 +44,10 @@ impl Surveys {
     /// Returns the first batch for a peer, unless the survey has asked it already.
     pub(super) fn first_batch(&mut self, tag: Tag, id: PeerId) -> Option<Message> {
         let is_new = |survey: &&mut Survey| !survey.batches.contains_key(&id);
-        self.0.get_mut(&tag).filter(is_new)?.ask(id, 0, false)
+        self.0
+            .get_mut(&tag)
+            .filter(is_new)?
+            .start_batch(id, 0, false)
     }
 
     /// Passes the answers in `message` to the surveys that asked for them. Returns the batches to
@@ -76,7 +79,7 @@ impl Surveys {
                 waiters.answer(*tag, Answer::Presence { id, cid, have });
                 next = open.is_empty().then_some(*number + 1);
             }
-            batches.extend(next.and_then(|next| survey.ask(id, next, is_fetching)));
+            batches.extend(next.and_then(|next| survey.start_batch(id, next, is_fetching)));
         }
         batches
     }
@@ -88,7 +91,7 @@ impl Survey {
     }
 
     /// Returns a batch that cancels the one before, which servers would keep on their wantlists.
-    fn ask(&mut self, id: PeerId, number: usize, is_fetching: bool) -> Option<Message> {
+    fn start_batch(&mut self, id: PeerId, number: usize, is_fetching: bool) -> Option<Message> {
         let want = |cid: &Cid, cancel| Want {
             cid: *cid,
             priority: 1,

@@ -40,10 +40,10 @@ use super::connections::{Connection, Connections};
 use super::env::Env;
 use crate::nat::{Nat, NatStatus, NatType, NoDirectPath, Report, Reports};
 use crate::scope::{Scope, ip_of, is_global};
-use crate::streams::inputs::{Input, Later};
+use crate::streams::inputs::{DelayedAction, Input};
 use crate::streams::link::Link;
 use crate::streams::nat_exchange;
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::swarm::{Driven, Substream, quic};
 use crate::way::{Way, is_quic};
 
@@ -153,7 +153,9 @@ impl Traversal {
         }
         self.checked = Some(now);
         let observers = all.connected_peers().filter_map(|(peer, links)| {
-            let address = links.iter().find_map(|link| observer(env, peer, link))?;
+            let address = links
+                .iter()
+                .find_map(|link| observer_address(env, peer, link))?;
             Some((env.book.id_of(peer)?, address))
         });
         for (id, address) in observers.take(PEERS_PER_CHECK) {
@@ -177,7 +179,7 @@ impl Traversal {
         let is_ipv4 = |own: SocketAddr| own.is_ipv4() && !own.ip().is_loopback();
         if is_needed
             && (swarm.listeners().filter_map(quic::socket_address)).any(is_ipv4)
-            && let Some((id, address)) = env.book.id_of(peer).zip(observer(env, peer, link))
+            && let Some((id, address)) = env.book.id_of(peer).zip(observer_address(env, peer, link))
         {
             self.check(swarm, id, address, now);
         }
@@ -198,7 +200,7 @@ impl Traversal {
         swarm: &Swarm<Driven>,
         handle: Peer,
         link: &Connection,
-    ) -> Option<Opening> {
+    ) -> Option<StreamRequest> {
         let peer = env.book.id_of(handle)?;
         let is_new = env.log.now().since(link.since) < ATTEMPT_DURATION;
         if !is_new || self.is_punching(peer) || self.attempts.len() >= CAPACITY {
@@ -237,7 +239,7 @@ impl Traversal {
                 let moved = async {
                     theirs = exchange_again(&relayed).await?;
                     let now = [*nat.status.borrow(), theirs];
-                    follow_move(&relayed, peer, before, now).await
+                    redial_if_moved(&relayed, peer, before, now).await
                 };
                 tokio::select! {
                     () = punch(before, first) => {}
@@ -253,13 +255,13 @@ impl Traversal {
         let task = env.tasks.spawn(task);
         let is_reversed = false;
         self.attempts.insert(peer, Attempt { task, is_reversed });
-        Some(Opening::new(nat_exchange::PROTOCOL, reply))
+        Some(StreamRequest::new(nat_exchange::PROTOCOL, reply))
     }
 
     /// Returns the `addresses` at which to dial back an inbound peer. DCUtR reverses a connection
     /// only over QUIC: over TCP its dial takes the server's role, as does the listener that accepts
     /// it.
-    pub(super) fn reversal(
+    pub(super) fn dial_back_addresses(
         &mut self,
         peer: PeerId,
         link: &Connection,
@@ -320,7 +322,7 @@ impl Traversal {
 
 /// Returns an address at which `peer`, which was reached on `link`, would see the public IPv4
 /// address of the QUIC socket.
-fn observer(env: &Env, peer: Peer, link: &Connection) -> Option<Multiaddr> {
+fn observer_address(env: &Env, peer: Peer, link: &Connection) -> Option<Multiaddr> {
     let is_direct = link.dialled && link.way == Way::Direct;
     let suits = |address: &Multiaddr| {
         is_quic(address) && ip_of(address).is_some_and(|ip| ip.is_ipv4() && is_global(ip))
@@ -334,7 +336,9 @@ fn observer(env: &Env, peer: Peer, link: &Connection) -> Option<Multiaddr> {
 /// Checks the public address, and returns the peer's status after its own check.
 async fn exchange_again(link: &Link) -> Option<NatStatus> {
     sleep(CHECK_DELAYS[0]).await;
-    link.send(Input::Later(Later::CheckAddress)).await.ok()?;
+    link.send(Input::Delayed(DelayedAction::CheckAddress))
+        .await
+        .ok()?;
     sleep(CHECK_DELAYS[1]).await;
     let theirs = nat_exchange::read(link.open(nat_exchange::PROTOCOL).await.ok()?).await;
     theirs.public_address.map(|_| theirs)
@@ -342,7 +346,7 @@ async fn exchange_again(link: &Link) -> Option<NatStatus> {
 
 /// Dials `id` and returns `now`, if either side's public address has changed since `before`. Both
 /// arrays hold our status, then the peer's.
-async fn follow_move(
+async fn redial_if_moved(
     link: &Link,
     id: PeerId,
     before: [NatStatus; 2],

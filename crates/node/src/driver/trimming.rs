@@ -10,7 +10,7 @@ use libp2p::swarm::ConnectionId;
 
 use super::Driver;
 use crate::profile::Network;
-use crate::streams::inputs::Later;
+use crate::streams::inputs::DelayedAction;
 
 /// The number of server connections kept open. A record is stored at twenty servers.
 const MAX_CONNECTIONS: usize = 28;
@@ -35,7 +35,7 @@ impl Driver {
     pub(super) fn trim_periodically(&mut self) {
         if self.network == Network::Ipfs {
             self.trim();
-            self.env.later(INTERVAL, Later::Trim);
+            self.env.schedule(INTERVAL, DelayedAction::Trim);
         }
     }
 
@@ -48,7 +48,7 @@ impl Driver {
                 || self.kad.awaits(peer)
                 || self.dialer.is_opening(peer)
                 || self.sending.is_open(peer)
-                || self.disk.asked().is_asked(peer);
+                || self.disk.wants().has_outstanding(peer);
             for link in links.iter().filter(|it| self.servers.0.contains(&it.id)) {
                 open.insert(link.id);
                 unused.extend((!is_used).then_some(link.id));

@@ -79,7 +79,7 @@ impl Recorders {
     }
 
     /// Removes the watchers whose receivers were dropped. Returns whether there were any.
-    pub(crate) fn forget_gone(&mut self) -> bool {
+    pub(crate) fn remove_closed(&mut self) -> bool {
         let before = self.watchers.len();
         self.watchers.retain(|watcher| !watcher.queue.is_closed());
         self.watchers.len() < before
@@ -189,7 +189,7 @@ mod tests {
         drop(records);
         recorders.record(&up(10_001));
         assert!(
-            recorders.forget_gone() && recorders.wants() == Capture::Off && recorders.lost() == 5
+            recorders.remove_closed() && recorders.wants() == Capture::Off && recorders.lost() == 5
         );
     }
 
@@ -201,6 +201,6 @@ mod tests {
             .collect();
         assert!(recorders.watch(Capture::Summary).is_none());
         drop(watchers);
-        assert!(recorders.forget_gone() && recorders.watch(Capture::Summary).is_some());
+        assert!(recorders.remove_closed() && recorders.watch(Capture::Summary).is_some());
     }
 }

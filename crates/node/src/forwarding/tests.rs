@@ -6,7 +6,7 @@ use super::*;
 
 #[test]
 fn only_private_addresses_need_a_mapping() {
-    for (address, outside) in [
+    for (address, expected) in [
         ("/ip4/192.168.1.5/tcp/4001", Some("/ip4/8.8.8.8/tcp/9")),
         (
             "/ip4/10.0.0.5/udp/4001/quic-v1",
@@ -22,8 +22,8 @@ fn only_private_addresses_need_a_mapping() {
     ] {
         let local_port = LocalPort::of(&address.parse().unwrap());
         let external =
-            local_port.map(|local_port| local_port.outside([8, 8, 8, 8].into(), 9).to_string());
-        assert_eq!(external.as_deref(), outside, "{address}");
+            local_port.map(|local_port| local_port.external([8, 8, 8, 8].into(), 9).to_string());
+        assert_eq!(external.as_deref(), expected, "{address}");
     }
 }
 
@@ -32,7 +32,7 @@ async fn no_mapping_is_requested_for_a_loopback_listener() {
     let (driver, mut statuses) = mpsc::channel(1);
     let mapping_task = MappingTask::start(driver, Arc::default());
     let loopback: Multiaddr = "/ip4/127.0.0.1/tcp/4001".parse().unwrap();
-    mapping_task.listens([&loopback].into_iter());
+    mapping_task.set_listen_addresses([&loopback].into_iter());
     let Some(Forwarding::Closed(why)) = statuses.recv().await else {
         panic!("it was asked");
     };
@@ -52,9 +52,9 @@ struct MockRouter {
 }
 
 impl MockRouter {
-    fn add(&mut self, port: u16, inside: SocketAddr, description: &str) {
-        let ip = inside.ip();
-        let inner = inside.port();
+    fn add(&mut self, port: u16, internal: SocketAddr, description: &str) {
+        let ip = internal.ip();
+        let inner = internal.port();
         let entry = format!(
             "<NewExternalPort>{port}</NewExternalPort><NewProtocol>TCP</NewProtocol>\
              <NewInternalPort>{inner}</NewInternalPort><NewInternalClient>{ip}</NewInternalClient>\

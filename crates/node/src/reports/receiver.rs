@@ -13,10 +13,10 @@ use tokio::time::{sleep, timeout};
 
 use crate::driver::requests::Request;
 use crate::node::{Node, PeerInfo};
-use crate::streams::opening::Opening;
+use crate::streams::opening::StreamRequest;
 use crate::streams::reports::claim::Claim;
 use crate::streams::reports::wire::{Report, Stage};
-use crate::streams::reports::{ENDED, PROTOCOL};
+use crate::streams::reports::{ACK_SHARE_ENDED, PROTOCOL};
 use crate::swarm::{OpenError, Substream};
 
 /// The maximum number of open streams of a node. A peer refuses more than 32 per connection.
@@ -192,7 +192,7 @@ impl Task {
         // If closing fails, the sender's wait for it times out.
         let _ = timeout(RETRY, stream.close()).await;
         match (read, byte) {
-            (Ok(()), [ENDED]) => Ok(Reply::Ended),
+            (Ok(()), [ACK_SHARE_ENDED]) => Ok(Reply::Ended),
             (Ok(()), _) => Ok(Reply::Noted),
             (Err(_), _) => Err(OpenError::Closed),
         }
@@ -204,7 +204,7 @@ impl Task {
         let peer = self.sender.clone();
         let opened = self.node.request(|reply| Request::Open {
             peer,
-            opening: Opening::new(PROTOCOL, reply),
+            opening: StreamRequest::new(PROTOCOL, reply),
         });
         Ok((opened.await.map_err(|_| OpenError::Closed)??, permit))
     }

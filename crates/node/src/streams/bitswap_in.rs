@@ -24,15 +24,15 @@ use peerglass_core::Peer;
 use peerglass_core::wire::WireError;
 use peerglass_store::{Block, Cid};
 use peerglass_transfer::wire::{FRAME_LIMIT, WireBlock, WireMessage};
-use peerglass_transfer::{Block as Named, Message};
+use peerglass_transfer::{Block as BlockRef, Message};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::BATCH_BYTES;
 use super::frame::{Budget, Frame, FrameError, FrameReader};
 use super::inputs::Input;
 use super::link::Link;
-use crate::asked::BlockClass;
 use crate::disk::Disk;
+use crate::outstanding_wants::BlockClass;
 use crate::swarm::OpenError;
 
 /// The stream's idle timeout. It exceeds the time for which senders keep an idle stream open.
@@ -62,7 +62,7 @@ async fn read<S: AsyncRead + Unpin>(
 ) {
     let room = Budget::new(BATCH_BYTES);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
-    let is_awaited = || disk.asked().is_asked(link.peer);
+    let is_awaited = || disk.wants().has_outstanding(link.peer);
     // A progress report is dropped if the driver's queue is full. The next follows soon.
     let peer = link.peer;
     let on_progress = |bytes| drop(link.inputs.try_send(Input::Arriving { peer, bytes }));
@@ -126,7 +126,7 @@ async fn store(frames: mpsc::Receiver<Queued>, link: &Link, disk: &Arc<Disk>) {
 
 /// The result of processing one frame's blocks.
 struct Processed {
-    blocks: Vec<Named>,
+    blocks: Vec<BlockRef>,
     /// The blocks that were not stored because they were unsolicited.
     unstored: Vec<Cid>,
     /// Reports of blocks that could not be stored. The protocol is not notified of these blocks.
@@ -154,7 +154,7 @@ fn handle(
         blocks: processed.blocks,
         ..wire.into_message([])
     };
-    disk.asked().answered(link.peer, &message);
+    disk.wants().answered(link.peer, &message);
     if !message.is_empty() || message.pending_bytes > 0 {
         inputs.push(Input::Transfer {
             peer: link.peer,
@@ -179,7 +179,7 @@ fn process_blocks(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Proce
                 WireError::Invalid("a block is too large, or named by a hash that is not supported")
             })?;
         let cid = *verified.cid();
-        let class = disk.asked().arrived(peer, &cid);
+        let class = disk.wants().arrived(peer, &cid);
         let store = match class {
             BlockClass::Wanted => true,
             // Its want was cancelled or lost, so another peer may have sent it already.
@@ -195,7 +195,7 @@ fn process_blocks(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Proce
             }
         };
         match if store { disk.keep(&verified) } else { Ok(()) } {
-            Ok(()) => processed.blocks.push(Named {
+            Ok(()) => processed.blocks.push(BlockRef {
                 cid,
                 size: block.data.len() as u32,
             }),

@@ -24,7 +24,7 @@ use crate::rate::Limit;
 pub use crate::buffers::{Body, Budget};
 
 /// The size of the read buffer for small frames.
-const HEAD: usize = 4096;
+const READ_BUFFER: usize = 4096;
 /// The allocation that a body may get before any of it has arrived.
 const INITIAL_ALLOCATION: usize = 64 << 10;
 /// Maximum ratio of a body's allocation to the bytes received. It is large enough that a frame with
@@ -74,7 +74,7 @@ impl FrameError {
 }
 
 /// Returns the error for a stream that ended inside a frame, as when the remote process exits.
-fn cut_short() -> FrameError {
+fn unexpected_eof() -> FrameError {
     io::Error::new(
         io::ErrorKind::UnexpectedEof,
         "it ended in the middle of a frame",
@@ -89,7 +89,7 @@ pub struct FrameReader<R> {
     limit: usize,
     budget: Budget,
     /// The read buffer for length prefixes. `head[start..end]` is not consumed yet.
-    head: Box<[u8; HEAD]>,
+    head: Box<[u8; READ_BUFFER]>,
     start: usize,
     end: usize,
 }
@@ -101,7 +101,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             stream,
             limit,
             budget,
-            head: Box::new([0; HEAD]),
+            head: Box::new([0; READ_BUFFER]),
             start: 0,
             end: 0,
         }
@@ -146,7 +146,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         let slowest = if is_awaited { MIN_RATE / 2 } else { MIN_RATE };
         let deadline = began + BASE_TIMEOUT + Duration::from_millis(length as u64 * 1000 / slowest);
         // Smaller frames are mostly requests.
-        let pace = Pace::new(limit.filter(|_| length >= HEAD), deadline);
+        let pace = Pace::new(limit.filter(|_| length >= READ_BUFFER), deadline);
         let frame = self.body(length, pace, is_awaited, on_progress).await?;
         Ok(Some(frame))
     }
@@ -178,7 +178,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
                 }
                 Err(WireError::Truncated) if self.end - self.start < MAX_VARINT => {
                     if self.fill().await? == 0 {
-                        return Err(cut_short());
+                        return Err(unexpected_eof());
                     }
                 }
                 Err(error) => return Err(error.into()),
@@ -226,7 +226,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
                     .within(self.stream.read(&mut body[received..end]))
                     .await?
                 {
-                    0 => return Err(cut_short()),
+                    0 => return Err(unexpected_eof()),
                     read => received += read,
                 }
             }
@@ -352,7 +352,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_of_any_sizes_come_out_as_they_went_in(sizes in proptest::collection::vec(prop_oneof![0usize..200, 3000usize..5000, 60_000usize..300_000], 0..8)) {
+        fn frames_of_any_size_round_trip(sizes in proptest::collection::vec(prop_oneof![0usize..200, 3000usize..5000, 60_000usize..300_000], 0..8)) {
             let frames: Vec<Vec<u8>> = sizes.iter().enumerate().map(|(i, size)| vec![i as u8; *size]).collect();
             let mut bytes = Vec::new();
             frames.iter().for_each(|frame| put_frame(&mut bytes, frame));
@@ -360,7 +360,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_to_an_end(bytes: Vec<u8>) {
+        fn reading_arbitrary_bytes_terminates(bytes: Vec<u8>) {
             let _ = read_all(&bytes, 1000);
         }
     }

@@ -32,18 +32,18 @@ const BASE_TIMEOUT: Duration = Duration::from_secs(10);
 const MIN_RATE: u64 = 12_500;
 
 /// A queued frame, and its permit for the queue's size limit.
-type Waiting = (Vec<u8>, OwnedSemaphorePermit);
+type QueuedFrame = (Vec<u8>, OwnedSemaphorePermit);
 
 /// The queue of frames for one peer.
 #[derive(Debug)]
-pub(crate) struct Pipe {
-    frames: mpsc::Sender<Waiting>,
+pub(crate) struct FrameQueue {
+    frames: mpsc::Sender<QueuedFrame>,
     capacity: Arc<Semaphore>,
 }
 
-impl Pipe {
+impl FrameQueue {
     /// Creates a queue, and its receiver for [`send`].
-    pub(crate) fn new() -> (Self, mpsc::Receiver<Waiting>) {
+    pub(crate) fn new() -> (Self, mpsc::Receiver<QueuedFrame>) {
         let (frames, waiting) = mpsc::channel(QUEUE);
         let capacity = Arc::new(Semaphore::new(QUEUE_KIB));
         (Self { frames, capacity }, waiting)
@@ -67,7 +67,7 @@ pub(crate) async fn send(
     link: Link,
     of: &'static str,
     protocol: StreamProtocol,
-    mut frames: mpsc::Receiver<Waiting>,
+    mut frames: mpsc::Receiver<QueuedFrame>,
 ) {
     let mut stream: Option<Substream> = None;
     loop {
@@ -134,7 +134,7 @@ async fn report_lost(link: &Link, of: &'static str, why: &OpenError) {
 pub(crate) async fn send_to_self(
     link: Link,
     of: &'static str,
-    mut frames: mpsc::Receiver<Waiting>,
+    mut frames: mpsc::Receiver<QueuedFrame>,
 ) {
     while let Some((frame, _room)) = frames.recv().await {
         receive(&frame[..], link.clone(), of).await;

@@ -14,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::frame::Frame;
 use super::link::OnWire;
-use super::opening::Opening;
+use super::opening::StreamRequest;
 use crate::forwarding::Forwarding;
 use crate::nat::NoDirectPath;
 use crate::swarm::OpenError;
@@ -68,7 +68,7 @@ pub(crate) enum Input {
     /// A request for a proof has ended, with or without one.
     ProofEnded { peer: Peer, unreachable: bool },
     /// A peer that has proved that it knows `cid` asks for the other members of its swarm.
-    Enrol {
+    RegisterMember {
         id: PeerId,
         cid: Cid,
         reply: oneshot::Sender<Vec<u8>>,
@@ -97,9 +97,9 @@ pub(crate) enum Input {
         result: Result<(), SavedError>,
     },
     /// A task requests an outbound stream.
-    Open { peer: Peer, opening: Opening },
+    Open { peer: Peer, opening: StreamRequest },
     /// A scheduled action is due.
-    Later(Later),
+    Delayed(DelayedAction),
     /// The status of port forwarding was updated.
     Forwarding(Forwarding),
     /// A hole punching probe from `remote` has hit one of the ports that were opened for the peer.
@@ -152,13 +152,13 @@ impl From<Forwarding> for Input {
 
 /// A scheduled action.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Later {
+pub(crate) enum DelayedAction {
     /// Dial this peer again.
     Dial(Peer),
     /// Start using the relayed connection that was held back for hole punching.
     Release(Peer),
     /// Close the connection through a relay if there is a direct one.
-    Retire(Peer),
+    CloseRelayed(Peer),
     /// Retry the reservation at this relay.
     Reserve(Peer),
     /// Report this relay if it still does not offer relaying.

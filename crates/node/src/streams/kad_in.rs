@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::frame::{Frame, FrameError, FrameReader};
 use super::inputs::{Input, Reply};
-use super::link::{Gone, Link};
+use super::link::{DriverStopped, Link};
 
 /// The longest message that is accepted, as in go-libp2p.
 pub(crate) const LIMIT: usize = 4 << 20;
@@ -66,7 +66,7 @@ async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
         memory: frame.memory,
         reply,
     };
-    link.send(request).await.map_err(|Gone| ()).ok()?;
+    link.send(request).await.map_err(|DriverStopped| ()).ok()?;
     match timeout(RESPONSE_TIMEOUT, answer).await.ok()?.ok()? {
         Reply::Nothing => Some(()),
         Reply::Frame(frame) => {

@@ -50,29 +50,29 @@ pub(crate) struct OutboundRequest {
     pub(crate) frame: Vec<u8>,
 }
 
-/// Sends the requests from `asks` until the queue has been idle for a while.
+/// Sends the requests from `requests` until the queue has been idle for a while.
 pub(crate) async fn run(
     link: Link,
     protocol: StreamProtocol,
-    answer_within: Duration,
-    mut asks: mpsc::Receiver<OutboundRequest>,
+    response_timeout: Duration,
+    mut requests: mpsc::Receiver<OutboundRequest>,
 ) {
     let mut requester = Requester {
         link,
         protocol,
-        answer_within,
+        response_timeout,
         stream: None,
     };
-    while let Ok(Some(ask)) = timeout(IDLE_TIMEOUT, asks.recv()).await {
-        if requester.ask(ask).await.is_none() {
+    while let Ok(Some(outbound)) = timeout(IDLE_TIMEOUT, requests.recv()).await {
+        if requester.send_request(outbound).await.is_none() {
             return;
         }
     }
     // Requests queued just before the close are still sent: the driver starts a new task only once
     // this queue is closed.
-    asks.close();
-    while let Some(ask) = asks.recv().await {
-        if requester.ask(ask).await.is_none() {
+    requests.close();
+    while let Some(outbound) = requests.recv().await {
+        if requester.send_request(outbound).await.is_none() {
             return;
         }
     }
@@ -82,7 +82,7 @@ pub(crate) async fn run(
 struct Requester {
     link: Link,
     protocol: StreamProtocol,
-    answer_within: Duration,
+    response_timeout: Duration,
     /// A stream that has answered before.
     stream: Option<FrameReader<Substream>>,
 }
@@ -92,21 +92,21 @@ enum Outcome {
     /// The request was sent, and is of a kind that gets no answer.
     Written,
     /// The request failed, or got no valid answer.
-    Silent(KadFailure),
+    Failed(KadFailure),
 }
 
 impl Requester {
     /// Sends a request and reports its outcome. Returns `None` if the driver has stopped.
-    async fn ask(&mut self, ask: OutboundRequest) -> Option<()> {
-        let mut outcome = self.attempt(&ask).await;
+    async fn send_request(&mut self, outbound: OutboundRequest) -> Option<()> {
+        let mut outcome = self.attempt(&outbound).await;
         for _ in 1..MAX_TRIES {
             if outcome.is_ok() {
                 break;
             }
-            outcome = self.attempt(&ask).await;
+            outcome = self.attempt(&outbound).await;
         }
         let peer = self.link.peer;
-        let OutboundRequest { id, request, .. } = ask;
+        let OutboundRequest { id, request, .. } = outbound;
         let input = match outcome {
             Ok(Outcome::Written) => return Some(()),
             Ok(Outcome::Answer(message, arrived)) => Input::KadAnswer {
@@ -116,8 +116,8 @@ impl Requester {
                 message,
                 arrived,
             },
-            Ok(Outcome::Silent(why)) => Input::KadFailed { peer, id, why },
-            Err(Lost) => Input::KadFailed {
+            Ok(Outcome::Failed(why)) => Input::KadFailed { peer, id, why },
+            Err(StreamLost) => Input::KadFailed {
                 peer,
                 id,
                 why: KadFailure::Reset,
@@ -126,36 +126,36 @@ impl Requester {
         self.link.send(input).await.ok()
     }
 
-    async fn attempt(&mut self, ask: &OutboundRequest) -> Result<Outcome, Lost> {
+    async fn attempt(&mut self, outbound: &OutboundRequest) -> Result<Outcome, StreamLost> {
         let reused = self.stream.is_some();
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => match self.link.open(self.protocol.clone()).await {
                 Ok(stream) => FrameReader::new(stream, LIMIT, self.link.budget.clone()),
-                Err(error) => return Ok(Outcome::Silent(KadFailure::Unopened(error))),
+                Err(error) => return Ok(Outcome::Failed(KadFailure::Unopened(error))),
             },
         };
         let out = stream.stream();
         let Ok(written) = timeout(WRITE_TIMEOUT, async {
-            out.write_all(&ask.frame).await.and(out.flush().await)
+            out.write_all(&outbound.frame).await.and(out.flush().await)
         })
         .await
         else {
-            return Ok(Outcome::Silent(KadFailure::Slow));
+            return Ok(Outcome::Failed(KadFailure::Slow));
         };
         if written.is_err() {
             return ended(reused, out.lost()).await;
         }
-        if !ask.request.is_answered() {
+        if !outbound.request.is_answered() {
             let _ = timeout(WRITE_TIMEOUT, out.close()).await;
             return Ok(Outcome::Written);
         }
-        match stream.next(self.answer_within).await {
+        match stream.next(self.response_timeout).await {
             Ok(Some(frame)) => Ok(self.decode(&frame.body, stream).await),
             Ok(None) | Err(FrameError::Io(_)) => ended(reused, stream.stream().lost()).await,
             Err(error) => {
                 self.link.report_violation("kad", &error).await;
-                Ok(Outcome::Silent(KadFailure::Slow))
+                Ok(Outcome::Failed(KadFailure::Slow))
             }
         }
     }
@@ -170,7 +170,7 @@ impl Requester {
                 self.link
                     .report_violation("kad", &FrameError::Wire(error))
                     .await;
-                Outcome::Silent(KadFailure::Reset)
+                Outcome::Failed(KadFailure::Reset)
             }
         }
     }
@@ -183,13 +183,13 @@ impl Requester {
 }
 
 /// Classifies a stream that ended without a response.
-async fn ended(reused: bool, lost: impl Future<Output = ()>) -> Result<Outcome, Lost> {
+async fn ended(reused: bool, lost: impl Future<Output = ()>) -> Result<Outcome, StreamLost> {
     // Streams end a moment before their connection is known to be gone.
     if reused || timeout(CLOSE_DELAY, lost).await.is_ok() {
-        return Err(Lost);
+        return Err(StreamLost);
     }
-    Ok(Outcome::Silent(KadFailure::Reset))
+    Ok(Outcome::Failed(KadFailure::Reset))
 }
 
 /// The stream ended for a reason unrelated to the request: it was reused, or its connection closed.
-struct Lost;
+struct StreamLost;

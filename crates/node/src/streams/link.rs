@@ -7,7 +7,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::frame::{Budget, FrameError};
 use super::inputs::Input;
-use super::opening::Opening;
+use super::opening::StreamRequest;
 use crate::rate::Rates;
 use crate::swarm::{OpenError, Substream};
 
@@ -71,12 +71,12 @@ impl OnWire {
 
 /// The driver has stopped, so the task must end.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Gone;
+pub(crate) struct DriverStopped;
 
 impl Link {
     /// Sends an input to the driver, waiting while its queue is full.
-    pub(crate) async fn send(&self, input: Input) -> Result<(), Gone> {
-        self.inputs.send(input).await.map_err(|_| Gone)
+    pub(crate) async fn send(&self, input: Input) -> Result<(), DriverStopped> {
+        self.inputs.send(input).await.map_err(|_| DriverStopped)
     }
 
     /// Describes a received frame, keeping at most `first` bytes of its body.
@@ -88,9 +88,9 @@ impl Link {
     pub(crate) async fn open(&self, protocol: StreamProtocol) -> Result<Substream, OpenError> {
         let (reply, answer) = oneshot::channel();
         let peer = self.peer;
-        let opening = Opening::new(protocol, reply);
+        let opening = StreamRequest::new(protocol, reply);
         let sent = self.send(Input::Open { peer, opening }).await;
-        sent.map_err(|Gone| OpenError::Closed)?;
+        sent.map_err(|DriverStopped| OpenError::Closed)?;
         answer.await.unwrap_or(Err(OpenError::Closed))
     }
 

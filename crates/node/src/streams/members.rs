@@ -26,7 +26,7 @@ use super::inputs::Input;
 use super::link::Link;
 use super::proof::{self, TIMEOUT};
 use crate::disk::Disk;
-use crate::proof::Ends;
+use crate::proof::PeerPair;
 use crate::swarm::{OpenError, Substream};
 
 /// The protocol id of these streams.
@@ -40,14 +40,14 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 const MAX_TRIES: u32 = 3;
 
 /// Polls for the members of the swarm of `cid`, until the source stops answering.
-pub(crate) async fn request(link: Link, ends: Ends, tag: Tag, cid: Cid) {
+pub(crate) async fn request(link: Link, peer_pair: PeerPair, tag: Tag, cid: Cid) {
     let mut failures = 0;
     for round in 0.. {
         let opened = link.open(PROTOCOL).await;
         let is_unsupported = matches!(opened, Err(OpenError::Unsupported));
         let exchange = async {
             let mut stream = opened.ok()?;
-            proof::write(&mut stream, &ends.prove(&cid)).await?;
+            proof::write(&mut stream, &peer_pair.prove(&cid)).await?;
             let mut reader = FrameReader::new(stream, MAX_LENGTH, link.budget.clone());
             let answer = reader.next(TIMEOUT).await.ok()??.body.to_vec();
             link.send(Input::Members { tag, cid, answer }).await.ok()
@@ -64,15 +64,17 @@ pub(crate) async fn request(link: Link, ends: Ends, tag: Tag, cid: Cid) {
 pub(crate) async fn serve(
     mut stream: Substream,
     link: Link,
-    ends: Ends,
+    peer_pair: PeerPair,
     fetching: Vec<Cid>,
     disk: Arc<Disk>,
 ) {
     let exchange = async {
-        let cid = proof::accept(&mut stream, ends, fetching, disk).await?;
-        let id = ends.remote;
+        let cid = proof::accept(&mut stream, peer_pair, fetching, disk).await?;
+        let id = peer_pair.remote;
         let (reply, answer) = oneshot::channel();
-        link.send(Input::Enrol { id, cid, reply }).await.ok()?;
+        link.send(Input::RegisterMember { id, cid, reply })
+            .await
+            .ok()?;
         let mut frame = Vec::new();
         put_frame(&mut frame, &answer.await.ok()?);
         stream.write_all(&frame).await.ok()

@@ -10,13 +10,13 @@ const MAX_TRIES: u32 = 3;
 
 /// A pending request for an outbound stream.
 #[derive(Debug)]
-pub(crate) struct Opening {
+pub(crate) struct StreamRequest {
     pub(crate) protocol: StreamProtocol,
     reply: oneshot::Sender<Result<Substream, OpenError>>,
     pub(crate) tries: u32,
 }
 
-impl Opening {
+impl StreamRequest {
     pub(crate) fn new(
         protocol: StreamProtocol,
         reply: oneshot::Sender<Result<Substream, OpenError>>,
@@ -34,11 +34,11 @@ impl Opening {
     }
 
     /// Returns whether to retry on another connection after `error`.
-    pub(crate) fn may_try_again(&self, error: &OpenError) -> bool {
-        let is_of_connection = matches!(
+    pub(crate) fn may_retry(&self, error: &OpenError) -> bool {
+        let is_connection_error = matches!(
             error,
             OpenError::Closed | OpenError::Io(_) | OpenError::Timeout
         );
-        is_of_connection && self.tries < MAX_TRIES && !self.reply.is_closed()
+        is_connection_error && self.tries < MAX_TRIES && !self.reply.is_closed()
     }
 }

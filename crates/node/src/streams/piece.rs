@@ -14,7 +14,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
 
 use super::BATCH_BYTES;
 use super::inputs::Input;
-use super::link::{Gone, Link};
+use super::link::{DriverStopped, Link};
 use crate::disk::Disk;
 
 /// The size charged per block in addition to its bytes. It keeps the number of blocks in a frame
@@ -101,7 +101,7 @@ impl Preparer<'_> {
         self,
         mut messages: mpsc::Receiver<Message>,
         idle: &Notify,
-    ) -> Result<(), Gone> {
+    ) -> Result<(), DriverStopped> {
         loop {
             let next = tokio::select! {
                 next = messages.recv() => next,
@@ -110,7 +110,7 @@ impl Preparer<'_> {
                     messages.close();
                     continue;
                 }
-                () = self.pieces.closed() => return Err(Gone),
+                () = self.pieces.closed() => return Err(DriverStopped),
             };
             let Some(message) = next else { return Ok(()) };
             let mut parts = Vec::new();
@@ -133,10 +133,10 @@ impl Preparer<'_> {
         }
     }
 
-    async fn prepare(&self, parts: Vec<Part>) -> Result<(), Gone> {
+    async fn prepare(&self, parts: Vec<Part>) -> Result<(), DriverStopped> {
         // Reserve a queue slot, then memory, then read the blocks: a slow peer holds at most three
         // pieces.
-        let permit = self.pieces.reserve().await.map_err(|_| Gone)?;
+        let permit = self.pieces.reserve().await.map_err(|_| DriverStopped)?;
         let sizes = parts.iter().filter_map(|part| match part {
             Part::Control(_) => None,
             Part::Block(block) => Some(block.size as usize),
@@ -147,7 +147,8 @@ impl Preparer<'_> {
                 let memory = self.disk.sending().take(bytes).await;
                 let disk = Arc::clone(self.disk);
                 let read = move || piece_of(parts, &disk, Some(memory));
-                let (mut piece, unreadable) = self.disk.blocking(read).await.map_err(|_| Gone)?;
+                let (mut piece, unreadable) =
+                    self.disk.blocking(read).await.map_err(|_| DriverStopped)?;
                 piece.block_bytes = bytes as u64;
                 (piece, unreadable)
             }

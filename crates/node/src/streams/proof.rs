@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::inputs::Input;
 use super::link::Link;
 use crate::disk::Disk;
-use crate::proof::{Ends, Proof};
+use crate::proof::{PeerPair, Proof};
 use crate::swarm::{OpenError, Substream};
 
 /// The protocol id of these streams.
@@ -28,18 +28,18 @@ pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/proo
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Asks the peer to prove that it knows `cid`, and reports the outcome to the driver.
-pub(crate) async fn request(link: Link, ends: Ends, cid: Cid) {
+pub(crate) async fn request(link: Link, peer_pair: PeerPair, cid: Cid) {
     let opened = link.open(PROTOCOL).await;
     let unreachable = matches!(opened, Err(OpenError::Unreachable(_)));
     let exchange = async {
         let mut stream = opened.ok()?;
-        write(&mut stream, &ends.prove(&cid)).await?;
+        write(&mut stream, &peer_pair.prove(&cid)).await?;
         read(&mut stream).await
     };
     let answer = timeout(TIMEOUT, exchange).await.ok().flatten();
     // Sending fails only when the driver has stopped.
-    if answer.is_some_and(|proof| ends.verify(&cid, &proof)) {
-        let id = ends.remote;
+    if answer.is_some_and(|proof| peer_pair.verify(&cid, &proof)) {
+        let id = peer_pair.remote;
         let _ = link.send(Input::Proved { id, cid }).await;
     }
     let peer = link.peer;
@@ -50,15 +50,15 @@ pub(crate) async fn request(link: Link, ends: Ends, cid: Cid) {
 pub(crate) async fn serve(
     mut stream: Substream,
     link: Link,
-    ends: Ends,
+    peer_pair: PeerPair,
     fetching: Vec<Cid>,
     disk: Arc<Disk>,
 ) {
     let exchange = async {
-        let cid = accept(&mut stream, ends, fetching, disk).await?;
-        let id = ends.remote;
+        let cid = accept(&mut stream, peer_pair, fetching, disk).await?;
+        let id = peer_pair.remote;
         link.send(Input::Proved { id, cid }).await.ok()?;
-        write(&mut stream, &ends.prove(&cid)).await
+        write(&mut stream, &peer_pair.prove(&cid)).await
     };
     // Without an answer, the other peer assumes that this node does not know the CID, until it asks
     // again.
@@ -69,16 +69,16 @@ pub(crate) async fn serve(
 /// Reads a proof, and returns its CID if this node is `fetching` or serves that.
 pub(super) async fn accept(
     stream: &mut Substream,
-    ends: Ends,
+    peer_pair: PeerPair,
     fetching: Vec<Cid>,
     disk: Arc<Disk>,
 ) -> Option<Cid> {
     let proof = read(stream).await?;
     let worker_disk = Arc::clone(&disk);
     let find = move || {
-        let matches = |cid: &Cid| ends.verify(cid, &proof);
+        let matches = |cid: &Cid| peer_pair.verify(cid, &proof);
         let served = || {
-            let roots = worker_disk.offer().roots(worker_disk.store());
+            let roots = worker_disk.served().roots(worker_disk.store());
             roots.ok()?.into_iter().find(matches)
         };
         fetching.into_iter().find(matches).or_else(served)

@@ -93,7 +93,8 @@ impl Unanswered {
     }
 
     fn sweep(&mut self) {
-        let asked = self.disk.asked();
-        self.wants.retain(|cid, _| asked.is_wanted(self.peer, cid));
+        let outstanding = self.disk.wants();
+        self.wants
+            .retain(|cid, _| outstanding.is_wanted(self.peer, cid));
     }
 }

@@ -60,7 +60,7 @@ impl Activity {
     }
 
     /// Returns a counter that grows while the remote is alive and there is traffic.
-    pub(super) fn signs_of_life(&self) -> u64 {
+    pub(super) fn liveness_counter(&self) -> u64 {
         self.read.load(Ordering::Relaxed) + self.written.load(Ordering::Relaxed) / LIVENESS_BYTES
     }
 }

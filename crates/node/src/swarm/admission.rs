@@ -153,7 +153,7 @@ impl Handshakes {
     where
         F: Future<Output = io::Result<Ready>> + Send + 'static,
     {
-        let (slot, evicted) = self.enter(address);
+        let (slot, evicted) = self.acquire(address);
         async move {
             let _slot = slot;
             tokio::select! {
@@ -166,15 +166,15 @@ impl Handshakes {
         .boxed()
     }
 
-    fn enter(&self, address: &Multiaddr) -> (Slot, oneshot::Receiver<()>) {
+    fn acquire(&self, address: &Multiaddr) -> (Slot, oneshot::Receiver<()>) {
         let (abort, evicted) = oneshot::channel();
         let mut pending = self.lock();
         pending.next += 1;
         let number = pending.next;
-        pending.slots.enter(number, address);
+        pending.slots.acquire(number, address);
         pending.aborts.insert(number, abort);
-        if let Some(surplus) = pending.slots.surplus(|number| Some(*number)) {
-            pending.leave(surplus);
+        if let Some(victim) = pending.slots.victim(|number| Some(*number)) {
+            pending.release(victim);
         }
         drop(pending);
         let handshakes = self.clone();
@@ -187,8 +187,8 @@ impl Handshakes {
 }
 
 impl Pending {
-    fn leave(&mut self, number: u64) {
-        self.slots.leave(&number);
+    fn release(&mut self, number: u64) {
+        self.slots.release(&number);
         self.aborts.remove(&number);
     }
 }
@@ -201,7 +201,7 @@ struct Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.handshakes.lock().leave(self.number);
+        self.handshakes.lock().release(self.number);
     }
 }
 

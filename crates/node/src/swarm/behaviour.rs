@@ -236,7 +236,7 @@ impl Streams {
             self.notify(peer, id, ToHandler::Ping);
         }
         self.connections.insert(connection, known);
-        self.slots.enter(connection, address);
+        self.slots.acquire(connection, address);
         // The list may have changed since the handler was created.
         let served = Arc::clone(&self.served);
         self.notify(peer, connection, ToHandler::Serve(served));
@@ -251,24 +251,24 @@ impl Streams {
             .iter()
             .filter(|(id, known)| known.peer == newcomer && self.slots.holds(id))
             .collect();
-        let surplus = if of_peer.len() > MAX_PER_PEER {
+        let victim = if of_peer.len() > MAX_PER_PEER {
             let idle = of_peer
                 .into_iter()
                 .min_by_key(|(_, known)| last_used(known));
             idle.map(|(id, _)| *id)
         } else {
-            let may_go = |known: &&Connection| !self.protected.contains(&known.peer);
+            let is_evictable = |known: &&Connection| !self.protected.contains(&known.peer);
             self.slots
-                .surplus(|id| self.connections.get(id).filter(may_go).map(last_used))
+                .victim(|id| self.connections.get(id).filter(is_evictable).map(last_used))
         };
-        if let Some(connection) = surplus {
+        if let Some(connection) = victim {
             self.close(connection);
         }
     }
 
     fn close(&mut self, connection: ConnectionId) {
         // Free the slot immediately, because closing may take a while.
-        self.slots.leave(&connection);
+        self.slots.release(&connection);
         if let Some(known) = self.connections.get(&connection) {
             self.push(ToSwarm::CloseConnection {
                 peer_id: known.peer,
@@ -278,7 +278,7 @@ impl Streams {
     }
 
     fn closed(&mut self, connection: ConnectionId) {
-        self.slots.leave(&connection);
+        self.slots.release(&connection);
         let Some(gone) = self.connections.remove(&connection) else {
             return;
         };

@@ -12,7 +12,7 @@ use crate::nat::RelayFault;
 pub(crate) struct DialFailure {
     pub(crate) why: String,
     /// Whether the peer responded but the handshake failed, so that a retry may succeed.
-    pub(crate) is_broken: bool,
+    pub(crate) is_handshake_failure: bool,
     /// Whether a peer with another key answered.
     pub(crate) is_wrong_peer: bool,
 }
@@ -29,7 +29,7 @@ impl DialFailure {
     pub(crate) fn of(error: &DialError) -> Self {
         Self {
             why: dial_error(error),
-            is_broken: is_broken(error),
+            is_handshake_failure: is_handshake_failure(error),
             is_wrong_peer: matches!(error, DialError::WrongPeerId { .. }),
         }
     }
@@ -38,7 +38,7 @@ impl DialFailure {
     pub(crate) fn merge(self, other: Self) -> Self {
         Self {
             why: format!("{}; {}", self.why, other.why),
-            is_broken: self.is_broken || other.is_broken,
+            is_handshake_failure: self.is_handshake_failure || other.is_handshake_failure,
             is_wrong_peer: self.is_wrong_peer || other.is_wrong_peer,
         }
     }
@@ -54,7 +54,7 @@ impl DialFailure {
 
 /// Returns whether the peer responded but the handshake failed. That may be transient, unlike a
 /// refusal or a timeout.
-fn is_broken(error: &DialError) -> bool {
+fn is_handshake_failure(error: &DialError) -> bool {
     let DialError::Transport(failures) = error else {
         return false;
     };

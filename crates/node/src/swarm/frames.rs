@@ -24,7 +24,7 @@ const HEADER: usize = 12;
 /// The type of frames with a body.
 const DATA: u8 = 0;
 /// FIN and RST: they end a stream, so they belong to the last piece.
-const ENDING: u8 = 0x4 | 0x8;
+const CLOSE_FLAGS: u8 = 0x4 | 0x8;
 
 /// A socket whose incoming Yamux frames are short.
 pub(super) struct ShortFrames<S> {
@@ -39,7 +39,7 @@ pub(super) struct ShortFrames<S> {
     /// Bytes of the frame that belong to later pieces.
     rest: u32,
     /// Flags that the last piece carries.
-    ending: u8,
+    close_flags: u8,
 }
 
 impl<S> ShortFrames<S> {
@@ -51,7 +51,7 @@ impl<S> ShortFrames<S> {
             passed: 0,
             piece: 0,
             rest: 0,
-            ending: 0,
+            close_flags: 0,
         }
     }
 
@@ -63,8 +63,8 @@ impl<S> ShortFrames<S> {
         }
         self.rest = u32::from_be_bytes([a, b, c, d]);
         if self.rest > PIECE {
-            self.ending = self.header[3] & ENDING;
-            self.header[3] &= !ENDING;
+            self.close_flags = self.header[3] & CLOSE_FLAGS;
+            self.header[3] &= !CLOSE_FLAGS;
         }
         self.cut();
     }
@@ -80,7 +80,7 @@ impl<S> ShortFrames<S> {
         let piece = self.rest.min(PIECE);
         self.rest -= piece;
         if self.rest == 0 {
-            self.header[3] |= std::mem::take(&mut self.ending);
+            self.header[3] |= std::mem::take(&mut self.close_flags);
         }
         self.header[8..].copy_from_slice(&piece.to_be_bytes());
         self.piece = piece as usize;

@@ -267,7 +267,7 @@ impl Handler {
         }
     }
 
-    fn remote(&mut self, change: &ProtocolsChange<'_>) {
+    fn on_remote_protocols(&mut self, change: &ProtocolsChange<'_>) {
         let (added, protocols) = match change {
             ProtocolsChange::Added(added) => (true, added.clone().cloned().collect()),
             ProtocolsChange::Removed(removed) => (false, removed.clone().cloned().collect()),
@@ -299,7 +299,7 @@ impl ConnectionHandler for Handler {
                 ping::Next::Alive(after) => {
                     ConnectionHandlerEvent::NotifyBehaviour(FromHandler::Ping(Some(after)))
                 }
-                ping::Next::Gone => {
+                ping::Next::Dead => {
                     ConnectionHandlerEvent::NotifyBehaviour(FromHandler::Ping(None))
                 }
             });
@@ -346,7 +346,7 @@ impl ConnectionHandler for Handler {
             ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => {
                 self.on_open_failed(info, error);
             }
-            ConnectionEvent::RemoteProtocolsChange(change) => self.remote(&change),
+            ConnectionEvent::RemoteProtocolsChange(change) => self.on_remote_protocols(&change),
             // Others concern the local side, or an inbound stream whose negotiation failed: there
             // is nothing to hand out.
             _ => {}

@@ -30,7 +30,7 @@
 //! | `security`, `admission` | TLS or Noise; admission of inbound and outbound connections |
 //! | [`routers`] | NAT traversal: relays, hole punching, reachability |
 //! | `metered`, `driven` | the bytes relayed for others; the limits that other relays state |
-//! | `names` | DNS names, whose addresses are raced |
+//! | `dns` | DNS names, whose addresses are raced |
 //! | `failure` | the causes inside libp2p's nested errors |
 //! | `probe` | identifies the peer at a `host:port` |
 //! | `mdns6` | discovery on LANs without IPv4 |
@@ -39,6 +39,7 @@
 mod activity;
 mod admission;
 pub mod behaviour;
+mod dns;
 mod driven;
 pub(crate) mod failure;
 mod frames;
@@ -47,7 +48,6 @@ mod head_start;
 mod mdns6;
 mod metered;
 pub mod muxer;
-mod names;
 mod ping;
 mod probe;
 pub(crate) mod quic;

@@ -63,13 +63,13 @@ pub(super) enum Next {
     /// The remote answered.
     Alive(Duration),
     /// The remote no longer answers.
-    Gone,
+    Dead,
 }
 
 /// The pings of one connection.
 pub(super) struct Pings {
     activity: Arc<Activity>,
-    /// The connection's traffic counter (`Activity::signs_of_life`) at the last check.
+    /// The connection's traffic counter (`Activity::liveness_counter`) at the last check.
     seen: u64,
     /// Set if the remote has pinged since the last check. Pings do not count as activity.
     was_pinged: bool,
@@ -78,12 +78,12 @@ pub(super) struct Pings {
     /// The current ping timeout.
     timeout: Duration,
     /// The time at which the pending ping began.
-    asked: Option<Instant>,
+    sent_at: Option<Instant>,
     /// The exchange of the pending outbound ping.
-    asking: Option<BoxFuture<'static, io::Result<()>>>,
+    outbound: Option<BoxFuture<'static, io::Result<()>>>,
     /// The number of consecutive pings that have timed out.
     unanswered: u32,
-    answering: FuturesUnordered<BoxFuture<'static, ()>>,
+    inbound: FuturesUnordered<BoxFuture<'static, ()>>,
 }
 
 impl Pings {
@@ -94,17 +94,17 @@ impl Pings {
             was_pinged: false,
             timer: Box::pin(sleep(INTERVAL)),
             timeout: TIMEOUT,
-            asked: None,
-            asking: None,
+            sent_at: None,
+            outbound: None,
             unanswered: 0,
-            answering: FuturesUnordered::new(),
+            inbound: FuturesUnordered::new(),
         }
     }
 
     /// Pings immediately with a short timeout, because the peer has opened another connection.
     pub(super) fn ping_now(&mut self) {
         self.reset();
-        (self.seen, self.was_pinged) = (self.activity.signs_of_life(), false);
+        (self.seen, self.was_pinged) = (self.activity.liveness_counter(), false);
         self.timeout = SHORT_TIMEOUT;
         self.timer.as_mut().reset(Instant::now());
     }
@@ -115,8 +115,8 @@ impl Pings {
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
         self.was_pinged = true;
-        if self.answering.len() < MAX_INBOUND {
-            self.answering.push(echo(stream).boxed());
+        if self.inbound.len() < MAX_INBOUND {
+            self.inbound.push(echo(stream).boxed());
         }
     }
 
@@ -125,32 +125,32 @@ impl Pings {
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
-        if self.asked.is_some() {
-            self.asking = Some(ask(stream).boxed());
+        if self.sent_at.is_some() {
+            self.outbound = Some(send_ping(stream).boxed());
         }
     }
 
     /// Handles a refusal of the ping protocol, which also counts as an answer.
     pub(super) fn refused(&mut self) {
-        self.asking = Some(std::future::ready(Ok(())).boxed());
+        self.outbound = Some(std::future::ready(Ok(())).boxed());
     }
 
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
-        while let Poll::Ready(Some(())) = self.answering.poll_next_unpin(cx) {}
-        if let Some(asking) = &mut self.asking
-            && let Poll::Ready(result) = asking.poll_unpin(cx)
+        while let Poll::Ready(Some(())) = self.inbound.poll_next_unpin(cx) {}
+        if let Some(outbound) = &mut self.outbound
+            && let Poll::Ready(result) = outbound.poll_unpin(cx)
         {
-            self.asking = None;
+            self.outbound = None;
             // A stream may fail for many reasons. Only the timeout, already set, counts as failure.
             if result.is_ok()
-                && let Some(asked) = self.asked.take()
+                && let Some(sent_at) = self.sent_at.take()
             {
                 self.reset();
-                return Poll::Ready(Next::Alive(asked.elapsed()));
+                return Poll::Ready(Next::Alive(sent_at.elapsed()));
             }
         }
         while self.timer.as_mut().poll(cx).is_ready() {
-            let signs = self.activity.signs_of_life();
+            let signs = self.activity.liveness_counter();
             let more = signs - std::mem::replace(&mut self.seen, signs);
             if more > 0 {
                 self.reset();
@@ -161,15 +161,15 @@ impl Pings {
             if std::mem::take(&mut self.was_pinged) {
                 self.reset();
             }
-            if self.asked.is_some() {
+            if self.sent_at.is_some() {
                 self.unanswered += 1;
                 if self.unanswered >= MAX_UNANSWERED {
                     self.reset();
-                    return Poll::Ready(Next::Gone);
+                    return Poll::Ready(Next::Dead);
                 }
             }
-            self.asking = None;
-            self.asked = Some(Instant::now());
+            self.outbound = None;
+            self.sent_at = Some(Instant::now());
             self.timer.as_mut().reset(Instant::now() + self.timeout);
             return Poll::Ready(Next::Open);
         }
@@ -178,7 +178,7 @@ impl Pings {
 
     /// Resets the state, and schedules the next check after the idle period.
     fn reset(&mut self) {
-        (self.asked, self.asking, self.unanswered) = (None, None, 0);
+        (self.sent_at, self.outbound, self.unanswered) = (None, None, 0);
         self.timeout = TIMEOUT;
         self.timer.as_mut().reset(Instant::now() + INTERVAL);
     }
@@ -197,7 +197,7 @@ async fn echo<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) {
 }
 
 /// Sends one ping on a fresh stream, and checks the echo.
-async fn ask<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> io::Result<()> {
+async fn send_ping<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> io::Result<()> {
     // Any payload works, as long as it differs from the previous ping's.
     let now = std::time::SystemTime::UNIX_EPOCH
         .elapsed()
@@ -238,7 +238,7 @@ mod tests {
             if next == Next::Open {
                 on_ping(&mut pings);
             }
-            let over = next == Next::Gone || actions.len() + 1 == most;
+            let over = next == Next::Dead || actions.len() + 1 == most;
             actions.push(next);
             if over {
                 return (actions, began.elapsed());
@@ -247,22 +247,22 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_remote_that_is_silent_is_gone_within_a_minute() {
+    async fn a_silent_remote_times_out_within_a_minute() {
         let (actions, after) = run(&Arc::new(Activity::new()), 100, |_| {}).await;
-        assert_eq!(actions, [Next::Open, Next::Open, Next::Gone]);
+        assert_eq!(actions, [Next::Open, Next::Open, Next::Dead]);
         assert!(after < Duration::from_secs(60), "{after:?}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_came_back_on_another_connection_is_soon_gone_from_this_one() {
+    async fn a_dead_connection_times_out_quickly_after_its_peer_reconnects() {
         let began = Instant::now();
         let mut pings = Pings::new(Arc::new(Activity::new()));
         pings.ping_now();
         let mut actions = Vec::new();
-        while actions.last() != Some(&Next::Gone) {
+        while actions.last() != Some(&Next::Dead) {
             actions.push(poll_fn(|cx| pings.poll(cx)).await);
         }
-        assert_eq!(actions, [Next::Open, Next::Open, Next::Gone]);
+        assert_eq!(actions, [Next::Open, Next::Open, Next::Dead]);
         assert_eq!(began.elapsed(), 2 * SHORT_TIMEOUT);
     }
 
@@ -270,7 +270,7 @@ mod tests {
     async fn a_remote_that_does_not_serve_pings_is_alive() {
         let (actions, _) = run(&Arc::new(Activity::new()), 100, Pings::refused).await;
         assert!(
-            actions.iter().all(|next| *next != Next::Gone),
+            actions.iter().all(|next| *next != Next::Dead),
             "{actions:?}"
         );
     }
@@ -298,6 +298,6 @@ mod tests {
         let activity = Arc::new(Activity::new());
         let moving = Arc::clone(&activity);
         let (actions, _) = run(&activity, 100, |_| moving.written(1000)).await;
-        assert_eq!(actions.last(), Some(&Next::Gone));
+        assert_eq!(actions.last(), Some(&Next::Dead));
     }
 }

@@ -160,9 +160,9 @@ pub struct Outside<B> {
 /// The error for a dial of a non-global address on another peer's behalf.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("only addresses that are meant to be reached from everywhere are tried for others")]
-struct NotOutside;
+struct NotGlobal;
 
-fn is_outside(address: &Multiaddr) -> bool {
+fn is_global_address(address: &Multiaddr) -> bool {
     ip_of(address).is_some_and(is_global)
 }
 
@@ -188,8 +188,8 @@ impl<B: NetworkBehaviour> NetworkBehaviour for Outside<B> {
         addresses: &[Multiaddr],
         _: Endpoint,
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
-        if self.dials.remove(&connection) && !addresses.iter().all(is_outside) {
-            return Err(ConnectionDenied::new(NotOutside));
+        if self.dials.remove(&connection) && !addresses.iter().all(is_global_address) {
+            return Err(ConnectionDenied::new(NotGlobal));
         }
         Ok(Vec::new())
     }
@@ -208,7 +208,7 @@ impl<B: NetworkBehaviour> NetworkBehaviour for Outside<B> {
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
         match event {
-            FromSwarm::NewExternalAddrCandidate(new) if !is_outside(new.addr) => {}
+            FromSwarm::NewExternalAddrCandidate(new) if !is_global_address(new.addr) => {}
             event => self.inner.on_swarm_event(event),
         }
     }

@@ -57,11 +57,11 @@ impl<K: Copy + Ord> FairSlots<K> {
     }
 
     /// Gives `key` a slot, charged to `address`.
-    pub(super) fn enter(&mut self, key: K, address: &Multiaddr) {
+    pub(super) fn acquire(&mut self, key: K, address: &Multiaddr) {
         self.slots.insert(key, Origin::of(address));
     }
 
-    pub(super) fn leave(&mut self, key: &K) {
+    pub(super) fn release(&mut self, key: &K) {
         self.slots.remove(key);
     }
 
@@ -71,7 +71,7 @@ impl<K: Copy + Ord> FairSlots<K> {
 
     /// Returns the key to evict, if the limit is exceeded. `used` returns when a slot was last
     /// used, or `None` if it is exempt.
-    pub(super) fn surplus<T: Ord>(&self, used: impl Fn(&K) -> Option<T>) -> Option<K> {
+    pub(super) fn victim<T: Ord>(&self, used: impl Fn(&K) -> Option<T>) -> Option<K> {
         if self.slots.len() <= self.capacity {
             return None;
         }
@@ -89,25 +89,25 @@ impl<K: Copy + Ord> FairSlots<K> {
 mod tests {
     use super::*;
 
-    fn enter(slots: &mut FairSlots<u64>, key: u64, ip: &str) -> Option<u64> {
+    fn acquire(slots: &mut FairSlots<u64>, key: u64, ip: &str) -> Option<u64> {
         let kind = if ip.contains(':') { "ip6" } else { "ip4" };
-        slots.enter(key, &format!("/{kind}/{ip}/tcp/1").parse().unwrap());
-        let surplus = slots.surplus(|key| Some(*key));
-        surplus.iter().for_each(|gone| slots.leave(gone));
-        surplus
+        slots.acquire(key, &format!("/{kind}/{ip}/tcp/1").parse().unwrap());
+        let victim = slots.victim(|key| Some(*key));
+        victim.iter().for_each(|gone| slots.release(gone));
+        victim
     }
 
     #[test]
     fn the_oldest_slot_of_the_address_with_the_most_is_evicted() {
         let mut slots = FairSlots::new(10);
-        assert_eq!(enter(&mut slots, 0, "203.0.113.4"), None);
+        assert_eq!(acquire(&mut slots, 0, "203.0.113.4"), None);
         for key in 1..10 {
-            assert_eq!(enter(&mut slots, key, "198.51.100.7"), None);
+            assert_eq!(acquire(&mut slots, key, "198.51.100.7"), None);
         }
-        assert_eq!(enter(&mut slots, 10, "192.0.2.1"), Some(1));
+        assert_eq!(acquire(&mut slots, 10, "192.0.2.1"), Some(1));
         // Further connections from the busiest address evict only its own.
         for key in 11..100 {
-            let gone = enter(&mut slots, key, "198.51.100.7").unwrap();
+            let gone = acquire(&mut slots, key, "198.51.100.7").unwrap();
             assert!(gone != 0 && gone != 10 && gone < key);
         }
     }
@@ -115,12 +115,12 @@ mod tests {
     #[test]
     fn addresses_of_one_subnet_count_as_one() {
         let mut slots = FairSlots::new(4);
-        enter(&mut slots, 0, "2001:db8:2::1");
+        acquire(&mut slots, 0, "2001:db8:2::1");
         for key in 1..4 {
-            enter(&mut slots, key, &format!("2001:db8:1::{key}"));
+            acquire(&mut slots, key, &format!("2001:db8:1::{key}"));
         }
-        assert_eq!(enter(&mut slots, 4, "2001:db8:3::1"), Some(1));
-        assert_eq!(enter(&mut slots, 5, "::ffff:192.0.2.1"), Some(2));
+        assert_eq!(acquire(&mut slots, 4, "2001:db8:3::1"), Some(1));
+        assert_eq!(acquire(&mut slots, 5, "::ffff:192.0.2.1"), Some(2));
         assert_eq!(
             Origin::of(&"/ip6/::ffff:192.0.2.1/tcp/1".parse().unwrap()),
             Origin::V4([192, 0, 2, 1].into())
@@ -131,13 +131,10 @@ mod tests {
     fn a_slot_in_use_survives_a_tie() {
         let mut slots = FairSlots::new(3);
         for key in 0..4 {
-            slots.enter(key, &format!("/ip4/192.0.2.{key}/tcp/1").parse().unwrap());
+            slots.acquire(key, &format!("/ip4/192.0.2.{key}/tcp/1").parse().unwrap());
         }
         let used = [9, 2, 5, 10];
-        assert_eq!(slots.surplus(|key| Some(used[*key])), Some(1));
-        assert_eq!(
-            slots.surplus(|key| (*key != 1).then(|| used[*key])),
-            Some(2)
-        );
+        assert_eq!(slots.victim(|key| Some(used[*key])), Some(1));
+        assert_eq!(slots.victim(|key| (*key != 1).then(|| used[*key])), Some(2));
     }
 }

@@ -23,11 +23,11 @@ use thiserror::Error;
 
 use super::admission::Admission;
 use super::behaviour::{StreamEvent, Streams};
+use super::dns::DnsTransport;
 use super::frames::PIECE;
 use super::handler::Limits;
 use super::metered::Metered;
 use super::muxer::Yamux;
-use super::names::Names;
 use super::quic::{Quic, Shutdown};
 use super::routers::{RouterEvent, Routers};
 use super::security::{Clock, Security};
@@ -163,7 +163,7 @@ pub(crate) fn build_with<B: NetworkBehaviour + From<Base>>(
     let admission = admission(&key, relayed, composition.clock, nat, shutdown)?;
     let Ok(builder) = SwarmBuilder::with_existing_identity(key)
         .with_tokio()
-        .with_other_transport(|_| Names::new(admission));
+        .with_other_transport(|_| DnsTransport::new(admission));
     let tune = |config: libp2p::swarm::Config| {
         config
             .with_idle_connection_timeout(idle)
@@ -191,7 +191,7 @@ fn admission(
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-        .map(|socket, _| with_short_queue(socket))
+        .map(|socket, _| with_notsent_lowat(socket))
         // TLS reads 4 KiB per system call. With long frames, buffering raises throughput by a sixth
         // (`bench transfer`).
         .map(|socket, _| BufReader::with_capacity(PIECE as usize, socket))
@@ -200,7 +200,7 @@ fn admission(
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_tcp))));
     let quic = Quic::new(key, Arc::clone(&nat.puncher))?
-        .map(|(peer, muxer), _| (peer, muxer.announcing(shutdown)))
+        .map(|(peer, muxer), _| (peer, muxer.with_shutdown(shutdown)))
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_quic))));
     let direct = quic.or_transport(tcp).map(|ready, _| ready.into_inner());
     let either = relayed.or_transport(direct);
@@ -211,7 +211,7 @@ fn admission(
 
 /// Limits the unsent bytes that Linux queues for a socket. Its default is megabytes, which take
 /// minutes on a slow link and cannot be cancelled.
-fn with_short_queue(socket: tcp::tokio::TcpStream) -> tcp::tokio::TcpStream {
+fn with_notsent_lowat(socket: tcp::tokio::TcpStream) -> tcp::tokio::TcpStream {
     // A system that refuses keeps its default.
     #[cfg(any(target_os = "linux", target_os = "android"))]
     let _ = socket2::SockRef::from(&socket.0).set_tcp_notsent_lowat(512 << 10);

@@ -4,7 +4,7 @@
 //!            ABSENT, BUSY, silence: again later
 //!          ┌───────────────────────────────────┐
 //!          ▼                                   │     proofs are right
-//!        asked ── ANSWER ──▶ proving ──────────┴─ PROVEN ──▶ proved ── PARCEL ──▶ acknowledged
+//!    OPEN sent ── ANSWER ──▶ proving ──────────┴─ PROVEN ──▶ proved ── PARCEL ──▶ acknowledged
 //!                               │                                                   │
 //!                               └─ WRONG ──▶ refused               taken ◀── ABSENT ┘
 //! ```
@@ -64,7 +64,7 @@ struct Session {
 #[derive(Clone, Debug)]
 enum Stage {
     /// OPEN was sent. The peer may have responded with ABSENT or BUSY.
-    Asked,
+    OpenSent,
     /// The peer sent ANSWER, and our proof was sent.
     Proving(Box<Proofs>),
     /// The peer has proved that it knows the words.
@@ -147,7 +147,7 @@ impl Handover {
     }
 
     /// Sends OPEN to a newly discovered peer, if a search is running.
-    pub(super) fn ask_newcomer(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+    pub(super) fn on_peer_discovered(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let search = self.search.as_ref();
         if search.is_some_and(|search| !search.sessions.contains_key(&peer)) {
             self.send_open(peer, cx);
@@ -174,7 +174,7 @@ impl Handover {
             exchange,
             secret,
             is_pending: true,
-            stage: Stage::Asked,
+            stage: Stage::OpenSent,
         };
         search.sessions.insert(peer, session);
         cx.step(operation(search.id), |step| {
@@ -246,7 +246,7 @@ impl Handover {
             exchange: session.exchange,
         };
         let next = match (session.stage, answer) {
-            (Stage::Asked, Message::Answer { number, element }) => {
+            (Stage::OpenSent, Message::Answer { number, element }) => {
                 let factor = if search.is_anywhere {
                     ANYWHERE_PROOF_FACTOR
                 } else {
@@ -276,7 +276,7 @@ impl Handover {
                 search.guesses_left = Some(left);
                 // An impostor from the DHT can respond while the giver is still being dialled via
                 // its relay.
-                let waits = search.is_anywhere && search.any(|it| matches!(it, Stage::Asked));
+                let waits = search.is_anywhere && search.any(|it| matches!(it, Stage::OpenSent));
                 let delay = if waits { config.silence } else { config.settle };
                 cx.wake_in(delay, Timer::Settled { search: id });
                 Stage::Refused
@@ -294,11 +294,11 @@ impl Handover {
             (Stage::Acknowledged(parcel), Message::Absent { .. }) => {
                 return self.complete(from, *parcel, cx);
             }
-            (Stage::Asked | Stage::Proved, Message::Absent { .. }) => {
+            (Stage::OpenSent | Stage::Proved, Message::Absent { .. }) => {
                 cx.wake_in(config.again, retry);
-                Stage::Asked
+                Stage::OpenSent
             }
-            (Stage::Asked, Message::Busy { wait, .. }) => {
+            (Stage::OpenSent, Message::Busy { wait, .. }) => {
                 return cx.wake_in(wait.min(MAX_RETRY_DELAY), retry);
             }
             _ => return,

@@ -36,10 +36,13 @@ use peerglass_core::codec::{Flips, PacketView};
 use crate::Message;
 
 /// The reason that the receiver's codec rejects a message.
-type Refusal = Cow<'static, str>;
+type DecodeError = Cow<'static, str>;
 
 /// Flips random bits of a message. Returns what the receiver decodes, or the reason for rejection.
-pub(super) fn decoded(packet: &PacketView<'_, Message>, rng: &mut Rng) -> Result<Message, Refusal> {
+pub(super) fn decoded(
+    packet: &PacketView<'_, Message>,
+    rng: &mut Rng,
+) -> Result<Message, DecodeError> {
     let flips = Flips::draw(packet.bytes, rng);
     match packet.message {
         Message::Kad(message) => {

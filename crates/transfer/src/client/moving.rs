@@ -21,7 +21,7 @@ impl Client {
             return;
         }
         let is_endgame = self.wants.waiting().nth(MAX_REVIEWED).is_none()
-            && self.sessions.values().all(|it| it.looking == 0);
+            && self.sessions.values().all(|it| it.pending_lookups == 0);
         let mut requests = Vec::new();
         for (from, link) in &self.links {
             let indices =
@@ -113,7 +113,7 @@ impl Client {
         if let Some(want) = self.wants.get_mut(&cid) {
             want.moves += 1;
             want.sent_to.retain(|peer| *peer != from);
-            if want.is_offered {
+            if want.is_swarm_leaf {
                 want.haves.retain(|peer| *peer != from);
             }
         }

@@ -23,7 +23,7 @@ const MAX_PROBED: usize = 64;
 
 /// One fetch's share of the sources' windows during `assign`.
 #[derive(Default)]
-struct Share {
+struct Allocation {
     fetch: u32,
     /// The mean size of its blocks so far.
     size: u64,
@@ -45,17 +45,20 @@ impl Client {
     /// Sources answer in order, so the fetch with the fewest outstanding bytes goes first.
     pub(super) fn assign(&mut self, stats: &LinkStats<'_>, env: &mut Env<'_, '_>) {
         let backlog = self.backlog();
-        let mut shares = self.shares(env.config());
-        while let Some(share) = (shares.iter_mut().filter(|it| it.passed < MAX_PASSED_OVER))
-            .min_by_key(|it| it.asked * it.size)
+        let mut allocations = self.allocations(env.config());
+        while let Some(allocation) = (allocations
+            .iter_mut()
+            .filter(|it| it.passed < MAX_PASSED_OVER))
+        .min_by_key(|it| it.asked * it.size)
         {
-            let Some((cid, want)) = self.wants.ready_from(share.fetch, share.cursor) else {
-                share.passed = MAX_PASSED_OVER;
+            let Some((cid, want)) = self.wants.ready_from(allocation.fetch, allocation.cursor)
+            else {
+                allocation.passed = MAX_PASSED_OVER;
                 continue;
             };
-            share.cursor = want.order + 1;
+            allocation.cursor = want.order + 1;
             let mut candidates = self.candidates(want, backlog, stats);
-            (candidates.iter_mut()).for_each(|it| it.free |= share.asked < share.quota);
+            (candidates.iter_mut()).for_each(|it| it.free |= allocation.asked < allocation.quota);
             let session = self.sessions.get(&want.fetches[0]);
             // Shortly after progress, a fetch passes over slow sources to wait for a better offer.
             let may_wait = session.is_some_and(|it| stats.now < it.selective_until());
@@ -64,7 +67,8 @@ impl Client {
             }
             // Avoid a peer that we are uploading to, unless the fetch has long made no progress.
             // The want would queue behind the upload, seem lost, and be served twice.
-            if want.is_offered && session.is_some_and(|it| !it.is_starved(stats.now, env.config()))
+            if want.is_swarm_leaf
+                && session.is_some_and(|it| !it.is_starved(stats.now, env.config()))
             {
                 (candidates.iter_mut()).for_each(|it| it.free &= !env.server.is_uploading(it.peer));
             }
@@ -74,10 +78,10 @@ impl Client {
             match batched.map_or_else(|| pick(&candidates), |same| Choice::Ask(same.peer)) {
                 Choice::Ask(peer) => {
                     self.request(cid, peer, "first to deliver", stats, env);
-                    share.asked += 1;
+                    allocation.asked += 1;
                 }
-                Choice::Wait if self.links.values().any(Link::is_free) => share.passed += 1,
-                Choice::Wait => share.passed = MAX_PASSED_OVER,
+                Choice::Wait if self.links.values().any(Link::is_free) => allocation.passed += 1,
+                Choice::Wait => allocation.passed = MAX_PASSED_OVER,
                 Choice::Nobody => self.wants.make_stuck(&cid),
             }
         }
@@ -93,18 +97,18 @@ impl Client {
         fair_share.min(session.summary.blocks).min(limit).max(1)
     }
 
-    fn shares(&self, config: &Config) -> SmallVec<[Share; 2]> {
+    fn allocations(&self, config: &Config) -> SmallVec<[Allocation; 2]> {
         let requests = || self.links.values().flat_map(Link::requests);
-        let share = |it: &Session| Share {
+        let allocation = |it: &Session| Allocation {
             fetch: it.number,
             size: it.block_size(),
             quota: self.quota(it, config),
             asked: requests()
                 .filter(|request| request.fetch == it.number)
                 .count() as u64,
-            ..Share::default()
+            ..Allocation::default()
         };
-        self.sessions.values().map(share).collect()
+        self.sessions.values().map(allocation).collect()
     }
 
     /// Returns whether a message with wants is pending for `peer`, and its response would have room
@@ -115,7 +119,7 @@ impl Client {
 
     /// Returns the number of blocks left to request, once all walks and lookups are done.
     fn backlog(&self) -> Option<usize> {
-        let is_known = |it: &Session| it.looking == 0 && it.walk.is_done();
+        let is_known = |it: &Session| it.pending_lookups == 0 && it.walk.is_done();
         (self.sessions.values().all(is_known)).then(|| self.wants.ready())
     }
 
@@ -131,7 +135,7 @@ impl Client {
         let mut candidates: SmallVec<[Candidate; 8]> = SmallVec::new();
         for session in self.sessions_of(want) {
             for source in session.active().filter(|source| {
-                source.can_request(want.is_offered) || want.haves.contains(&source.peer)
+                source.can_request(want.is_swarm_leaf) || want.haves.contains(&source.peer)
             }) {
                 let peer = source.peer;
                 if want.tried.contains(&peer)
@@ -178,14 +182,15 @@ impl Client {
         let (Some(want), Some(link)) = (self.wants.dequeue(&cid), self.links.get_mut(&peer)) else {
             return;
         };
-        let fresh = !core::mem::replace(&mut link.sent_full_list, true);
+        let is_full_list = !core::mem::replace(&mut link.sent_full_list, true);
         let eta = link.eta(1, stats);
         link.request(cid, want.fetches[0], now, config);
         want.asked = Some(peer);
         want::add(&mut want.asked_before, peer);
         want::add(&mut want.sent_to, peer);
-        let priority = link.next_priority(want.is_offered);
-        env.out.want(peer, cid, WantKind::Block, priority, fresh);
+        let priority = link.next_priority(want.is_swarm_leaf);
+        env.out
+            .want(peer, cid, WantKind::Block, priority, is_full_list);
         env.cx.step(operation(want.fetches[0]), |step| {
             step.named("ask")
                 .with("cid", cid.to_string())
@@ -218,9 +223,10 @@ impl Client {
             link.probe(cid, now);
             want::add(&mut want.asked_before, peer);
         }
-        let fresh = !core::mem::replace(&mut link.sent_full_list, true);
-        let priority = link.next_priority(want.is_offered);
-        env.out.want(peer, cid, WantKind::Have, priority, fresh);
+        let is_full_list = !core::mem::replace(&mut link.sent_full_list, true);
+        let priority = link.next_priority(want.is_swarm_leaf);
+        env.out
+            .want(peer, cid, WantKind::Have, priority, is_full_list);
         env.step(want.fetches[0], "probe", cid, peer);
     }
 

@@ -68,7 +68,7 @@ impl Client {
         let Some(want) = self.wants.dequeue(&cid) else {
             return;
         };
-        want.phase = Phase::Learning(1);
+        want.phase = Phase::LinkLookup(1);
         let mut sent_to = core::mem::take(&mut want.sent_to);
         sent_to.retain(|peer| *peer != from);
         want.asked = None;
@@ -252,7 +252,7 @@ impl Client {
                 } else {
                     // Turn it into a want-have. As a want-block, it would be served after another
                     // source was asked.
-                    let priority = link.next_priority(want.is_offered);
+                    let priority = link.next_priority(want.is_swarm_leaf);
                     env.out.watch(from, cid, priority);
                 }
                 link.withdraw(&cid, env.config());
@@ -278,7 +278,7 @@ impl Client {
             if misses >= env.config().misses
                 && !session.keeps_despite_misses(from, env.cx.now(), env.config())
             {
-                self.lose(fetch, from, LossReason::MissingBlocks, env);
+                self.mark_lost(fetch, from, LossReason::MissingBlocks, env);
                 self.cancel_orphans(from, env);
             }
             self.skip_if_refused(fetch, cid, env);
@@ -308,7 +308,7 @@ impl Client {
     }
 
     /// Handles a link's timer: requeues the wants that have timed out for the next source.
-    pub(crate) fn on_late(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
+    pub(crate) fn on_response_timeout(&mut self, peer: Peer, env: &mut Env<'_, '_>) {
         let now = env.cx.now();
         let config = env.config();
         let Some(link) = self.links.get_mut(&peer) else {
@@ -325,7 +325,7 @@ impl Client {
         late.iter().for_each(|cid| link.withdraw(cid, config));
         link.silences += u32::from(silent);
         let gone = link.silences >= config.silences;
-        let alone = link.alone;
+        let is_sole_source = link.is_sole_source;
         let why = match silent {
             true => "silent",
             false => "late for its measured rate",
@@ -333,7 +333,7 @@ impl Client {
         for cid in late {
             if let Some(want) = self.wants.get_mut(&cid) {
                 want::add(&mut want.late, peer);
-                if want.is_offered && !alone {
+                if want.is_swarm_leaf && !is_sole_source {
                     // Otherwise a lying peer could offer it again before any other member gets it.
                     want.sent_to.retain(|sent_to| *sent_to != peer);
                 }
@@ -363,7 +363,7 @@ impl Client {
             if why != LossReason::Silent
                 || !session.is_some_and(|it| it.depends_on(peer, env.cx.now()))
             {
-                self.lose(number, peer, why, env);
+                self.mark_lost(number, peer, why, env);
             }
         }
         self.cancel_orphans(peer, env);

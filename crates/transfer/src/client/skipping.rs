@@ -7,13 +7,13 @@
 
 use peerglass_store::Cid;
 
-use super::{AHEAD, Client, Env};
+use super::{Client, Env, MIN_LOOK_AHEAD};
 use crate::session::Session;
 use crate::source::State;
 use crate::want::{Want, Wants};
 
 /// The number of refused wants that stay open. A source that gets such a block sends it unasked.
-const MAX_REFUSED: usize = AHEAD / 2;
+const MAX_REFUSED: usize = MIN_LOOK_AHEAD / 2;
 
 impl Client {
     /// Defers `cid` if all sources have refused it and enough other refused wants are open.

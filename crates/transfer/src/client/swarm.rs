@@ -27,9 +27,9 @@ const MAX_MEMBERS: usize = 32;
 const MIN_MEMBERS: usize = 3;
 /// A want costs about 130 bytes for each member, so one member for this many bytes of a block keeps
 /// that cost at 3 %.
-const PER_MEMBER: u64 = 4 << 10;
+const BYTES_PER_MEMBER: u64 = 4 << 10;
 /// The maximum number of leaves in a *short* fetch, where two duplicates waste at least 10 %.
-const SHORT: u64 = 20;
+const SHORT_FETCH_LEAVES: u64 = 20;
 
 impl Client {
     pub(crate) fn rarest_first(&mut self, number: u32) {
@@ -39,7 +39,7 @@ impl Client {
         session.rarest_first = true;
         // The root has a want already, and is the only leaf of a small file.
         if let Some(want) = self.wants.get_mut(&session.root) {
-            want.is_offered |= want.phase == Phase::Looking && session.root.codec() == RAW;
+            want.is_swarm_leaf |= want.phase == Phase::LocalLookup && session.root.codec() == RAW;
         }
     }
 
@@ -99,7 +99,7 @@ impl Client {
                 source.on_busy();
             }
             if !have {
-                session.was_queued(env.cx.now(), env.config());
+                session.on_deferred(env.cx.now(), env.config());
                 env.step(*fetch, "busy", cid, from);
             }
         }
@@ -117,7 +117,7 @@ impl Client {
 
     /// Acknowledges a leaf if `from` is a member, and samples the leaf's transfer time.
     pub(super) fn acknowledge(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
-        let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
+        let Some(want) = self.wants.get(&cid).filter(|it| it.is_swarm_leaf) else {
             return;
         };
         if self.members(want).any(|it| it.peer == from) {
@@ -144,7 +144,7 @@ impl Client {
         let members = sessions.flat_map(|session| &mut session.sources);
         let mut has_new = false;
         for member in members.filter(|it| it.makes_offers() && it.is_active()) {
-            has_new |= !core::mem::replace(&mut member.has_list, true);
+            has_new |= !core::mem::replace(&mut member.has_wantlist, true);
         }
         if has_new {
             cids = self.wants.waiting().copied().collect();
@@ -172,7 +172,7 @@ impl Client {
         if !sources.is_empty() && !self.sessions_of(want).any(is_idle) {
             let limit = stats
                 .leaf
-                .map_or(MAX_MEMBERS, |size| (size / PER_MEMBER) as usize);
+                .map_or(MAX_MEMBERS, |size| (size / BYTES_PER_MEMBER) as usize);
             // Seeders get every want, and the other members rotate. This uses 64 bits, because an
             // order can exceed `usize` in a browser.
             let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
@@ -191,14 +191,14 @@ impl Client {
     pub(super) fn is_speculative(&self, want: &Want, peer: Peer) -> bool {
         let mut sessions = self.sessions_of(want);
         let is_unconfirmed = |it: &Source| it.peer == peer && it.state == State::Unconfirmed;
-        want.is_offered
+        want.is_swarm_leaf
             && !want.haves.contains(&peer)
             && sessions.any(|it| it.active().any(is_unconfirmed) && it.is_swarming())
     }
 
-    /// Returns whether a fetch with members has at most `SHORT` blocks besides its root.
+    /// Returns whether a fetch with members has at most `SHORT_FETCH_LEAVES` blocks besides its root.
     pub(crate) fn has_short_swarm(&self) -> bool {
-        let is_short = |it: &Session| it.walk.is_done() && it.walk.met() <= 1 + SHORT;
+        let is_short = |it: &Session| it.walk.is_done() && it.walk.met() <= 1 + SHORT_FETCH_LEAVES;
         (self.sessions.values()).any(|it| is_short(it) && it.is_swarming())
     }
 
@@ -222,7 +222,7 @@ impl Client {
     /// Returns the estimate for a future offer, if `want` is a leaf of a swarm.
     pub(super) fn next_offer(&self, want: &Want, stats: &LinkStats<'_>) -> Option<NextOffer> {
         let session = self.sessions.get(&want.fetches[0])?;
-        (want.is_offered && session.is_swarming()).then(|| session.next_offer(stats))
+        (want.is_swarm_leaf && session.is_swarming()).then(|| session.next_offer(stats))
     }
 
     /// Returns the members of the fetches that want a block.
@@ -233,7 +233,7 @@ impl Client {
     /// Removes a leaf from the other members' wantlists, because it is being received.
     pub(super) fn cancel_at_members(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
         let want = self.wants.get(&cid);
-        let Some(want) = want.filter(|it| it.is_offered && it.sent_to.len() > 1) else {
+        let Some(want) = want.filter(|it| it.is_swarm_leaf && it.sent_to.len() > 1) else {
             return;
         };
         let mut others = Peers::from_iter(self.members(want).map(|it| it.peer));

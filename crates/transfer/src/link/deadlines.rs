@@ -112,7 +112,7 @@ impl Link {
             self.reported = now;
             self.partial = (bytes > 0).then(|| Partial::after(self.partial, bytes, now));
             self.suspended_until = now
-                + if self.alone {
+                + if self.is_sole_source {
                     SOLE_SOURCE_PROGRESS_TIMEOUT
                 } else {
                     PROGRESS_TIMEOUT
@@ -159,7 +159,12 @@ impl Link {
             Some(rate) => transfer_time(3 * bytes, rate),
             None => transfer_time(bytes, config.rate_assumed),
         };
-        (self.response_timeout(config) + transfer) * if self.alone { SOLE_SOURCE_FACTOR } else { 1 }
+        (self.response_timeout(config) + transfer)
+            * if self.is_sole_source {
+                SOLE_SOURCE_FACTOR
+            } else {
+                1
+            }
     }
 
     /// Returns the response timeout, excluding transfer time.

@@ -40,7 +40,7 @@ fn a_fast_source_gets_the_whole_window_and_a_slow_one_little() {
 }
 
 #[test]
-fn the_measured_rate_is_the_rate() {
+fn the_estimate_matches_the_actual_rate() {
     let (link, ..) = busy(10 << 20, Duration::from_millis(1), 100);
     let rate = link.estimator.rate().unwrap() as f64 / f64::from(10 << 20);
     assert!((0.9..1.1).contains(&rate), "{rate}");
@@ -52,7 +52,7 @@ fn blocks_queued_behind_others_on_a_slow_link_are_not_late() {
 }
 
 #[test]
-fn a_source_that_falls_silent_is_late_soon_and_wholly() {
+fn all_wants_of_a_silent_source_time_out_soon() {
     let config = Config::default();
     let (mut link, now, _) = busy(100 << 20, Duration::from_millis(1), 100);
     link.request(leaf(1000), 1, now, &config);

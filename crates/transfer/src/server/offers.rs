@@ -111,7 +111,7 @@ impl Offers {
         let signal = Signal::of(want);
         if let Signal::UploadTime(time) = signal {
             member.upload_time = Some(time);
-            self.uplink.has_slow_member |= self.uplink.finds_slow(time);
+            self.uplink.has_slow_member |= self.uplink.is_slow_member(time);
         }
         if want.cancel && signal != Signal::Received {
             self.uplink.on_cancel();
@@ -125,7 +125,7 @@ impl Offers {
 
     /// Returns whether `member` has reported less than half our upload rate.
     pub(super) fn is_slow(&self, member: &Member) -> bool {
-        (member.upload_time).is_some_and(|time| self.uplink.finds_slow(time))
+        (member.upload_time).is_some_and(|time| self.uplink.is_slow_member(time))
     }
 
     /// Returns whether we are a seeder, and `peer` has reported over twice our rate.

@@ -91,7 +91,7 @@ impl Server {
                 out.presence(peer, Presence { cid, have: true }, is_busy, config);
                 self.remove_entry(peer, &cid);
             }
-            self.review(peer);
+            self.update_client(peer);
         }
         if let Some((at, peer)) = self.offers.deadline()
             && at > now

@@ -32,15 +32,15 @@ const DRAIN_GAIN: f64 = 0.9;
 /// The number of acknowledged offers over which the rate is measured.
 const SAMPLES: usize = 32;
 /// The minimum sample duration. Below it, disks and schedulers dominate a block's transfer time.
-const SHORTEST: Duration = Duration::from_millis(20);
+const MIN_SAMPLE: Duration = Duration::from_millis(20);
 /// The offer timeout before the first measurement.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout, as a multiple of the shortest time from an offer to its acknowledgement.
 const TIMEOUT_FACTOR: u32 = 4;
 /// The lifetime of a measurement, as a multiple of the timeout. Links change, so it then restarts.
 const LIFETIME_FACTOR: u32 = 16;
-/// The value of [`Uplink::lead`] at which members are assumed to forward hardly any blocks.
-const LEAD: u8 = 2;
+/// The value of [`Uplink::reliance`] at which members are assumed to forward hardly any blocks.
+const HIGH_RELIANCE: u8 = 2;
 /// A seeder's startup lasts while its rate grows by this factor.
 const GROWTH: f64 = 1.25;
 /// The factor on a seeder's gain once its rate exceeds that of any single upload by `OVERLAP`.
@@ -58,7 +58,7 @@ pub(super) struct Uplink {
     measured: Option<Measured>,
     /// A counter that rises when a member gets a block from us, and falls when it uses another
     /// source.
-    lead: u8,
+    reliance: u8,
     /// Whether this peer fetches nothing itself.
     pub(super) is_seeder: bool,
     /// Whether a member has reported a slow uplink.
@@ -89,7 +89,7 @@ impl Default for Uplink {
             round_trip: Duration::MAX,
             samples: BTreeMap::new(),
             measured: None,
-            lead: 0,
+            reliance: 0,
             is_seeder: false,
             has_slow_member: false,
         }
@@ -104,13 +104,13 @@ impl Uplink {
 
     /// Handles `peer`'s acknowledgement of `bytes` that were offered at `offered`.
     pub(super) fn on_acknowledged(&mut self, peer: Peer, offered: Time, bytes: u64, now: Time) {
-        self.lead = (self.lead + 1).min(4 * LEAD);
+        self.reliance = (self.reliance + 1).min(4 * HIGH_RELIANCE);
         let took = now.since(offered);
         // An offer and its want take one round trip, and the block and its acknowledgement another.
         let round_trips = self.round_trip.saturating_mul(2).min(took / 2);
         let rate_since = |start: Time, bytes| {
             let time = now.since(start).saturating_sub(round_trips);
-            per_second(bytes, time.max(SHORTEST))
+            per_second(bytes, time.max(MIN_SAMPLE))
         };
         let of_offer = self.samples.entry((offered, peer)).or_default();
         *of_offer += bytes;
@@ -141,8 +141,8 @@ impl Uplink {
         let speed = single_rate as f64 / it.single_rate as f64;
         // A distant receiver takes several round trips to reach its full rate, so the sample is too
         // low.
-        let far = round_trips.div_duration_f64(round_trips + on_link);
-        it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + far;
+        let latency_share = round_trips.div_duration_f64(round_trips + on_link);
+        it.gain = (PROBE_GAIN * speed).max(DRAIN_GAIN) + latency_share;
         if self.is_seeder && it.rate as f64 > OVERLAP * it.single_rate as f64 {
             it.gain *= OVERLAP_GAIN;
         }
@@ -152,12 +152,12 @@ impl Uplink {
         self.timeout = TIMEOUT_FACTOR
             * (round_trips + alone)
                 .min(took.max(FIRST_TIMEOUT / TIMEOUT_FACTOR))
-                .max(TIMEOUT_FACTOR * SHORTEST);
+                .max(TIMEOUT_FACTOR * MIN_SAMPLE);
     }
 
     /// Records that a member gets a block from another source.
     pub(super) fn on_cancel(&mut self) {
-        self.lead = self.lead.saturating_sub(1);
+        self.reliance = self.reliance.saturating_sub(1);
     }
 
     pub(super) fn is_measured(&self) -> bool {
@@ -194,12 +194,13 @@ impl Uplink {
     /// Returns whether the pace is doubled: in a seeder's startup, and if members hardly pass
     /// blocks on. Finishing a block early then gains nothing, and only a full uplink counts.
     fn is_boosted(&self) -> bool {
-        self.lead >= LEAD || self.is_seeder && self.measured.is_some_and(|it| it.is_growing)
+        self.reliance >= HIGH_RELIANCE
+            || self.is_seeder && self.measured.is_some_and(|it| it.is_growing)
     }
 
     /// Returns whether a member with this upload time has less than half our rate. It is not
     /// compared with other members, so that one that lies cannot make the others look slow.
-    pub(super) fn finds_slow(&self, upload_time: Duration) -> bool {
+    pub(super) fn is_slow_member(&self, upload_time: Duration) -> bool {
         (self.upload_time()).is_some_and(|ours| upload_time > 2 * ours)
     }
 

@@ -104,7 +104,7 @@ impl Dialer {
         if self.connections.is_relayed(peer) && !new.is_empty() {
             self.dials.reopen(peer);
             self.dials.dial(&mut self.swarm, &env.book, peer, new);
-            self.conclude(env, peer);
+            self.finish_dial(env, peer);
         }
         Some(peer)
     }
@@ -144,7 +144,9 @@ impl Dialer {
                 opening,
             }));
             // Connection reversal: dial the peer back at its public TCP addresses.
-            let open = self.traversal.reversal(id, link, &info.listen_addrs);
+            let open = self
+                .traversal
+                .dial_back_addresses(id, link, &info.listen_addrs);
             if !open.is_empty() {
                 dial_from_new_port(&mut self.swarm, id, open);
             }

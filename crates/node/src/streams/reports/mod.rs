@@ -22,10 +22,10 @@ pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/repo
 const LINGER: Duration = Duration::from_secs(2);
 
 /// The acknowledgement of an outcome.
-const NOTED: u8 = 1;
+const ACK: u8 = 1;
 
 /// The acknowledgement of an outcome with which the share ends.
-pub(crate) const ENDED: u8 = 2;
+pub(crate) const ACK_SHARE_ENDED: u8 = 2;
 
 /// A stream of reports from one receiver.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Incoming {
     /// then stop without losing the acknowledgement.
     pub async fn acknowledge(mut self, ends_share: bool) {
         let exchange = async {
-            let byte = if ends_share { ENDED } else { NOTED };
+            let byte = if ends_share { ACK_SHARE_ENDED } else { ACK };
             self.stream.write_all(&[byte]).await?;
             self.stream.flush().await?;
             self.stream.read(&mut [0]).await

@@ -13,7 +13,7 @@ use std::time::Duration;
 use quinn::{ConnectionError, VarInt};
 use tokio::time::{sleep, timeout};
 
-use super::congestion::lift_window;
+use super::congestion::remove_window_limit;
 
 /// libp2p's error code for a node that shuts down.
 const SHUTDOWN: VarInt = VarInt::from_u32(0x1006);
@@ -59,7 +59,7 @@ pub(super) async fn close(quic: quinn::Connection, shutdown: Shutdown) {
     let sent = quic.stats().udp_tx.datagrams;
     quic.close(code, &[]);
     // A full congestion window would hold CONNECTION_CLOSE back, so remove that limit.
-    let is_busy = lift_window(&quic);
+    let is_busy = remove_window_limit(&quic);
     // Wakes quinn's task, which may have seen the old window.
     quic.close(code, &[]);
     let is_done = || match is_busy {

@@ -85,7 +85,7 @@ impl ControllerFactory for Factory {
 ///
 /// quinn 0.11 holds CONNECTION_CLOSE back while stream data waits for the window. A closed
 /// connection ignores acknowledgements, so a full window never opens again.
-pub(super) fn lift_window(closed: &quinn::Connection) -> bool {
+pub(super) fn remove_window_limit(closed: &quinn::Connection) -> bool {
     let state = closed.congestion_state().into_any().downcast::<Compound>();
     state.is_ok_and(|state| {
         state.is_closed.store(true, Ordering::Relaxed);

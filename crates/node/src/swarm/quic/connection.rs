@@ -70,7 +70,7 @@ pub(in crate::swarm) struct Connection {
 
 impl Connection {
     /// Makes the connection close with the shutdown error code once `shutdown` is set.
-    pub(in crate::swarm) fn announcing(self, shutdown: Shutdown) -> Self {
+    pub(in crate::swarm) fn with_shutdown(self, shutdown: Shutdown) -> Self {
         Self { shutdown, ..self }
     }
 }

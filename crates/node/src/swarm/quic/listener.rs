@@ -92,7 +92,7 @@ impl Listener {
     }
 
     /// Returns whether `remote` may be dialled from this socket.
-    pub(super) fn suits(&self, remote: IpAddr) -> bool {
+    pub(super) fn can_dial(&self, remote: IpAddr) -> bool {
         let has_loopback = self.is_loopback() || self.local.ip().is_unspecified();
         self.local.is_ipv6() == remote.is_ipv6() && (has_loopback || !remote.is_loopback())
     }

@@ -110,7 +110,7 @@ impl Quic {
     }
 
     fn listener_for(&mut self, remote: IpAddr) -> Option<&mut Listener> {
-        let suitable = self.listeners.iter_mut().filter(|one| one.suits(remote));
+        let suitable = self.listeners.iter_mut().filter(|one| one.can_dial(remote));
         suitable.min_by_key(|one| one.is_loopback())
     }
 

@@ -25,10 +25,14 @@ use peerglass_transfer::wire::{
     FRAME_LIMIT, Prefix, Version, WireBlock, WireMessage, body_len, encode,
 };
 
-use super::{Flips, Refusal};
+use super::{DecodeError, Flips};
 
 /// Returns `message` as decoded after `flips`. `rng` supplies stand-in data for corrupted blocks.
-pub(super) fn decoded(message: &Message, flips: &Flips, rng: &mut Rng) -> Result<Message, Refusal> {
+pub(super) fn decoded(
+    message: &Message,
+    flips: &Flips,
+    rng: &mut Rng,
+) -> Result<Message, DecodeError> {
     let data = data_ranges(message);
     let in_data: usize = data.iter().map(|range| flips.count(range)).sum();
     if in_data == flips.len() {
@@ -92,7 +96,7 @@ struct IntactBlocks {
 
 impl IntactBlocks {
     /// Returns the CID that the receiver computes for a block sliced from `body`.
-    fn cid_of(&self, block: &WireBlock, body: &Bytes, rng: &mut Rng) -> Result<Cid, Refusal> {
+    fn cid_of(&self, block: &WireBlock, body: &Bytes, rng: &mut Rng) -> Result<Cid, DecodeError> {
         if block.data.is_empty() {
             return cid_of_data(&block.prefix, Bytes::new());
         }
@@ -123,13 +127,13 @@ impl IntactBlocks {
 }
 
 /// Returns the CID of random data under this prefix.
-fn random_cid(prefix: &Prefix, rng: &mut Rng) -> Result<Cid, Refusal> {
+fn random_cid(prefix: &Prefix, rng: &mut Rng) -> Result<Cid, DecodeError> {
     let mut random = [0; 16];
     rng.fill(&mut random);
     cid_of_data(prefix, Bytes::copy_from_slice(&random))
 }
 
-fn cid_of_data(prefix: &Prefix, data: Bytes) -> Result<Cid, Refusal> {
+fn cid_of_data(prefix: &Prefix, data: Bytes) -> Result<Cid, DecodeError> {
     Block::from_prefix(&prefix.to_bytes(), data)
         .map(|block| *block.cid())
         .map_err(|error| error.to_string().into())

@@ -9,7 +9,7 @@ use peerglass_kad::wire::{
 };
 use peerglass_kad::{Message, Name, Request, Response, Target};
 
-use super::{Flips, Refusal};
+use super::{DecodeError, Flips};
 
 /// Returns `message` as `to` decodes it after `flips`.
 pub(super) fn decoded(
@@ -17,7 +17,7 @@ pub(super) fn decoded(
     from: Peer,
     to: Peer,
     flips: &Flips,
-) -> Result<Message, Refusal> {
+) -> Result<Message, DecodeError> {
     let mut directory = SimulatedPeers::between(from, to);
     let mut frame =
         to_frame(message, &directory).ok_or("a stream reset carries no bits that could flip")?;

@@ -12,7 +12,7 @@ use peerglass_transfer::{self as transfer, Block, Presence, Want, WantKind};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::{Flips, Refusal, blocks};
+use super::{DecodeError, Flips, blocks};
 use crate::{Command, Config, Message, Stack, Wire};
 
 fn wire_len(message: &Message) -> u64 {
@@ -149,7 +149,7 @@ fn any_message() -> impl Strategy<Value = Message> {
     ]
 }
 
-fn with_flips(message: &Message, flips: &Flips, rng: &mut Rng) -> Result<Message, Refusal> {
+fn with_flips(message: &Message, flips: &Flips, rng: &mut Rng) -> Result<Message, DecodeError> {
     match message {
         Message::Kad(message) => super::kad::decoded(message, FROM, TO, flips).map(Message::Kad),
         Message::Transfer(message) => blocks::decoded(message, flips, rng).map(boxed),

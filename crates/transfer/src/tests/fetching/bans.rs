@@ -47,7 +47,7 @@ fn a_want_on_hold_is_not_sent_once_its_block_has_come() {
 }
 
 #[test]
-fn waste_lowers_the_rank_of_a_source_until_it_has_worn_off() {
+fn duplicates_lower_the_rank_of_a_source_until_the_penalty_decays() {
     for (wait, first) in [(0, B), (60, A)] {
         let mut bench = Bench::new();
         bench.fetch(node(0), &[A, B]);

@@ -10,9 +10,9 @@ use peerglass_core::internal::quic::PEAK_ROUNDS;
 
 /// Rounds for which a queue has to last to count as standing. With one, the window oscillates.
 const QUEUE_ROUNDS: usize = 4;
-/// Maximum number of marks made per round trip. `MARKS` is the maximum number kept.
-const MARKS_PER_RTT: u32 = 16;
-const MARKS: usize = 64;
+/// Maximum number of marks made per round trip. `MAX_SNAPSHOTS` is the maximum number kept.
+const SNAPSHOTS_PER_RTT: u32 = 16;
+const MAX_SNAPSHOTS: usize = 64;
 
 /// The estimates for one connection.
 #[derive(Clone)]
@@ -20,7 +20,7 @@ pub(super) struct Path {
     /// Bytes acknowledged so far.
     delivered: u64,
     /// Earlier values of `delivered`, oldest first.
-    marks: VecDeque<Mark>,
+    snapshots: VecDeque<Snapshot>,
     /// Bytes by which acknowledgements were ahead of the estimated rate at `last_ack`.
     ahead: f64,
     last_ack: Instant,
@@ -36,7 +36,7 @@ pub(super) struct Path {
 
 /// A snapshot of the delivered byte count.
 #[derive(Clone, Copy)]
-struct Mark {
+struct Snapshot {
     at: Instant,
     /// When the newest packet that was acknowledged by then had been sent.
     sent: Instant,
@@ -70,14 +70,14 @@ impl Round {
 
 impl Path {
     pub(super) fn new(now: Instant) -> Self {
-        let start = Mark {
+        let start = Snapshot {
             at: now,
             sent: now,
             delivered: 0,
         };
         Self {
             delivered: 0,
-            marks: VecDeque::from([start]),
+            snapshots: VecDeque::from([start]),
             ahead: 0.0,
             last_ack: now,
             newly_acked: 0,
@@ -163,23 +163,27 @@ impl Path {
 
     /// Measures from the last mark before `sent`: a whole round trip evens out bursts.
     fn sample_rate(&mut self, now: Instant, sent: Instant) {
-        while self.marks.get(1).is_some_and(|mark| mark.at <= sent) {
-            self.marks.pop_front();
+        while self
+            .snapshots
+            .get(1)
+            .is_some_and(|snapshot| snapshot.at <= sent)
+        {
+            self.snapshots.pop_front();
         }
-        if let Some(start) = self.marks.front().filter(|mark| mark.at < now) {
+        if let Some(start) = self.snapshots.front().filter(|snapshot| snapshot.at < now) {
             // Delayed acknowledgements arrive together, but data cannot arrive faster than it left.
             let elapsed = (now - start.at).max(sent.saturating_duration_since(start.sent));
             let rate = (self.delivered - start.delivered) as f64 / elapsed.as_secs_f64();
             self.peaks[0].rate = self.peaks[0].rate.max(rate);
         }
-        let spacing = now.saturating_duration_since(sent) / MARKS_PER_RTT;
+        let spacing = now.saturating_duration_since(sent) / SNAPSHOTS_PER_RTT;
         let is_due = self
-            .marks
+            .snapshots
             .back()
             .is_none_or(|last| now >= last.at + spacing);
-        if is_due && self.marks.len() < MARKS {
+        if is_due && self.snapshots.len() < MAX_SNAPSHOTS {
             let delivered = self.delivered;
-            self.marks.push_back(Mark {
+            self.snapshots.push_back(Snapshot {
                 at: now,
                 sent,
                 delivered,

@@ -29,12 +29,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The task that joins. It does not keep its node running.
-pub(crate) struct Entry {
+pub(crate) struct Bootstrapper {
     node: Weak<Inner>,
     addresses: Vec<Multiaddr>,
 }
 
-impl Entry {
+impl Bootstrapper {
     pub(crate) fn new(node: &Node, addresses: Vec<Multiaddr>) -> Self {
         let node = Arc::downgrade(&node.inner);
         Self { node, addresses }

@@ -1,4 +1,4 @@
-//! [`Names`]: resolves the DNS names in an address, and dials all results concurrently.
+//! [`DnsTransport`]: resolves the DNS names in an address, and dials all results concurrently.
 //!
 //! libp2p's DNS transport dials the results one after another. Where UDP or IPv6 is blocked, the
 //! first would use up the time of the whole dial.
@@ -22,13 +22,13 @@ use crate::way::is_quic;
 /// The maximum number of addresses that are dialled for one name.
 const MAX_ADDRESSES: usize = 16;
 
-pub(super) struct Names {
+pub(super) struct DnsTransport {
     admission: Arc<Mutex<Admission>>,
     /// Its inner transport cannot dial, so its error lists every address that it has resolved.
     resolver: dns::tokio::Transport<DummyTransport<()>>,
 }
 
-impl Names {
+impl DnsTransport {
     pub(super) fn new(admission: Admission) -> Self {
         // Containers and offline machines may have no resolver. IP addresses must work there.
         let resolver = dns::tokio::Transport::system(DummyTransport::new()).unwrap_or_else(|_| {
@@ -43,7 +43,7 @@ impl Names {
     }
 }
 
-impl Transport for Names {
+impl Transport for DnsTransport {
     type Output = Ready;
     type Error = io::Error;
     type ListenerUpgrade = Handshake;

@@ -119,7 +119,7 @@ impl OutstandingWants {
     }
 
     /// Returns whether any want to `peer` is outstanding.
-    pub(crate) fn is_asked(&self, peer: Peer) -> bool {
+    pub(crate) fn has_outstanding(&self, peer: Peer) -> bool {
         self.peers
             .get(&peer)
             .is_some_and(|peer| !peer.wanted.is_empty())
@@ -222,7 +222,7 @@ mod tests {
         );
         asked.sent(PEER, &wants(&[(1, true)], false), false);
         asked.sent(PEER, &wants(&[(2, true)], false), true);
-        assert!(asked.is_asked(PEER));
+        assert!(asked.has_outstanding(PEER));
         assert_eq!(asked.arrived(PEER, &cid(1)), BlockClass::Late);
         // Asked again after it was given up: two copies may come.
         asked.sent(PEER, &wants(&[(2, false)], false), false);
@@ -235,7 +235,7 @@ mod tests {
         let mut asked = OutstandingWants::default();
         asked.sent(PEER, &wants(&[(1, false), (2, false)], false), false);
         assert_eq!(asked.arrived(PEER, &cid(1)), BlockClass::Wanted);
-        assert!(asked.lost(PEER) && !asked.is_asked(PEER));
+        assert!(asked.lost(PEER) && !asked.has_outstanding(PEER));
         assert_eq!(asked.arrived(PEER, &cid(2)), BlockClass::Late);
         assert_eq!(asked.arrived(PEER, &cid(3)), BlockClass::Unwanted);
         assert!(!asked.lost(PEER));
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_list_replaces_and_a_dont_have_settles() {
+    fn a_full_wantlist_replaces_wants_and_a_dont_have_answers_one() {
         let mut asked = OutstandingWants::default();
         asked.sent(PEER, &wants(&[(1, false)], false), false);
         asked.sent(PEER, &wants(&[(2, false)], true), false);
@@ -256,7 +256,7 @@ mod tests {
             ..Message::default()
         };
         asked.answered(PEER, &absent);
-        assert!(!asked.is_asked(PEER));
+        assert!(!asked.has_outstanding(PEER));
         assert_eq!(
             asked.arrived(PEER, &cid(2)),
             BlockClass::Wanted,
@@ -296,6 +296,6 @@ mod tests {
             assert_eq!(asked.arrived(source, &cid(1)), BlockClass::Wanted);
         }
         assert_eq!(asked.peers.len(), 1 + MAX_AGE as usize);
-        assert!(asked.is_asked(PEER));
+        assert!(asked.has_outstanding(PEER));
     }
 }
