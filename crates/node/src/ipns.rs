@@ -96,19 +96,21 @@ impl Record {
         if record.len() > MAX_LENGTH {
             return Err(Invalid::Value("it is longer than 10 KiB"));
         }
-        let fields = Fields::of(record).ok_or(Invalid::Value("it is no IPNS record"))?;
+        let fields = Fields::of(record).ok_or(Invalid::Value("it is not an IPNS record"))?;
         let owner = owner(&name, fields.public_key).filter(|owner| owner.to_peer_id() == name);
         let owner = owner.ok_or(Invalid::Value(
-            "it does not hold the key that it is named by",
+            "it has no public key that matches its peer id",
         ))?;
         let signed = [SIGNATURE_PREFIX, fields.data].concat();
         if fields.data.is_empty() || !owner.verify(&signed, fields.signature) {
             return Err(Invalid::Value("its signature is wrong"));
         }
         let signed_data: SignedData = serde_ipld_dagcbor::from_slice(fields.data)
-            .map_err(|_| Invalid::Value("what is signed is no map of an IPNS record"))?;
+            .map_err(|_| Invalid::Value("its signed data is malformed"))?;
         if !fields.agree_with(&signed_data) {
-            return Err(Invalid::Value("it says something else than what is signed"));
+            return Err(Invalid::Value(
+                "its legacy fields differ from its signed data",
+            ));
         }
         let expiry = str::from_utf8(&signed_data.validity).ok();
         let expiry = expiry.and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
@@ -122,9 +124,7 @@ impl Record {
                     value,
                 })
             }
-            _ => Err(Invalid::Value(
-                "it has no path, or no time at which it ends",
-            )),
+            _ => Err(Invalid::Value("its path or expiry time is invalid")),
         }
     }
 }
@@ -197,7 +197,7 @@ impl Validator for Ipns {
     fn validate(&self, key: &[u8], value: &[u8], now: Time) -> Result<(), Invalid> {
         match Record::read(key, value)?.expiry > date(now) {
             true => Ok(()),
-            false => Err(Invalid::Value("its time is over")),
+            false => Err(Invalid::Value("it has expired")),
         }
     }
 
@@ -234,7 +234,7 @@ mod tests {
         let later = Time::from_secs(1_800_086_400);
         assert_eq!(
             Ipns.validate(&key, &old, later),
-            Err(Invalid::Value("its time is over"))
+            Err(Invalid::Value("it has expired"))
         );
         let others = Keypair::generate_ed25519().public().to_peer_id();
         for (key, value) in [

@@ -27,7 +27,7 @@ pub(crate) struct ServedBlocks {
 }
 
 impl ServedBlocks {
-    /// Creates the offer of a node in `group`, if any. Without `earlier_shares`, it starts empty.
+    /// Creates the set for a node in `group`, if any. Without `earlier_shares`, it starts empty.
     pub(crate) fn new(group: Option<[u8; 16]>, earlier_shares: bool) -> Self {
         Self {
             allowlist: (!earlier_shares).then(RwLock::default),

@@ -113,9 +113,7 @@ fn read(text: &str) -> Result<Ticket, TicketError> {
     if ticket.to_string().strip_prefix(PREFIX) == Some(text) {
         Ok(ticket)
     } else {
-        Err(TicketError::Content(
-            "another form than tickets are written in",
-        ))
+        Err(TicketError::Content("a non-canonical encoding"))
     }
 }
 
@@ -130,7 +128,7 @@ fn decode(body: &[u8]) -> Result<Ticket, TicketError> {
     {
         let bytes = value
             .bytes()
-            .map_err(|_| TicketError::Content("a field of another type"))?;
+            .map_err(|_| TicketError::Content("a field of the wrong type"))?;
         match number {
             1 if cid.is_none() => {
                 cid = Some(

@@ -290,7 +290,7 @@ impl Codec for Wire {
         match kind {
             Some(0) => Ok(Message::Look),
             Some(1) => Ok(Message::Here { host, parcel }),
-            _ => Err(WireError::Invalid("no message of a listing")),
+            _ => Err(WireError::Invalid("the message kind is missing or unknown")),
         }
     }
 }

@@ -58,7 +58,7 @@ impl Parcel {
     /// Decodes and appends an item that [`Parcel::put`] has written.
     pub(crate) fn add(&mut self, body: &[u8]) -> Result<(), WireError> {
         if self.items.len() >= MOST_ITEMS {
-            return Err(WireError::Invalid("more things than a parcel may hold"));
+            return Err(WireError::Invalid("the payload has too many items"));
         }
         let mut item = Item::default();
         let mut fields = FieldReader::new(body);

@@ -60,7 +60,7 @@ impl Codec for Wire {
 
     fn decode(&self, _: &[u8], _: &mut dyn Directory) -> Result<Message, WireError> {
         Err(WireError::Invalid(
-            "messages of Kademlia and Bitswap mean nothing without the stream they came on",
+            "Kademlia and Bitswap messages cannot be decoded without their stream",
         ))
     }
 

@@ -5,15 +5,15 @@
 //! that two fetches want is therefore requested once, and a source has one window however many
 //! fetches it serves.
 //!
-//! A want passes through three phases: `LocalLookup` (in the local store), `Wanted` (from sources) and
+//! A want has three phases: `LocalLookup` (in the local store), `Wanted` (from sources) and
 //! `LinkLookup` (the links of the received block). It counts as *open* in all three. A wanted block
 //! that is outstanding at no source is *waiting*: *ready* if a source may be asked for it, and
 //! *stuck* otherwise. The *endgame* begins when few or no wants are left to assign.
 //!
 //! A want tracks its peers: `asked` has the outstanding want-block, `sent_to` have the want in
 //! their copy of our wantlist, `haves` sent HAVE, `tried` lacked the block or failed, and `late`
-//! timed out. `is_swarm_leaf` marks a leaf of a rarest-first fetch, whether or not it has been offered
-//! yet.
+//! timed out. `is_swarm_leaf` marks a leaf of a rarest-first fetch, whether or not it has been
+//! offered yet.
 //!
 //! A source is *unconfirmed* until it responds, and *active* until the fetch drops it. A retry
 //! *revives* dropped sources. In a swarm, a want-block is *speculative* if it goes to an

@@ -41,8 +41,8 @@ struct Batch {
 }
 
 impl Outbox {
-    /// Queues a want for `peer`. `is_full_list` marks the first want since the peer was reached, which
-    /// replaces its copy of our wantlist.
+    /// Queues a want for `peer`. `is_full_list` marks the first want since the peer was reached,
+    /// which replaces its copy of our wantlist.
     pub(crate) fn want(
         &mut self,
         peer: Peer,

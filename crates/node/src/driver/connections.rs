@@ -277,7 +277,8 @@ impl Connections {
         }
     }
 
-    /// Handles a failed dial. `is_handshake_failure` means that the peer responded but the handshake failed.
+    /// Handles a failed dial. `is_handshake_failure` means that the peer responded but the
+    /// handshake failed.
     pub(crate) fn failed(&mut self, peer: Peer, is_handshake_failure: bool) -> FailureAction {
         let Some(entry) = self.peers.get_mut(&peer) else {
             return FailureAction::GiveUp(Vec::new());

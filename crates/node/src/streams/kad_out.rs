@@ -50,7 +50,7 @@ pub(crate) struct OutboundRequest {
     pub(crate) frame: Vec<u8>,
 }
 
-/// Sends the requests from `requests` until the queue has been idle for a while.
+/// Sends `requests` until the queue has been idle for a while.
 pub(crate) async fn run(
     link: Link,
     protocol: StreamProtocol,

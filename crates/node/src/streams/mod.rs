@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!             inbound                                     outbound
-//!   stream ─▶ kad_in ──── request ────▶ driver ───── ask ────▶ kad_out ─▶ stream
+//!   stream ─▶ kad_in ──── request ────▶ driver ─── request ──▶ kad_out ─▶ stream
 //!   stream ◀──────── answer ◀──────────         ◀── answer ─────────────  stream
 //!
 //!   stream ─▶ bitswap_in ── message ──▶ driver ── message ──▶ bitswap_out ─▶ stream

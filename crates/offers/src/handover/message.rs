@@ -245,7 +245,7 @@ impl RawMessage {
             || matches!(self.kind, Some(4 | 6)) && self.proof.is_empty()
         {
             return Err(WireError::Invalid(
-                "a half of an exchange, or a proof, is missing",
+                "the SPAKE2 message or the proof is missing",
             ));
         }
         let Self { element, proof, .. } = self;
@@ -273,7 +273,7 @@ impl RawMessage {
                 parcel: self.parcel,
             },
             Some(9) => Message::Received { number },
-            _ => return Err(WireError::Invalid("no message about a code")),
+            _ => return Err(WireError::Invalid("the message kind is missing or unknown")),
         })
     }
 }
@@ -283,7 +283,7 @@ fn sized(bytes: &[u8], length: usize) -> Result<Vec<u8>, WireError> {
     match bytes.len() == length {
         true => Ok(bytes.to_vec()),
         false => Err(WireError::Invalid(
-            "a half of an exchange, or a proof, of another length",
+            "the SPAKE2 message or the proof has the wrong length",
         )),
     }
 }

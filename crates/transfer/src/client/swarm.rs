@@ -196,7 +196,8 @@ impl Client {
             && sessions.any(|it| it.active().any(is_unconfirmed) && it.is_swarming())
     }
 
-    /// Returns whether a fetch with members has at most `SHORT_FETCH_LEAVES` blocks besides its root.
+    /// Returns whether a fetch with members has at most `SHORT_FETCH_LEAVES` blocks besides its
+    /// root.
     pub(crate) fn has_short_swarm(&self) -> bool {
         let is_short = |it: &Session| it.walk.is_done() && it.walk.met() <= 1 + SHORT_FETCH_LEAVES;
         (self.sessions.values()).any(|it| is_short(it) && it.is_swarming())

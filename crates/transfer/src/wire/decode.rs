@@ -143,7 +143,7 @@ impl WireBlock {
             }
         }
         let prefix = prefix.ok_or(WireError::Invalid(
-            "a block has no prefix, so its name cannot be computed",
+            "a block has no prefix, so its CID cannot be computed",
         ))?;
         Self::new(prefix, body.slice_ref(data))
     }
@@ -194,7 +194,7 @@ fn read_want(bytes: &[u8]) -> Result<Want, WireError> {
     if want.priority == 0 {
         want.priority = 1;
     }
-    want.cid = cid.ok_or(WireError::Invalid("a want names no block"))?;
+    want.cid = cid.ok_or(WireError::Invalid("a want has no CID"))?;
     Ok(want)
 }
 
@@ -210,7 +210,7 @@ fn read_presence(bytes: &[u8]) -> Result<Presence, WireError> {
         }
     }
     Ok(Presence {
-        cid: cid.ok_or(WireError::Invalid("a presence names no block"))?,
+        cid: cid.ok_or(WireError::Invalid("a presence has no CID"))?,
         have,
     })
 }

@@ -81,7 +81,7 @@ pub(super) fn decoded(
     let message = wire.into_message(cids);
     // The driver does not pass empty messages to the protocol.
     if message.is_empty() && message.pending_bytes == 0 {
-        Err("nothing is said any more".into())
+        Err("the decoded message is empty".into())
     } else {
         Ok(message)
     }

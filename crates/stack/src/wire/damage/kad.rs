@@ -33,7 +33,7 @@ pub(super) fn decoded(
             Ok(with_peer_as_target(request))
         }
         Message::Response { id, response } => {
-            let request = request_of(response, from).ok_or("it answers nothing")?;
+            let request = request_of(response, from).ok_or("the response matches no request")?;
             let answer = response_from_wire(wire, &request, from, *id, &mut directory);
             // A response that does not match the request is a rejection, as in the node's driver.
             Ok(answer.unwrap_or(Message::Response {

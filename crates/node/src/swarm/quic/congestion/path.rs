@@ -10,7 +10,7 @@ use peerglass_core::internal::quic::PEAK_ROUNDS;
 
 /// Rounds for which a queue has to last to count as standing. With one, the window oscillates.
 const QUEUE_ROUNDS: usize = 4;
-/// Maximum number of marks made per round trip. `MAX_SNAPSHOTS` is the maximum number kept.
+/// Maximum number of snapshots per round trip. `MAX_SNAPSHOTS` is the maximum number kept.
 const SNAPSHOTS_PER_RTT: u32 = 16;
 const MAX_SNAPSHOTS: usize = 64;
 
@@ -161,7 +161,7 @@ impl Path {
         std::mem::take(&mut self.round)
     }
 
-    /// Measures from the last mark before `sent`: a whole round trip evens out bursts.
+    /// Measures from the last snapshot before `sent`: a whole round trip evens out bursts.
     fn sample_rate(&mut self, now: Instant, sent: Instant) {
         while self
             .snapshots
