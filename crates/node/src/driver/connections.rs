@@ -650,9 +650,8 @@ mod tests {
         let mut done = 0;
         let mut in_flight: VecDeque<_> = (0..MAX_DIALS as u32).map(Peer).collect();
         while let Some(peer) = in_flight.pop_front() {
-            assert!(
-                matches!(connections.failed(peer, false), FailureAction::GiveUp(all) if all.len() == 1)
-            );
+            let action = connections.failed(peer, false);
+            assert!(matches!(action, FailureAction::GiveUp(all) if all.len() == 1));
             done += 1;
             in_flight.extend(connections.next_dial());
         }
