@@ -3,10 +3,13 @@
 //! The rounds of push come from the Markov chain in `docs/theory.md`. Those of pull and push-pull
 //! come from a Monte Carlo program that shares no code with the simulator.
 
+use std::sync::mpsc::{Sender, channel};
+
 use peerglass_sim::statistics::Tolerance;
+use peerglass_trace::{Capture, Record, Recorder, What};
 use test_support::sized;
 
-use crate::support::{Figures, claim, hunt, refuses, run_variants};
+use crate::support::{Figures, claim, hunt, parse, refuses, run_variants};
 
 fn scenario(peers: u32, rounds: u32, mode: &str) -> String {
     format!(
@@ -70,4 +73,33 @@ fn the_lab_shows_what_it_says() {
 #[test]
 fn impossible_values_are_refused() {
     refuses("epidemic", &["fanout = 0", "period = '0 s'"]);
+}
+
+struct StepNames(Sender<&'static str>);
+
+impl Recorder for StepNames {
+    fn wants(&self) -> Capture {
+        Capture::Full
+    }
+
+    fn record(&mut self, record: &Record) {
+        if let What::Step { step, .. } = &record.what {
+            self.0.send(step.name).expect("the test reads the names");
+        }
+    }
+}
+
+#[test]
+fn a_run_is_narrated_with_and_without_sybils() {
+    for fault in ["", "fault = [{ kind = 'sybil', count = 1 }]"] {
+        let text = format!("{}\n{fault}", scenario(5, 30, "push"));
+        let (sender, names) = channel();
+        let run =
+            parse(&text)
+                .expect("a valid scenario")
+                .start(1, Box::new(StepNames(sender)), None);
+        assert_eq!(run.expect("a valid scenario").run(1, &mut |_| true), None);
+        let informed = names.try_iter().filter(|name| *name == "learns").count();
+        assert_eq!(informed, 4, "{text}");
+    }
 }
