@@ -84,8 +84,7 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
                     self.adapter.host(self.operations, peer),
                 )));
                 simulation.fault_at(at, peer, PeerFault::Restart { fresh })?;
-                let contacts = contacts_after_wipe(&self.plan.joins, peer, S::HAS_FILE_WORKLOADS);
-                return match self.adapter.join(contacts) {
+                return match rejoin_command(self.adapter, &self.plan.joins, peer) {
                     Some(command) => simulation.command_at(at, peer, command),
                     None => Ok(()),
                 };
@@ -109,17 +108,21 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
     }
 }
 
-/// Returns the bootstrap contacts of a peer that has lost its state: those of its first join. The
-/// first peer of a DHT had none and would stay isolated, so it gets the peers that joined through
-/// it.
-pub(crate) fn contacts_after_wipe(joins: &[Join], peer: Peer, is_dht: bool) -> Vec<Peer> {
+/// Returns the command with which a peer rejoins after it has lost its state, through the contacts
+/// of its first join. The first peer of a file-sharing DHT had none and would stay isolated, so it
+/// gets the peers that joined through it.
+pub(crate) fn rejoin_command<S: Adapter>(
+    adapter: &S,
+    joins: &[Join],
+    peer: Peer,
+) -> Option<CommandOf<S>> {
     let first = joins.get(peer.index()).map_or(&[][..], |it| &it.contacts);
-    if !first.is_empty() || !is_dht {
-        return first.to_vec();
+    if !first.is_empty() || !S::HAS_FILE_WORKLOADS {
+        return adapter.join(first.to_vec());
     }
     let others = (0..).map(Peer).zip(joins);
     let followers = others.filter(|(_, join)| join.contacts.contains(&peer));
-    followers.map(|(follower, _)| follower).collect()
+    adapter.join(followers.map(|(follower, _)| follower).collect())
 }
 
 /// Returns the adversary for a protocol-independent behaviour, or `None` for any other.

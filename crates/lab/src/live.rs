@@ -25,7 +25,7 @@ use peerglass_trace::Totals;
 use peerglass_wired::{AnyPeer, Wired};
 
 use crate::adapter::{Adapter, plan_run};
-use crate::fault_scheduler::contacts_after_wipe;
+use crate::fault_scheduler::rejoin_command;
 use crate::planner::{PeerStrike, Schedule, Strike};
 use crate::scenario::Scenario;
 use crate::subject::{Asked, Command, Config, Event, SeenPeer, Subject};
@@ -131,12 +131,10 @@ impl<S: Subject> Live for LiveRun<S> {
                     _ => Deed::Down,
                 };
                 deeds.push((*at, *peer, deed));
-                if matches!(what, PeerStrike::Restart { fresh: true }) {
-                    let is_dht = SubjectAdapter::<S>::HAS_FILE_WORKLOADS;
-                    let contacts = contacts_after_wipe(&self.plan.joins, *peer, is_dht);
-                    if let Some(command) = self.adapter.join(contacts) {
-                        deeds.push((*at, *peer, Deed::Ask(Box::new(command))));
-                    }
+                if matches!(what, PeerStrike::Restart { fresh: true })
+                    && let Some(command) = rejoin_command(&self.adapter, &self.plan.joins, *peer)
+                {
+                    deeds.push((*at, *peer, Deed::Ask(Box::new(command))));
                 }
             }
         }
