@@ -93,9 +93,14 @@ pub struct Unmet {
 
 impl fmt::Display for Unmet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected {}, found {}", self.that, shown(self.found))?;
+        write!(
+            f,
+            "expected {}, found {}",
+            self.that,
+            format_value(self.found)
+        )?;
         if let Some(against) = self.against {
-            write!(f, " and {}", shown(against))?;
+            write!(f, " and {}", format_value(against))?;
         }
         if self.hint.is_empty() {
             Ok(())
@@ -105,7 +110,7 @@ impl fmt::Display for Unmet {
     }
 }
 
-fn shown(number: f64) -> String {
+fn format_value(number: f64) -> String {
     if number.is_nan() {
         "nothing that could be measured".to_owned()
     } else if number.fract() == 0.0 {
@@ -147,7 +152,7 @@ impl Expectation {
 mod tests {
     use super::*;
 
-    fn judge(that: &str) -> Option<Unmet> {
+    fn evaluate(that: &str) -> Option<Unmet> {
         let numbers = Numbers::of(&serde_json::json!({"gets": 40, "found": 38}));
         let expectation = Expectation {
             that: that.to_owned().try_into().unwrap(),
@@ -164,9 +169,9 @@ mod tests {
             "found<gets",
             "gets != found",
         ] {
-            assert_eq!(judge(that), None, "{that}");
+            assert_eq!(evaluate(that), None, "{that}");
         }
-        let unmet = judge("found / gets > 0.95").unwrap();
+        let unmet = evaluate("found / gets > 0.95").unwrap();
         assert_eq!(
             unmet.to_string(),
             "expected found / gets > 0.95, found 0.9500\n  hint       look"
@@ -175,7 +180,7 @@ mod tests {
 
     #[test]
     fn both_sides_are_reported_if_both_are_measured() {
-        let unmet = judge("found == gets").unwrap().to_string();
+        let unmet = evaluate("found == gets").unwrap().to_string();
         assert!(
             unmet.starts_with("expected found == gets, found 38 and 40\n"),
             "{unmet}"
@@ -183,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_that_compares_nothing_is_refused() {
+    fn a_claim_without_an_operator_is_rejected() {
         let error = Claim::try_from("found".to_owned()).unwrap_err();
         assert!(error.to_string().contains("compares nothing"), "{error}");
     }
@@ -195,7 +200,7 @@ mod tests {
             "(found - 38) / (gets - 40) >= 0",
             "(found - 38) / (gets - 40) != 1",
         ] {
-            let unmet = judge(that).unwrap().to_string();
+            let unmet = evaluate(that).unwrap().to_string();
             assert!(unmet.contains("nothing that could be measured"), "{unmet}");
         }
     }

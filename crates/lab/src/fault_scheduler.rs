@@ -1,6 +1,6 @@
 //! Schedules the faults of a plan in the simulator.
 //!
-//! A [`Strike`] is a scheduled fault event. [`FaultScheduler::strike`] translates one into the
+//! A [`Strike`] is a scheduled fault event. [`FaultScheduler::schedule`] translates one into the
 //! engine's peer faults and link rules.
 
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
     }
 
     /// Schedules one fault event for the time `at`.
-    pub(crate) fn strike<R: Recorder>(
+    pub(crate) fn schedule<R: Recorder>(
         &mut self,
         simulation: &mut Simulation<S::Protocol, S::Host, R>,
         at: Time,

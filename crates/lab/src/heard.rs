@@ -93,7 +93,7 @@ impl<P: Protocol> Host<P> for Heard<P> {
         *fresh = std::mem::take(self);
     }
 
-    fn on_start(&mut self, world: &mut HostCx<'_, P>) {
+    fn on_start(&mut self, cx: &mut HostCx<'_, P>) {
         let Some(resumption) = &self.resumption else {
             return;
         };
@@ -101,7 +101,7 @@ impl<P: Protocol> Host<P> for Heard<P> {
             if let Some(command) =
                 (resumption.repeat)(number, Call::Fetch(content.key, content.bytes))
             {
-                world.command(command);
+                cx.command(command);
             }
         }
     }
@@ -120,7 +120,7 @@ impl<P: Protocol> Host<P> for Heard<P> {
         self.seeding.as_ref()?.0.until
     }
 
-    fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>) {
+    fn on_event(&mut self, event: P::Event, cx: &mut HostCx<'_, P>) {
         if let Some(resumption) = self.resumption.as_deref_mut() {
             resumption
                 .downloads
@@ -128,8 +128,8 @@ impl<P: Protocol> Host<P> for Heard<P> {
         }
         if let Some((seeding, completes)) = self.seeding.as_deref_mut() {
             let completes = *completes;
-            seeding.complete(world.now(), |number| completes(number, &event));
+            seeding.complete(cx.now(), |number| completes(number, &event));
         }
-        self.push(world.now(), event);
+        self.push(cx.now(), event);
     }
 }

@@ -30,7 +30,7 @@ use crate::interface::{
 use crate::outcomes::{Outcomes, Receipt};
 use crate::planner::{Commands, Planner, ResolvedWorkload};
 use crate::run::Run;
-use crate::runner::Row;
+use crate::runner::RegistryEntry;
 use crate::scenario::{ASK, Behaviour, Join, Located, Operation, Scenario, ScenarioError};
 use crate::subject::{Command, Config, Event, Heard, Message, Subject};
 use crate::subject_adapter::SubjectAdapter;
@@ -78,7 +78,7 @@ pub trait Sharing: Subject {
 /// Returns the registry entry that runs `S` in scenarios of file sharing.
 #[must_use]
 pub const fn sharing_row<S: Sharing>() -> &'static dyn AnyProtocol {
-    &Row::<Hosted<S>>(PhantomData)
+    &RegistryEntry::<Hosted<S>>(PhantomData)
 }
 
 /// The adapter that plans with `files`, and runs the protocol of `subject`.

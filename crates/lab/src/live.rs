@@ -74,7 +74,7 @@ impl<S: Subject> LiveRun<S> {
             return Err(LiveError::Simulated("[[nat]]"));
         }
         let loss = lossy::loss_of(&scenario.network)?;
-        let rules = rules_of(&plan.strikes)?;
+        let rules = rules_of(&plan.fault_events)?;
         let peers = plan.joins.len();
         Ok(Self {
             seed,
@@ -93,13 +93,13 @@ impl<S: Subject> LiveRun<S> {
 }
 
 /// Returns the link rules, each with its start and end time. Rejects simulator-only faults.
-fn rules_of(strikes: &[(Time, Strike)]) -> Result<Vec<(Time, Time, LinkRule)>, LiveError> {
+fn rules_of(fault_events: &[(Time, Strike)]) -> Result<Vec<(Time, Time, LinkRule)>, LiveError> {
     let mut rules = Vec::new();
-    for (at, strike) in strikes {
+    for (at, strike) in fault_events {
         match strike {
             Strike::Rule { number, rule } => {
                 let ends = |(_, other): &&(Time, Strike)| matches!(other, Strike::Lift { number: lifted } if lifted == number);
-                let end = strikes.iter().find(ends);
+                let end = fault_events.iter().find(ends);
                 let until = end.map_or(Time::MAX, |(until, _)| *until);
                 lossy::check(&rule.what)?;
                 rules.push((*at, until, (**rule).clone()));
@@ -124,7 +124,7 @@ impl<S: Subject> Live for LiveRun<S> {
                 deeds.push((join.at, Peer(me), Deed::Ask(Box::new(command))));
             }
         }
-        for (at, strike) in &self.plan.strikes {
+        for (at, strike) in &self.plan.fault_events {
             if let Strike::Peer { peer, what } = strike {
                 let deed = match what {
                     PeerStrike::Restart { fresh } => Deed::Up { fresh: *fresh },

@@ -17,9 +17,9 @@ use crate::table::Table;
 use crate::units::{Rate, Share};
 
 /// With `bandwidth = "max-min"`, messages of this size or more travel on streams.
-const BULK: u64 = 16 << 10;
+const BULK_THRESHOLD: u64 = 16 << 10;
 /// With `bandwidth = "queue"`, only messages too large for a datagram travel on streams.
-const BEYOND_DATAGRAMS: u64 = 64 << 10;
+const DATAGRAM_LIMIT: u64 = 64 << 10;
 
 /// An error in building the network of a scenario.
 pub(crate) enum NetworkError {
@@ -86,8 +86,8 @@ pub(crate) fn of(scenario: &Scenario, sends_bulk: bool) -> Result<Network, Netwo
 #[must_use]
 pub const fn stream_threshold(bandwidth: BandwidthSpec) -> u64 {
     match bandwidth {
-        BandwidthSpec::MaxMin => BULK,
-        BandwidthSpec::Queue => BEYOND_DATAGRAMS,
+        BandwidthSpec::MaxMin => BULK_THRESHOLD,
+        BandwidthSpec::Queue => DATAGRAM_LIMIT,
     }
 }
 

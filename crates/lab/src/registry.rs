@@ -11,7 +11,7 @@ use peerglass_core::layout::Format;
 use peerglass_overlay::{Chord, Cyclon, Flood, Lan, Plumtree, Recursive, Ring, Tracker, Walk};
 
 use crate::files::Files;
-use crate::runner::{AnyProtocol, Row};
+use crate::runner::{AnyProtocol, RegistryEntry};
 use crate::subject::row;
 use crate::subjects::discovery::DiscoverySubject;
 use crate::subjects::kademlia::Kademlia;
@@ -24,13 +24,13 @@ use crate::subjects::{mail, raft, swim};
 pub static PROTOCOLS: &[&dyn AnyProtocol] = if cfg!(test) { FIRST } else { ALL };
 
 const FIRST: &[&dyn AnyProtocol] = &[
-    &Row::<Files>(PhantomData),
+    &RegistryEntry::<Files>(PhantomData),
     row::<swim::Group>(),
     row::<raft::Servers>(),
 ];
 
 const ALL: &[&dyn AnyProtocol] = &[
-    &Row::<Files>(PhantomData),
+    &RegistryEntry::<Files>(PhantomData),
     row::<swim::Group>(),
     row::<raft::Servers>(),
     row::<mail::People>(),

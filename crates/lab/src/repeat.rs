@@ -88,7 +88,7 @@ impl Repeatable {
             && scenario.watch.is_none();
         let log = has_log.then(|| Rc::new(RefCell::new(TopologyLog::new(limit))));
         let recorder: Box<dyn Recorder> = match &log {
-            Some(log) => Box::new(Logging(Rc::clone(log))),
+            Some(log) => Box::new(TopologyRecorder(Rc::clone(log))),
             None => Box::new(Off),
         };
         let mut runner = scenario.start_prepared(prepared, self.seed, recorder, None)?;
@@ -164,9 +164,9 @@ impl FirstRun {
 }
 
 /// The recorder of a first run.
-struct Logging(Rc<RefCell<TopologyLog>>);
+struct TopologyRecorder(Rc<RefCell<TopologyLog>>);
 
-impl Recorder for Logging {
+impl Recorder for TopologyRecorder {
     fn wants(&self) -> Capture {
         Capture::Full
     }

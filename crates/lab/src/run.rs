@@ -40,7 +40,7 @@ pub struct Run<R: Recorder, S: Adapter = Files> {
     simulation: SimulationOf<S, R>,
     /// The traffic of `[phases] initialisation`, once that phase is over.
     unmeasured: Option<Traffic>,
-    pace: Pace,
+    pauses: PauseSchedule,
     threads: Threads,
 }
 
@@ -76,7 +76,7 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
             simulation.use_fifo_links();
         }
         let mut run = Self {
-            pace: Pace::new(scenario.duration),
+            pauses: PauseSchedule::new(scenario.duration),
             threads: Threads::default(),
             scenario,
             adapter,
@@ -200,7 +200,7 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
     pub(crate) fn next_pause(&mut self) -> Option<Time> {
         let now = self.simulation.now();
         let events = self.simulation.stats().events;
-        let next = self.pace.next(now, events, self.threads.is_parallel())?;
+        let next = self.pauses.next(now, events, self.threads.is_parallel())?;
         match self.initialising() {
             Some(last) if now < last => return Some(next.min(last)),
             Some(_) => self.begin_measuring(),
@@ -287,7 +287,7 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
     /// Adds the peers to the simulation and schedules their commands and faults, which are moved
     /// out of the plan. The first `known` peers have already been added.
     fn populate(&mut self, known: usize) -> Result<(), ControlError> {
-        let strikes = std::mem::take(&mut self.plan.strikes);
+        let fault_events = std::mem::take(&mut self.plan.fault_events);
         let commands = std::mem::take(&mut self.plan.commands);
         let Self {
             adapter,
@@ -317,8 +317,8 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
         }
         simulation.set_accomplices(&plan.accomplices);
         let mut scheduler = FaultScheduler::new(&**adapter, plan, operations, simulation.access());
-        for (at, strike) in &strikes {
-            scheduler.strike(simulation, *at, strike)?;
+        for (at, strike) in &fault_events {
+            scheduler.schedule(simulation, *at, strike)?;
         }
         for (at, peer, command) in commands {
             schedule_command(simulation, at, peer, command);
@@ -329,7 +329,7 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
 
 /// Chooses the virtual time between two progress callbacks, at which the caller may stop the run. A
 /// step is at most 1 % of the run's duration, and shorter when events are dense.
-struct Pace {
+struct PauseSchedule {
     end: Time,
     max_step: Duration,
     step: Duration,
@@ -337,7 +337,7 @@ struct Pace {
     events: u64,
 }
 
-impl Pace {
+impl PauseSchedule {
     /// The target number of events per step: a few hundredths of a second of work.
     const EVENTS: u64 = 30_000;
     /// The target on several threads. It is higher because threads restart after every pause.

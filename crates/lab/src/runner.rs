@@ -48,7 +48,7 @@ impl Scenario {
     pub(crate) fn registry_entry(&self) -> &'static dyn AnyProtocol {
         self.protocol
             .as_ref()
-            .map_or(&Row::<Files>(PhantomData), ProtocolSpec::protocol)
+            .map_or(&RegistryEntry::<Files>(PhantomData), ProtocolSpec::protocol)
     }
 
     /// Prepares a run of the scenario on real peers.
@@ -90,9 +90,9 @@ impl Scenario {
 }
 
 /// The registry entry of the adapter `S`.
-pub(crate) struct Row<S>(pub(crate) PhantomData<fn() -> S>);
+pub(crate) struct RegistryEntry<S>(pub(crate) PhantomData<fn() -> S>);
 
-impl<S: Adapter> AnyProtocol for Row<S> {
+impl<S: Adapter> AnyProtocol for RegistryEntry<S> {
     fn name(&self) -> &'static str {
         S::NAME
     }

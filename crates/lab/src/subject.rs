@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 
 use crate::interface::{AnyProtocol, Searcher};
 use crate::outcomes::Route;
-use crate::runner::Row;
+use crate::runner::RegistryEntry;
 use crate::scenario::{Behaviour, Join, Scenario};
 use crate::subject_adapter::SubjectAdapter;
 use crate::subjects::discovery::{DiscoverySubject, NoCheckpoints};
@@ -283,7 +283,7 @@ pub struct Seen<'a, S: Subject> {
     pub messages: &'a BTreeMap<String, MessageSummary>,
     pub(crate) joins: &'a [Join],
     /// Whether a peer had joined by a time, and was not scheduled to be offline then.
-    pub(crate) is_there: &'a dyn Fn(Peer, Time) -> bool,
+    pub(crate) is_online: &'a dyn Fn(Peer, Time) -> bool,
     /// The one-way latency between two peers, or `None` for real peers.
     pub(crate) distance: Option<&'a dyn Fn(Peer, Peer) -> Duration>,
 }
@@ -303,7 +303,7 @@ impl<S: Subject> Seen<'_, S> {
     /// Returns whether `peer` had joined by `at`, and was not scheduled to be offline then.
     #[must_use]
     pub fn is_there(&self, peer: Peer, at: Time) -> bool {
-        (self.is_there)(peer, at)
+        (self.is_online)(peer, at)
     }
 
     /// Returns the round-trip time between two peers without queueing or other delays, which is
@@ -388,7 +388,7 @@ pub struct SeenPeer<'a, P: Protocol> {
 /// Returns the registry entry of a subject, for [`Scenario::parse_about`].
 #[must_use]
 pub const fn row<S: Subject>() -> &'static dyn AnyProtocol {
-    &Row::<SubjectAdapter<S>>(PhantomData)
+    &RegistryEntry::<SubjectAdapter<S>>(PhantomData)
 }
 
 /// Returns the registry entry of a discovery protocol. These share one subject, and with it the

@@ -206,7 +206,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
             asked: &[],
             messages: &messages,
             joins: &[],
-            is_there: &|_, _| false,
+            is_online: &|_, _| false,
             distance: None,
         });
         placeholder_report(S::NAME, &kinds(S::OPERATIONS), measures)
@@ -399,15 +399,15 @@ impl<S: Subject> FinishedRun<'_, S> {
             asked: self.asked,
             messages: &unmeasured.since_snapshot(totals),
             joins: &plan.joins,
-            is_there: &|peer, at| plan.is_there(peer, at),
+            is_online: &|peer, at| plan.is_online(peer, at),
             distance: self.distance,
         };
         let attempts = untyped::attempts(
             seen.asked,
             seen.from..=end,
             &ends(&seen),
-            seen.is_there,
-            &|peer, at| plan.stays(peer, at, end),
+            seen.is_online,
+            &|peer, at| plan.stays_online(peer, at, end),
         );
         read(&seen, &attempts)
     }

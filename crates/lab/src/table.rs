@@ -114,9 +114,10 @@ impl Table {
     /// every row has twice the expected number of `columns`, or is a lone integer in a one-column
     /// table.
     fn join_decimals(&mut self, columns: usize) {
-        let is_whole = |cell: &String| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
+        let is_integer =
+            |cell: &String| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
         let is_split = |row: &Row| {
-            row.cells.iter().all(is_whole)
+            row.cells.iter().all(is_integer)
                 && (row.cells.len() == 2 * columns || (columns, row.cells.len()) == (1, 1))
         };
         if self.separator != ',' || !self.rows.iter().all(is_split) {
@@ -205,23 +206,23 @@ impl Table {
     /// Returns an error if the table can be read in more than one way. For example, rows of
     /// `columns` comma-separated integers may be half as many numbers with decimal commas.
     pub(crate) fn ambiguity(&self, columns: usize) -> Option<io::Error> {
-        self.unclear_row()
-            .or_else(|| self.unclear_number())
-            .or_else(|| self.unclear_commas(columns))
+        self.ambiguous_row()
+            .or_else(|| self.ambiguous_number())
+            .or_else(|| self.ambiguous_commas(columns))
     }
 
     /// Finds a first or last row that may not be a measurement.
-    fn unclear_row(&self) -> Option<io::Error> {
+    fn ambiguous_row(&self) -> Option<io::Error> {
         if let Some((name, row)) = self.names.last().zip(self.rows.last())
             && names::is_aggregate(name)
         {
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {}, `{name}`, sums up other rows and is not a measurement: delete it",
                 row.line
             )));
         }
         if self.titles.is_none() && self.has_empty_corner() {
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {} begins with an empty cell: fill in the number or, if this is a header, \
                  name the columns with letters or number them from 0",
                 self.rows[0].line
@@ -231,10 +232,10 @@ impl Table {
     }
 
     /// Finds a number whose separators can be read in two ways.
-    fn unclear_number(&self) -> Option<io::Error> {
+    fn ambiguous_number(&self) -> Option<io::Error> {
         for row in &self.rows {
             if let Some(cell) = row.cells.iter().find(|cell| has_thousands(cell)) {
-                return Some(unclear(format!(
+                return Some(ambiguous(format!(
                     "line {}, `{cell}`, has a separator of thousands: write 1234.5",
                     row.line
                 )));
@@ -242,7 +243,7 @@ impl Table {
         }
         let grouped = self.grouped();
         if let Some((line, cell)) = grouped {
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {line}, `{cell}`, may be {} or {}: write decimal points, and no separator of thousands",
                 cell.replace(',', ""),
                 cell.replacen(',', ".", 1)
@@ -254,7 +255,7 @@ impl Table {
                 .iter()
                 .find(|row| row.cells.len() > titles.cells.len())
         {
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {}, `{}`, has more columns than the first line names: write decimal points, or \
                  separate columns by semicolons",
                 row.line,
@@ -271,7 +272,7 @@ impl Table {
             && let Some((line, cell)) =
                 cells().find(|(_, cell)| cell.contains('.') && number(cell).is_some())
         {
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {line}, `{cell}`, has a point, and other numbers have decimal commas: write all of \
                  them in one way, and none with a separator of thousands"
             )));
@@ -280,41 +281,41 @@ impl Table {
     }
 
     /// Finds a row whose commas may separate either columns or decimals.
-    fn unclear_commas(&self, columns: usize) -> Option<io::Error> {
-        let is_whole = |cell: &str| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
+    fn ambiguous_commas(&self, columns: usize) -> Option<io::Error> {
+        let is_integer = |cell: &str| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
         // In some locales 1.234,5 means 1234.5.
         let is_grouped = |cell: &str| {
             let mut groups = cell.split('.');
-            groups.next().is_some_and(is_whole) && groups.all(|g| g.len() == 3 && is_whole(g))
+            groups.next().is_some_and(is_integer) && groups.all(|g| g.len() == 3 && is_integer(g))
         };
         let both = |row: &Row| {
             let (pairs, _) = row.cells.as_chunks();
-            let is_one = |[whole, rest]: &[String; 2]| is_grouped(whole) && is_whole(rest);
+            let is_one = |[whole, rest]: &[String; 2]| is_grouped(whole) && is_integer(rest);
             row.cells.len() == columns && pairs.iter().all(is_one)
         };
         let is_plain = self.separator == ',' && self.titles.is_none();
         let first = self.rows.first()?;
         let mut others = self.rows.iter();
         let is_longer = |row: &&Row| row.cells.len() > first.cells.len();
-        let is_all_whole = |row: &Row| row.cells.iter().all(|cell| is_grouped(cell));
+        let has_only_integers = |row: &Row| row.cells.iter().all(|cell| is_grouped(cell));
         if is_plain
-            && self.rows.iter().all(is_all_whole)
+            && self.rows.iter().all(has_only_integers)
             && let Some(uneven) = others.find(|row| row.cells.len() != first.cells.len())
         {
             // Reports the longer of the two rows, which has the extra commas.
             let row = Some(uneven).filter(is_longer).unwrap_or(first);
-            return Some(unclear(format!(
+            return Some(ambiguous(format!(
                 "line {}, `{}`, has more columns than others: if its numbers have decimal commas, write \
                  decimal points, or separate columns by semicolons",
                 row.line,
                 row.cells.join(",")
             )));
         }
-        let is_unclear = is_plain && self.rows.iter().all(both);
+        let is_ambiguous = is_plain && self.rows.iter().all(both);
         let has_point = |row: &&Row| row.cells.iter().any(|cell| cell.contains('.'));
         let first = self.rows.iter().find(has_point).unwrap_or(first);
-        is_unclear.then(|| {
-            unclear(format!(
+        is_ambiguous.then(|| {
+            ambiguous(format!(
                 "line {}, `{}`, may hold numbers with decimal commas, or twice as many: write \
                  decimal points, or separate columns by semicolons",
                 first.line,
@@ -360,7 +361,7 @@ impl Table {
     }
 }
 
-fn unclear(why: String) -> io::Error {
+fn ambiguous(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
@@ -460,31 +461,31 @@ mod tests {
 
     #[test]
     fn ambiguous_tables_are_detected() {
-        let unclear = |text| Table::parse(text).ambiguity(2).map(|why| why.to_string());
-        let why = unclear("# s\n1,9\n2,9\n").unwrap();
+        let ambiguous = |text| Table::parse(text).ambiguity(2).map(|why| why.to_string());
+        let why = ambiguous("# s\n1,9\n2,9\n").unwrap();
         assert!(
             why.contains("line 2, `1,9`") && why.contains("decimal commas"),
             "{why}"
         );
-        assert!(unclear("3,9\n1.234,5\n").unwrap().contains("line 2"));
-        let why = unclear("0,12,5,30\n12,5,0,8\n30,8,0\n").unwrap();
+        assert!(ambiguous("3,9\n1.234,5\n").unwrap().contains("line 2"));
+        let why = ambiguous("0,12,5,30\n12,5,0,8\n30,8,0\n").unwrap();
         assert!(why.contains("line 1") && why.contains("decimal"), "{why}");
         for text in ["1.234,5;x\n", "\"1,234.5\",x\n"] {
-            let why = unclear(text).unwrap();
+            let why = ambiguous(text).unwrap();
             assert!(why.contains("separator of thousands"), "{why}");
         }
         for text in [
             "\"1,000\",\"950\"\n\"950\",\"1,000\"\n",
             "seconds\n\"1,200\"\n",
         ] {
-            let why = unclear(text).unwrap();
+            let why = ambiguous(text).unwrap();
             assert!(
                 why.contains("may be 1") && why.contains("thousands"),
                 "{why}"
             );
         }
         for text in ["seconds\n12.5,3\n", "1.234;30,5\n"] {
-            let why = unclear(text).unwrap();
+            let why = ambiguous(text).unwrap();
             assert!(why.contains("line ") && why.contains("decimal"), "{why}");
         }
         for clear in [
@@ -495,7 +496,7 @@ mod tests {
             "10,a\n",
             "1,2,3\n",
         ] {
-            assert_eq!(unclear(clear), None, "{clear}");
+            assert_eq!(ambiguous(clear), None, "{clear}");
         }
     }
 

@@ -38,7 +38,7 @@ impl<'a> ToCome<'a> {
     pub fn of(scenario: &'a Scenario) -> Self {
         let mut summary = scenario.registry_entry().to_come(scenario);
         if let Some(watch) = scenario.watch {
-            summary = summary.with(Watched::to_come(watch));
+            summary = summary.with(Watched::placeholder(watch));
         }
         let summary = serde_json::to_value(&summary).unwrap_or_default();
         let numbers = Numbers::of(&summary);

@@ -27,7 +27,7 @@ const NO_CHANGE: i64 = (CORRECTION + STEP) as i64 / 2;
 const WHOLE: u32 = u32::MAX;
 
 /// Typical heap bytes of a whole record.
-const CONTENTS: usize = 64;
+const RECORD_HEAP_BYTES: usize = 64;
 
 /// The topology of a run at every instant, or at those before the log was full.
 #[derive(Debug, Default)]
@@ -104,7 +104,7 @@ impl TopologyLog {
     #[must_use]
     pub fn memory(&self) -> usize {
         self.chunks.len() * CHUNK * size_of::<Entry>()
-            + self.whole.len() * (size_of::<Record>() + CONTENTS)
+            + self.whole.len() * (size_of::<Record>() + RECORD_HEAP_BYTES)
     }
 
     /// Appends the next record of a run that is focused on its topology.

@@ -22,7 +22,7 @@ use crate::shard::Executor;
 use crate::{ControlError, Host, Simulation};
 
 /// Separates the RNG of Byzantine behaviour from that of handlers.
-const ADVERSARIES: u64 = 0x6265_6e64_7321_2121;
+const ADVERSARY_SALT: u64 = 0x6265_6e64_7321_2121;
 
 /// Changes the effects of one peer.
 pub trait Adversary<P: Protocol>: Send {
@@ -134,7 +134,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             self.shard.effects.list = effects;
             return;
         };
-        let mut rng = Rng::for_step(seed ^ ADVERSARIES, peer, order);
+        let mut rng = Rng::for_step(seed ^ ADVERSARY_SALT, peer, order);
         let mut altered = Altered::new(now, Arc::clone(&self.world.coalition));
         let mut withheld: Vec<(Peer, u32)> = effects.iter().filter_map(bulk_of).collect();
         effects

@@ -9,7 +9,7 @@ use peerglass_core::{Describe, Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause, What};
 
 use crate::Host;
-use crate::deliver::{Passage, packet_of, stamp_of};
+use crate::deliver::{Arrival, packet_of, stamp_of};
 use crate::links::Queued;
 use crate::network::flow::Direction;
 use crate::network::{Packet, Transport};
@@ -18,7 +18,7 @@ use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
 use crate::slot::State;
 
 /// Separates a packet's RNG at the downlink from that at the uplink.
-const DOWNLINK: u64 = 1 << 62;
+const DOWNLINK_SALT: u64 = 1 << 62;
 
 impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Handles a message that reaches its receiver's NAT and downlink or, once it has passed them,
@@ -55,7 +55,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let passed = if is_packet && self.must_queue(to, Direction::Down) {
             return self.queue(to, Direction::Down, queued);
         } else if self.world.fifo && self.must_queue(to, Direction::Down) {
-            self.follow_packets(queued)
+            self.queue_behind_packets(queued)
         } else {
             Some(queued)
         };
@@ -72,21 +72,21 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             Leg::Stream { .. } | Leg::Delivery => queued.faults,
         };
         let packet = queued.packet;
-        let mut passage = Passage::at(self.shard.now);
-        let order = packet.order ^ DOWNLINK;
-        if let Err(why) = self.apply_faults(&Packet { order, ..packet }, faults, &mut passage) {
+        let mut arrival = Arrival::at(self.shard.now);
+        let order = packet.order ^ DOWNLINK_SALT;
+        if let Err(why) = self.apply_faults(&Packet { order, ..packet }, faults, &mut arrival) {
             return self.drop_queued(&queued, why);
         }
-        let copy = passage.copy.map(|_| self.duplicate(&queued.envelope));
+        let copy = arrival.copy.map(|_| self.duplicate(&queued.envelope));
         let sent = queued.sent;
-        if passage.corrupt && !self.corrupt(&mut queued) {
+        if arrival.corrupt && !self.corrupt(&mut queued) {
             self.drop_queued(&queued, DropCause::Corrupt);
         } else {
-            self.deliver_at(queued, passage.arrives);
+            self.deliver_at(queued, arrival.arrives);
         }
         // The original may crash its receiver, so the duplicate is scheduled as a separate event,
         // which checks again that the receiver is up.
-        if let (Some(copy), Some(time)) = (copy, passage.copy) {
+        if let (Some(copy), Some(time)) = (copy, arrival.copy) {
             self.deliver_at(Queued::new(packet, copy, sent), time);
         }
     }

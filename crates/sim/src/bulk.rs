@@ -20,10 +20,10 @@ use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause};
 
 use crate::connections::Lane;
-use crate::deliver::{Passage, stamp_of};
+use crate::deliver::{Arrival, stamp_of};
 use crate::link_rules::LinkFaults;
 use crate::links::Queued;
-use crate::meter::{Account, Movement};
+use crate::meter::{Account, ByteChange};
 use crate::network::flow::Direction;
 use crate::network::transport::IDLE_TIMEOUT;
 use crate::network::{Detection, Packet};
@@ -31,7 +31,7 @@ use crate::queue::Stamp;
 use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
 use crate::slab::Slab;
 use crate::streams::{Item, Outage, Pair, Path, StreamEvent, Streams};
-use crate::window::Flight;
+use crate::window::InFlightMut;
 use crate::{Access, Host, InFlight, LinkFault};
 
 /// All streams, and the messages in them.
@@ -78,7 +78,7 @@ impl<P: Protocol> Bulk<P> {
     }
 
     /// Iterates over the messages in all streams, so that their `sent` records can be replaced.
-    pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
+    pub(crate) fn in_flight_mut(&mut self) -> impl Iterator<Item = InFlightMut<'_, P>> {
         let items = self.streams.items_mut();
         items.map(|((from, to), it)| (from, it.order, to, &self.envelopes[it.key], &mut it.sent))
     }
@@ -107,7 +107,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     /// Notifies the protocol if a message avoids a packet fault only because its size puts it on a
     /// stream.
-    fn note_spared(&self, queued: &Queued<P>) {
+    fn note_avoided_fault(&self, queued: &Queued<P>) {
         let Packet { from, to, .. } = queued.packet;
         let message = &queued.envelope.message;
         if P::streamed(message).is_none()
@@ -119,7 +119,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     /// Notifies the protocol if the message with this `key` survived `fault`, which dropped all
     /// packets, only because its size put it on a stream.
-    fn note_outlasted(&mut self, (from, to): Pair, key: usize, fault: &'static str) {
+    fn note_survived_outage(&mut self, (from, to): Pair, key: usize, fault: &'static str) {
         let world = self.world;
         let can_arrive = self.is_up(from) && self.is_up(to);
         let message = &self.bulk().envelopes[key].message;
@@ -134,9 +134,9 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let bytes = u64::from(queued.envelope.bytes);
         let account = queued.account();
         let bulk = P::streamed(&queued.envelope.message).unwrap_or(0);
-        self.note_spared(&queued);
-        let passage = match self.admit(&queued) {
-            Ok(passage) => passage,
+        self.note_avoided_fault(&queued);
+        let arrival = match self.admit(&queued) {
+            Ok(arrival) => arrival,
             Err(why) => {
                 self.drop_queued(&queued, why);
                 self.meter_unsent(from, account, bytes);
@@ -150,12 +150,12 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             bytes,
             unsent: bytes,
             bulk,
-            is_corrupt: passage.corrupt,
-            latency: passage.arrives.since(self.shard.now),
+            is_corrupt: arrival.corrupt,
+            latency: arrival.arrives.since(self.shard.now),
             sent: queued.sent,
         };
-        let copy = passage.copy.map(|_| self.duplicate(&queued.envelope));
-        self.meter(from, account, Movement::Queued(bytes));
+        let copy = arrival.copy.map(|_| self.duplicate(&queued.envelope));
+        self.meter(from, account, ByteChange::Queued(bytes));
         self.check_stream_meter((from, to));
         self.enqueue((from, to), item, queued.envelope);
         if let Some(copy) = copy {
@@ -170,15 +170,15 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     }
 
     /// Applies taps and NATs, which act on a whole message when it is sent.
-    fn admit(&mut self, queued: &Queued<P>) -> Result<Passage, DropCause> {
+    fn admit(&mut self, queued: &Queued<P>) -> Result<Arrival, DropCause> {
         let world = self.world;
         let packet = &queued.packet;
         let latency = (world.network).latency_of(world.quantiles.as_deref(), world.seed, packet);
-        let mut passage = Passage::at(self.shard.now + latency);
-        self.apply_faults(packet, queued.faults, &mut passage)?;
+        let mut arrival = Arrival::at(self.shard.now + latency);
+        self.apply_faults(packet, queued.faults, &mut arrival)?;
         let mapped = self.map_outbound(packet.from, packet.to);
         let is_open = self.passes_nat(packet.from, packet.to, mapped);
-        is_open.then_some(passage).ok_or(DropCause::Filtered)
+        is_open.then_some(arrival).ok_or(DropCause::Filtered)
     }
 
     fn enqueue(&mut self, (from, to): Pair, item: Item, envelope: Envelope<P>) {
@@ -240,7 +240,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     /// Pauses the streams of an access link while it transmits a packet of `bytes`.
     #[inline]
-    pub(crate) fn overtake_streams(&mut self, link: (Peer, Direction), bytes: u64) {
+    pub(crate) fn preempt_streams(&mut self, link: (Peer, Direction), bytes: u64) {
         if let Some(bulk) = &mut self.shard.bulk {
             bulk.streams.yield_to(self.shard.now, link, bytes);
         }
@@ -263,16 +263,16 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
                 }
                 StreamEvent::Moved { key, bytes } => {
                     let account = Account::of(to, &self.bulk().envelopes[key].message);
-                    self.meter(from, account, Movement::Left(bytes));
+                    self.meter(from, account, ByteChange::Left(bytes));
                     self.check_stream_meter((from, to));
                 }
                 StreamEvent::Left(item, time) => self.leave_stream((from, to), &item, time),
-                StreamEvent::Outlasted { key, fault } => {
-                    self.note_outlasted((from, to), key, fault)
+                StreamEvent::SurvivedOutage { key, fault } => {
+                    self.note_survived_outage((from, to), key, fault)
                 }
                 StreamEvent::Lost(item, why) => {
                     let queued = self.take_from_stream((from, to), &item);
-                    self.meter(from, queued.account(), Movement::Discarded(item.unsent));
+                    self.meter(from, queued.account(), ByteChange::Discarded(item.unsent));
                     self.discard(queued, why);
                     self.check_stream_meter((from, to));
                 }
@@ -308,16 +308,16 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let mut queued = self.take_from_stream((from, to), item);
         let incarnation = self.shard.expect_slot(to).incarnation;
         queued.envelope.leg = Leg::Stream { incarnation };
-        self.note_spared(&queued);
+        self.note_avoided_fault(&queued);
         let mut faults = LinkFaults::default();
         faults.add(LinkFault::Corrupt(self.faults_of(&queued, 0).corrupt));
         faults.add(LinkFault::Corrupt(self.world.network.impairment.corrupt));
-        let mut passage = Passage::at(time);
-        passage.corrupt = item.is_corrupt;
+        let mut arrival = Arrival::at(time);
+        arrival.corrupt = item.is_corrupt;
         let passes = self
-            .apply_faults(&queued.packet, faults, &mut passage)
+            .apply_faults(&queued.packet, faults, &mut arrival)
             .is_ok();
-        if passes && (!passage.corrupt || self.corrupt(&mut queued)) {
+        if passes && (!arrival.corrupt || self.corrupt(&mut queued)) {
             self.schedule_arrival(stamp_of(queued.packet, time), queued.envelope, item.sent);
         } else {
             self.discard(queued, DropCause::Corrupt);

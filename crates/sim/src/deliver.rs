@@ -31,17 +31,17 @@ use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
 use crate::world::Meddling;
 
 /// Separates the RNG of link rules from that of the network.
-const LINK_RULES: u64 = 0x7765_6174_6865_7221;
+const LINK_RULE_SALT: u64 = 0x7765_6174_6865_7221;
 
 /// The outcome of a packet that the network does not drop.
-pub(crate) struct Passage {
+pub(crate) struct Arrival {
     pub(crate) arrives: Time,
     /// When a second copy arrives, if it was duplicated.
     pub(crate) copy: Option<Time>,
     pub(crate) corrupt: bool,
 }
 
-impl Passage {
+impl Arrival {
     /// Returns the passage of a packet that arrives once and intact.
     pub(crate) fn at(arrives: Time) -> Self {
         Self {
@@ -277,14 +277,14 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Passes a packet from its sender to the network, which decides its outcome.
     fn transmit(&mut self, mut queued: Queued<P>) {
         let packet = queued.packet;
-        let passage = match self.passage(&packet, self.faults_of(&queued, 0)) {
-            Ok(passage) => passage,
+        let arrival = match self.arrival(&packet, self.faults_of(&queued, 0)) {
+            Ok(arrival) => arrival,
             Err(why) => return self.discard(queued, why),
         };
         queued.envelope.source = self.map_outbound(packet.from, packet.to);
         let rules = self.world.link_rules.count;
         queued.envelope.leg = Leg::Network { rules };
-        if let Some(time) = passage.copy {
+        if let Some(time) = arrival.copy {
             // The duplicate gets its own counter, so its outcome is independent of the original's.
             let order =
                 (queued.copy_order).unwrap_or_else(|| self.shard.expect_slot(packet.from).tick());
@@ -295,18 +295,18 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
                 queued.sent,
             );
         }
-        if passage.corrupt && !self.corrupt(&mut queued) {
+        if arrival.corrupt && !self.corrupt(&mut queued) {
             return self.discard(queued, DropCause::Corrupt);
         }
         self.schedule_arrival(
-            stamp_of(packet, passage.arrives),
+            stamp_of(packet, arrival.arrives),
             queued.envelope,
             queued.sent,
         );
     }
 
     /// Returns the passage of a packet that leaves its sender now.
-    fn passage(&mut self, packet: &Packet, faults: LinkFaults) -> Result<Passage, DropCause> {
+    fn arrival(&mut self, packet: &Packet, faults: LinkFaults) -> Result<Arrival, DropCause> {
         if faults.cut {
             return Err(DropCause::Fault);
         }
@@ -328,13 +328,13 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         else {
             return Err(DropCause::Loss);
         };
-        let mut passage = Passage {
+        let mut arrival = Arrival {
             arrives: now + after,
             copy: copy.map(|after| now + after),
             corrupt,
         };
-        self.apply_faults(packet, faults, &mut passage)?;
-        Ok(passage)
+        self.apply_faults(packet, faults, &mut arrival)?;
+        Ok(arrival)
     }
 
     /// Returns a copy of a message, and counts it.
@@ -353,7 +353,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         };
         let now = self.shard.now;
         let Packet { from, to, order } = queued.packet;
-        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULES, from, !order);
+        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULE_SALT, from, !order);
         let view = PacketView {
             time: now,
             from,
@@ -419,22 +419,22 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         &self,
         packet: &Packet,
         faults: LinkFaults,
-        passage: &mut Passage,
+        arrival: &mut Arrival,
     ) -> Result<(), DropCause> {
         if faults == LinkFaults::default() {
             return Ok(());
         }
-        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULES, packet.from, packet.order);
+        let mut rng = Rng::for_step(self.world.seed ^ LINK_RULE_SALT, packet.from, packet.order);
         if faults.cut || rng.chance(faults.loss) {
             return Err(DropCause::Fault);
         }
-        passage.arrives += faults.delay;
-        passage.copy = passage.copy.map(|copy| copy + faults.delay);
-        passage.corrupt |= rng.chance(faults.corrupt);
+        arrival.arrives += faults.delay;
+        arrival.copy = arrival.copy.map(|copy| copy + faults.delay);
+        arrival.corrupt |= rng.chance(faults.corrupt);
         if rng.chance(faults.duplicate) {
-            passage.copy = passage
+            arrival.copy = arrival
                 .copy
-                .or(Some(passage.arrives + Duration::from_nanos(1)));
+                .or(Some(arrival.arrives + Duration::from_nanos(1)));
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::slot::State;
 use crate::{Host, HostCx};
 
 /// Separates the RNG of hosts from that of protocols.
-const HOSTS: u64 = 0x686f_7374_7321_2121;
+const HOST_SALT: u64 = 0x686f_7374_7321_2121;
 
 impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     #[inline]
@@ -296,7 +296,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         };
         let slot = &mut own[0];
         let was_staying = slot.host.leaves_at().is_none();
-        let rng = Rng::for_step(seed ^ HOSTS, peer, slot.tick());
+        let rng = Rng::for_step(seed ^ HOST_SALT, peer, slot.tick());
         let acquaintances = self.world.acquaintances();
         let mut world = HostCx {
             now,

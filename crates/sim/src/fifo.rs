@@ -25,7 +25,7 @@ use crate::queue::Stamp;
 use crate::shard::{Envelope, Executor, Input, Pending};
 use crate::slab::Slab;
 use crate::stepping::InFlight;
-use crate::window::Flight;
+use crate::window::InFlightMut;
 use crate::{Host, Simulation};
 
 /// A shard keeps at least this many link ends before it looks for idle ones.
@@ -161,7 +161,7 @@ impl<P: Protocol> Fifo<P> {
     }
 
     /// Iterates over the same packets, so that their `sent` records can be replaced.
-    pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
+    pub(crate) fn in_flight_mut(&mut self) -> impl Iterator<Item = InFlightMut<'_, P>> {
         let packets = self.outbound.values_mut().flat_map(Outbound::departures);
         packets.map(|(stamp, key, sent)| {
             let Packet { from, to, .. } = packet_of(*stamp);

@@ -12,7 +12,7 @@ use crate::clock::Clock;
 use crate::deliver::{intercepted, packet_of, stamp_of};
 use crate::link_rules::LinkFaults;
 use crate::links::{QueueId, Queued};
-use crate::meter::Movement;
+use crate::meter::ByteChange;
 use crate::network::Packet;
 use crate::network::flow::Direction;
 use crate::queue::Stamp;
@@ -127,7 +127,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     fn take_waiting(&mut self, stamp: Stamp) -> Option<Pending<P, H>> {
         let (peer, queue_id, key) = self.find_waiting(stamp)?;
         let mut executor = self.executor_of(peer);
-        let mut queued = executor.take_queued(peer, queue_id, key, Movement::Left);
+        let mut queued = executor.take_queued(peer, queue_id, key, ByteChange::Left);
         let Packet { from, to, order } = queued.packet;
         if queue_id == QueueId::Link(Direction::Down) {
             let incarnation = executor.shard.expect_slot(to).incarnation;
@@ -155,7 +155,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.note_intercepted(stamp, name, sent, fault);
         if fault == LinkFault::Cut {
             let mut executor = self.executor_of(peer);
-            let queued = executor.take_queued(peer, queue_id, key, Movement::Discarded);
+            let queued = executor.take_queued(peer, queue_id, key, ByteChange::Discarded);
             match queue_id {
                 QueueId::Link(Direction::Down) => executor.drop_queued(&queued, DropCause::Fault),
                 _ => executor.discard(queued, DropCause::Fault),

@@ -48,7 +48,7 @@
 //! | `Condition` | a peer's active faults, its NAT, and the inputs that wait while it is busy |
 //! | `Executor` | the context that processes an event: the world, one shard and the journal |
 //! | `Envelope`, `Leg` | a message in flight, and the part of its path that it is on |
-//! | `Passage` | a packet's arrival time, and whether it is duplicated or corrupted |
+//! | `Arrival` | a packet's arrival time, and whether it is duplicated or corrupted |
 //! | `Meter` | corrects a sender's count of sent bytes to those that have left its uplink |
 //! | reading | a time at which a meter makes that count exact |
 //! | `Account` | the receiver and message type under which bytes are counted |

@@ -22,7 +22,7 @@ use peerglass_record::{Cause, DropCause};
 
 use crate::connections::Transmission;
 use crate::link_rules::LinkFaults;
-use crate::meter::{Account, Meter, Movement};
+use crate::meter::{Account, ByteChange, Meter};
 use crate::network::flow::Direction;
 use crate::network::{Backlog, Packet};
 use crate::queue::Stamp;
@@ -135,7 +135,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         }
         if direction == Direction::Up {
             match has_room {
-                true => self.meter(peer, account, Movement::Queued(bytes)),
+                true => self.meter(peer, account, ByteChange::Queued(bytes)),
                 false => self.meter_unsent(peer, account, bytes),
             }
             self.check_meter(peer, link.rate);
@@ -147,7 +147,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     /// Queues a stream message behind its sender's earlier packets in the receiver's downlink.
     /// Returns the message if there are none.
-    pub(crate) fn follow_packets(&mut self, queued: Queued<P>) -> Option<Queued<P>> {
+    pub(crate) fn queue_behind_packets(&mut self, queued: Queued<P>) -> Option<Queued<P>> {
         let Packet { from, to, order } = queued.packet;
         let Links {
             packets, backlogs, ..
@@ -201,7 +201,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             // The count stays exact while the link is paused.
             return self.wake_link(peer, direction, resumes);
         };
-        let queued = self.take_queued(peer, queue_id, key, Movement::Left);
+        let queued = self.take_queued(peer, queue_id, key, ByteChange::Left);
         match direction {
             Direction::Up => self.leave_uplink(queued),
             Direction::Down => self.leave_downlink(queued),
@@ -215,7 +215,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         peer: Peer,
         queue_id: QueueId,
         key: usize,
-        rest: fn(u64) -> Movement,
+        rest: fn(u64) -> ByteChange,
     ) -> Queued<P> {
         let now = self.shard.now;
         let QueueId::Link(direction) = queue_id else {
@@ -273,7 +273,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             let queued = packets.remove(key);
             if queue_id == QueueId::Link(Direction::Up) {
                 let rest = u64::from(queued.envelope.bytes) - core::mem::take(&mut metered);
-                self.meter(peer, queued.account(), Movement::Discarded(rest));
+                self.meter(peer, queued.account(), ByteChange::Discarded(rest));
             }
             if queue_id == QueueId::Link(Direction::Down) {
                 self.refuse(
@@ -292,7 +292,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Begins to serve the first packet of a link. Packets have priority over streams.
     fn serve(&mut self, peer: Peer, direction: Direction) {
         if let Some((_, bytes)) = self.links(peer).backlogs[direction as usize].first() {
-            self.overtake_streams((peer, direction), bytes);
+            self.preempt_streams((peer, direction), bytes);
         }
         self.wake_link(peer, direction, Time::ZERO);
     }
@@ -336,7 +336,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             let progress = backlog.progress(now);
             let account = links.packets[key].account();
             let bytes = progress - core::mem::replace(&mut links.metered, progress);
-            self.meter(peer, account, Movement::Left(bytes));
+            self.meter(peer, account, ByteChange::Left(bytes));
         }
     }
 

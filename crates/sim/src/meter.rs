@@ -82,7 +82,7 @@ impl Account {
 
 /// A change in the bytes that wait at a sender.
 #[derive(Clone, Copy)]
-pub(crate) enum Movement {
+pub(crate) enum ByteChange {
     /// The bytes were counted as sent, and are now queued.
     Queued(u64),
     /// The bytes were transmitted.
@@ -110,11 +110,11 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    fn add(&mut self, account: Account, movement: Movement) {
-        let (waiting, ahead) = match movement {
-            Movement::Queued(bytes) => (bytes as i64, bytes as i64),
-            Movement::Left(bytes) => (-(bytes as i64), -(bytes as i64)),
-            Movement::Discarded(bytes) => (-(bytes as i64), 0),
+    fn add(&mut self, account: Account, change: ByteChange) {
+        let (waiting, ahead) = match change {
+            ByteChange::Queued(bytes) => (bytes as i64, bytes as i64),
+            ByteChange::Left(bytes) => (-(bytes as i64), -(bytes as i64)),
+            ByteChange::Discarded(bytes) => (-(bytes as i64), 0),
         };
         let balance = self.accounts.entry(account).or_default();
         self.error -= balance.ahead.unsigned_abs();
@@ -157,14 +157,14 @@ impl Meter {
 
 impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Notes a movement of the bytes of `from`. [`Executor::check_meter`] must follow.
-    pub(crate) fn meter(&mut self, from: Peer, account: Account, movement: Movement) {
-        self.links(from).meter.add(account, movement);
+    pub(crate) fn meter(&mut self, from: Peer, account: Account, change: ByteChange) {
+        self.links(from).meter.add(account, change);
     }
 
     /// Takes bytes that never enter a link out of the count. [`Executor::check_meter`] must follow.
     pub(crate) fn meter_unsent(&mut self, from: Peer, account: Account, bytes: u64) {
-        self.meter(from, account, Movement::Queued(bytes));
-        self.meter(from, account, Movement::Discarded(bytes));
+        self.meter(from, account, ByteChange::Queued(bytes));
+        self.meter(from, account, ByteChange::Discarded(bytes));
     }
 
     /// Corrects the count of `from` if it is too far off for a link of `rate` bits a second.

@@ -59,28 +59,28 @@ impl<P: Protocol<Message: 'static>, H: Host<P>, R: Recorder> Simulation<P, H, R>
     /// Sets the function that corrupts messages.
     #[deprecated(note = "give the simulation a codec: `Start::frames`")]
     pub fn garble_with(&mut self, garble: Garble<P>) {
-        self.change_frames(|pointers| pointers.garble = Some(garble));
+        self.change_frames(|overrides| overrides.garble = Some(garble));
     }
 
     /// Sets the function that encodes messages for the records.
     #[deprecated(note = "give the simulation a codec: `Start::frames`")]
     pub fn encode_with(&mut self, encode: Encode<P>) {
-        self.change_frames(|pointers| pointers.encode = Some(encode));
+        self.change_frames(|overrides| overrides.encode = Some(encode));
     }
 
-    fn change_frames(&mut self, change: impl FnOnce(&mut Pointers<P::Message>)) {
-        let mut pointers = Pointers {
+    fn change_frames(&mut self, change: impl FnOnce(&mut CodecOverrides<P::Message>)) {
+        let mut overrides = CodecOverrides {
             before: self.world.frames.clone(),
             garble: None,
             encode: None,
         };
-        change(&mut pointers);
-        self.world.frames = Frames::of(pointers);
+        change(&mut overrides);
+        self.world.frames = Frames::of(overrides);
     }
 }
 
 /// A codec that overrides parts of the previous wire format with function pointers.
-struct Pointers<M> {
+struct CodecOverrides<M> {
     /// The previous wire format, which handles whatever is not overridden.
     before: Frames<M>,
     garble: Option<GarbleFn<M>>,
@@ -90,7 +90,7 @@ struct Pointers<M> {
 type GarbleFn<M> = fn(&PacketView<'_, M>, &mut Rng) -> Result<M, Cow<'static, str>>;
 type EncodeFn<M> = fn(&PacketView<'_, M>, &mut Vec<u8>);
 
-impl<M> Codec for Pointers<M> {
+impl<M> Codec for CodecOverrides<M> {
     type Message = M;
 
     fn name(&self) -> &'static str {

@@ -33,7 +33,7 @@ pub type Sieve = fn(&Record) -> bool;
 
 /// A message in flight: its sender, the sender's counter, its receiver, the message itself, and its
 /// `sent` record.
-pub(crate) type Flight<'a, P> = (Peer, u64, Peer, &'a Envelope<P>, &'a mut Cause);
+pub(crate) type InFlightMut<'a, P> = (Peer, u64, Peer, &'a Envelope<P>, &'a mut Cause);
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Rereads the recorder's capture level, and builds steps and state only for `traced_peers`.
@@ -80,27 +80,27 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .into_iter()
             .flatten()
             .flat_map(|condition| condition.waiting_mut());
-        let mut flights: Vec<Flight<'_, P>> = shard.fifo.flights().collect();
-        flights.extend(shard.bulk.iter_mut().flat_map(|bulk| bulk.flights()));
+        let mut messages: Vec<InFlightMut<'_, P>> = shard.fifo.in_flight_mut().collect();
+        messages.extend(shard.bulk.iter_mut().flat_map(|bulk| bulk.in_flight_mut()));
         for queued in links
             .into_iter()
             .flatten()
             .flat_map(|links| links.packets_mut())
         {
             let Packet { from, to, order } = queued.packet;
-            flights.push((from, order, to, &queued.envelope, &mut queued.sent));
+            messages.push((from, order, to, &queued.envelope, &mut queued.sent));
         }
         for (stamp, pending) in queued.iter_mut().chain(waiting) {
             pending.cause = Cause::NONE;
             if let Input::Packet(envelope) = &pending.input {
                 let Packet { from, to, order } = packet_of(*stamp);
-                flights.push((from, order, to, envelope, &mut pending.cause));
+                messages.push((from, order, to, envelope, &mut pending.cause));
             }
         }
         // In the order of sending, so that no message seems to overtake another. A sort of cached
         // keys is compiled once for all protocols.
-        flights.sort_by_cached_key(|(from, order, ..)| (*from, *order));
-        for (from, _, to, envelope, cause) in flights {
+        messages.sort_by_cached_key(|(from, order, ..)| (*from, *order));
+        for (from, _, to, envelope, cause) in messages {
             let packet = PacketView {
                 time: start,
                 from,

@@ -220,7 +220,7 @@ impl Experiment {
             title: self.title.clone(),
             confidence: self.confidence,
             variants,
-            of_successes: self.of_successes().map(str::to_owned).collect(),
+            of_successes: self.success_only_metrics().map(str::to_owned).collect(),
             cells,
         })
     }
@@ -228,7 +228,7 @@ impl Experiment {
 
 impl Experiment {
     /// Returns the metrics that are based on durations, which failed operations do not have.
-    fn of_successes(&self) -> impl Iterator<Item = &str> {
+    fn success_only_metrics(&self) -> impl Iterator<Item = &str> {
         let is_time = |name: &str| name.contains(".seconds.") || name.contains(".time.");
         let measures = self.measures.iter();
         let timed = measures.filter(move |(_, formula)| formula.names().into_iter().any(is_time));

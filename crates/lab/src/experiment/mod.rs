@@ -30,11 +30,11 @@
 
 mod comparison;
 mod identity;
-mod kept;
 mod order;
 mod power;
 mod report;
 mod show;
+mod stored;
 mod trials;
 mod variants;
 
@@ -188,20 +188,20 @@ impl Experiment {
         // Load the base scenario first, so that its errors are reported with line numbers.
         let base = Scenario::load_about(file, protocols)?;
         let text = base.origin.text.clone();
-        let meaning = |why: String| ExperimentError::Meaning {
+        let invalid = |why: String| ExperimentError::Meaning {
             file: file.to_owned(),
             why,
         };
-        let mut keys: toml::Table = text.parse().map_err(|error| meaning(format!("{error}")))?;
+        let mut keys: toml::Table = text.parse().map_err(|error| invalid(format!("{error}")))?;
         let spec = match keys.remove("experiment") {
             Some(table) => Spec::deserialize(table)
-                .map_err(|error| meaning(format!("[experiment]: {}", error.message())))?,
+                .map_err(|error| invalid(format!("[experiment]: {}", error.message())))?,
             None => Spec::default(),
         };
         let mut variants = variants::all(keys, file, protocols)?;
         if let Some(first) = &spec.against {
             if variants.iter().all(|variant| variant.name != *first) {
-                return Err(meaning(format!(
+                return Err(invalid(format!(
                     "[experiment] `against` is `{first}`, which is not under [compare]"
                 )));
             }

@@ -15,8 +15,8 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use super::comparison::{Against, Cell, Comparison};
-use super::kept::VERSION;
 use super::show::{interval, setting};
+use super::stored::VERSION;
 use super::{Experiment, Variant};
 
 /// The version of Vega-Lite that charts are written in.

@@ -12,7 +12,7 @@ use std::sync::{Arc, mpsc};
 use peerglass_trace::Off;
 use serde::{Deserialize, Serialize};
 
-use super::kept::VERSION;
+use super::stored::VERSION;
 use super::{Experiment, ExperimentError};
 use crate::formula::Numbers;
 use crate::run::RunError;

@@ -54,7 +54,7 @@ pub(super) fn all(
         alternatives.push(("as it is".to_owned(), Table::new()));
     }
     let mut variants = Vec::new();
-    let mut about = BTreeSet::new();
+    let mut selected = BTreeSet::new();
     for setting in settings {
         for (name, changes) in &alternatives {
             let mut changed = keys.clone();
@@ -74,7 +74,7 @@ pub(super) fn all(
                 )));
             }
             let protocol = protocol_of(&changed, protocols);
-            about.insert(protocol);
+            selected.insert(protocol);
             if let Some(why) = without_effect(changes, protocol, protocols) {
                 return Err(invalid(format!("[compare] `{name}` sets {why}")));
             }
@@ -99,9 +99,9 @@ pub(super) fn all(
         }
     }
     for (key, _) in variants.iter().flat_map(|variant| &variant.setting) {
-        let others = about
+        let others = selected
             .iter()
-            .map(|about| other_protocol(key, *about, protocols));
+            .map(|selected| other_protocol(key, *selected, protocols));
         if let Some(other) = others.min().flatten() {
             return Err(invalid(format!(
                 "[sweep] goes over `{key}`, and no variant is about `{other}`: add protocol = \"{other}\""
@@ -156,7 +156,7 @@ fn protocol_of(keys: &Table, protocols: &[&dyn AnyProtocol]) -> Option<&'static 
 /// Returns an error message with a remedy if one of a variant's changes would have no effect.
 fn without_effect(
     changes: &Table,
-    about: Option<&str>,
+    selected: Option<&str>,
     protocols: &[&dyn AnyProtocol],
 ) -> Option<String> {
     changes.keys().find_map(|key| {
@@ -166,7 +166,7 @@ fn without_effect(
         if is_experiment_key(key) {
             return Some(format!("`{key}`, {SAME_FOR_ALL}"));
         }
-        let other = other_protocol(key, about, protocols)?;
+        let other = other_protocol(key, selected, protocols)?;
         Some(format!(
             "`{key}`, but is not about `{other}`: add protocol = \"{other}\" to it"
         ))
@@ -182,16 +182,16 @@ fn is_experiment_key(key: &str) -> bool {
         .is_some_and(|table| TABLES.contains(&table))
 }
 
-/// Returns the protocol that `key` configures, if it differs from the scenario's protocol `about`.
+/// Returns the protocol that `key` configures, if it differs from the `selected` one.
 fn other_protocol(
     key: &str,
-    about: Option<&str>,
+    selected: Option<&str>,
     protocols: &[&dyn AnyProtocol],
 ) -> Option<&'static str> {
-    let about = about?;
+    let selected = selected?;
     let table = key.split('.').next().unwrap_or(key);
     let mut names = protocols.iter().map(|other| other.name());
-    names.find(|name| *name == table && table != about)
+    names.find(|name| *name == table && table != selected)
 }
 
 /// Returns the value at a dotted path.
@@ -258,12 +258,12 @@ fn merge(table: &mut Table, changes: &Table) -> Result<(), String> {
 /// Removes the tables of protocols other than the variant's own. Variants may use different
 /// protocols, so the file and the sweep can configure several.
 fn remove_other_protocols(table: &mut Table, protocols: &[&dyn AnyProtocol]) {
-    let about = table.get("protocol").and_then(Value::as_str);
-    let Some(about) = about.map(str::to_owned) else {
+    let selected = table.get("protocol").and_then(Value::as_str);
+    let Some(selected) = selected.map(str::to_owned) else {
         return;
     };
     for other in protocols {
-        if other.name() != about {
+        if other.name() != selected {
             table.remove(other.name());
         }
     }

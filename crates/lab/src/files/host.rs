@@ -326,7 +326,7 @@ impl LabHost {
         Some(dag.local(block))
     }
 
-    fn store(&mut self, tag: Tag, cid: &Cid, size: u32, from: Peer, world: &mut HostCx<'_, Stack>) {
+    fn store(&mut self, tag: Tag, cid: &Cid, size: u32, from: Peer, cx: &mut HostCx<'_, Stack>) {
         let size_of = |(number, block): (usize, u32)| {
             self.catalogue.content(number).map(|dag| dag.size(block))
         };
@@ -335,11 +335,11 @@ impl LabHost {
                 let (number, block) = found;
                 if self.receiving.iter().all(|(known, _)| *known != tag) {
                     self.receiving.push((tag, number));
-                    self.introduce_swarm(number, world);
+                    self.introduce_swarm(number, cx);
                 }
                 self.bits(number)[block as usize / 64] |= 1 << (block % 64);
                 self.arrived += 1;
-                self.note_arrival(tag, found, from, world.now());
+                self.note_arrival(tag, found, from, cx.now());
             }
             _ => self.wrong.get_or_insert((*cid, 0)).1 += 1,
         }
@@ -366,25 +366,25 @@ impl LabHost {
 
     /// Introduces the peer to random members of a content's swarm. A real node learns of them from
     /// the source of its first block.
-    fn introduce_swarm(&self, content: usize, world: &mut HostCx<'_, Stack>) {
-        let me = world.me();
-        let now = world.now();
+    fn introduce_swarm(&self, content: usize, cx: &mut HostCx<'_, Stack>) {
+        let me = cx.me();
+        let now = cx.now();
         let members = self.swarms.get(content).into_iter().flatten();
         let begun = members.take_while(|it| it.at <= now).map(|it| it.peer);
         let mut peers: Vec<Peer> = begun
-            .filter(|peer| *peer != me && !world.has_left(*peer))
+            .filter(|peer| *peer != me && !cx.has_left(*peer))
             .collect();
-        world.rng().shuffle(&mut peers);
+        cx.rng().shuffle(&mut peers);
         peers.truncate(INTRODUCTIONS);
         if !peers.is_empty() {
-            world.command(Command::Neighbours { peers });
+            cx.command(Command::Neighbours { peers });
         }
     }
 
     /// Handles a completed fetch, and shares its content if `reshare` applies to it.
-    fn fetched(&mut self, tag: Tag, world: &mut HostCx<'_, Stack>) {
+    fn fetched(&mut self, tag: Tag, cx: &mut HostCx<'_, Stack>) {
         if let Some(seeding) = &mut self.seeding {
-            seeding.complete(world.now(), |fetch| fetch == tag);
+            seeding.complete(cx.now(), |fetch| fetch == tag);
         }
         let at = self.receiving.iter().position(|(known, _)| *known == tag);
         let Some((_, number)) = at.map(|at| self.receiving.swap_remove(at)) else {
@@ -394,7 +394,7 @@ impl LabHost {
         if let Some(dag) = self.catalogue.content(number).filter(|_| shares) {
             let tag = Asked::Swarm(number as u32).tag();
             let root = *dag.root();
-            world.command(Command::Share { tag, root });
+            cx.command(Command::Share { tag, root });
         }
     }
 
@@ -415,17 +415,17 @@ impl LabHost {
 }
 
 impl Host<Stack> for LabHost {
-    fn on_start(&mut self, world: &mut HostCx<'_, Stack>) {
+    fn on_start(&mut self, cx: &mut HostCx<'_, Stack>) {
         for (tag, content) in self.downloads.iter().flat_map(|it| it.unfinished()) {
             let root = content.root;
             let sources = Vec::new();
-            world.command(Command::Fetch { tag, root, sources });
+            cx.command(Command::Fetch { tag, root, sources });
             if content.order == BlockOrder::RarestFirst {
-                world.command(Command::RarestFirst { tag });
+                cx.command(Command::RarestFirst { tag });
             }
             // Rejoin the swarm, whose members may be the only sources by now.
             if self.receiving.contains(&(tag, content.number)) {
-                self.introduce_swarm(content.number, world);
+                self.introduce_swarm(content.number, cx);
             }
         }
     }
@@ -465,16 +465,16 @@ impl Host<Stack> for LabHost {
         super::show::role(&self.have, &|it| self.catalogue.content(it))
     }
 
-    fn on_event(&mut self, event: Event, world: &mut HostCx<'_, Stack>) {
+    fn on_event(&mut self, event: Event, cx: &mut HostCx<'_, Stack>) {
         let (tag, answer) = match event {
             Event::Lookup { cid } => {
-                return world.command(Command::Local {
+                return cx.command(Command::Local {
                     cid,
                     found: self.local(&cid),
                 });
             }
             Event::Arrived { tag, .. } if matches!(self.disk, Disk::Full | Disk::Broken) => {
-                world.command(Command::Cancel { tag });
+                cx.command(Command::Cancel { tag });
                 (
                     tag,
                     Answer::Rejected(format!("the disk is {}", self.disk.name())),
@@ -485,7 +485,7 @@ impl Host<Stack> for LabHost {
                 cid,
                 size,
                 from,
-            } => return self.store(tag, &cid, size, from, world),
+            } => return self.store(tag, &cid, size, from, cx),
             Event::Mode { .. } | Event::Republished { .. } | Event::Misbehaved { .. } => return,
             Event::Joined { contacts } => (0, Answer::Joined { contacts }),
             // This share follows from a fetch. It is not a planned command, so no result is
@@ -493,7 +493,7 @@ impl Host<Stack> for LabHost {
             Event::Shared { tag, .. } if matches!(Asked::of(tag), Some(Asked::Swarm(_))) => return,
             Event::Shared { tag, replicas } => (tag, Answer::Shared { replicas }),
             Event::Fetched { tag, summary } => {
-                self.fetched(tag, world);
+                self.fetched(tag, cx);
                 (tag, Answer::Fetched(summary))
             }
             Event::FetchFailed { tag, reason } => (tag, Answer::Failed(reason)),
@@ -531,7 +531,7 @@ impl Host<Stack> for LabHost {
         }
         self.answers.push(Answered {
             tag,
-            at: world.now(),
+            at: cx.now(),
             answer,
         });
     }

@@ -239,7 +239,7 @@ impl Adapter for Files {
     }
 
     fn to_come(scenario: &Scenario) -> Findings {
-        Findings::Files(Box::new(Summary::to_come(scenario)))
+        Findings::Files(Box::new(Summary::placeholder(scenario)))
     }
 
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings {

@@ -69,7 +69,7 @@ impl Plan {
             puts: operations.puts,
             gets: operations.gets,
             nats: schedule.nats,
-            strikes: schedule.strikes,
+            strikes: schedule.fault_events,
         })
     }
 }
@@ -196,7 +196,7 @@ impl Orders {
         commands: &mut Commands<Command>,
         roots: &[Cid],
     ) -> Result<Self, PlanError> {
-        let mut builder = OrdersBuilder {
+        let mut builder = OperationsBuilder {
             planner,
             commands,
             roots,
@@ -241,7 +241,7 @@ impl Orders {
         let publishers = self.publishes.iter().map(|it| (it.content, it.peer));
         let fetchers = self.fetches.iter().map(|it| (it.content, it.peer));
         let last = planner.scenario.workload.len().saturating_sub(1);
-        let mut builder = OrdersBuilder {
+        let mut builder = OperationsBuilder {
             planner,
             commands,
             roots,
@@ -282,7 +282,7 @@ fn contents_of(pairs: &[(Peer, usize)], peer: Peer) -> impl Iterator<Item = usiz
 }
 
 /// A builder for `Orders` and their commands.
-struct OrdersBuilder<'p, 'a> {
+struct OperationsBuilder<'p, 'a> {
     planner: &'p mut Planner<'a>,
     commands: &'p mut Commands<Command>,
     roots: &'p [Cid],
@@ -291,8 +291,8 @@ struct OrdersBuilder<'p, 'a> {
     involved: BTreeSet<(usize, Peer)>,
 }
 
-impl OrdersBuilder<'_, '_> {
-    fn ask(&mut self, at: Time, peer: Peer, command: Command) {
+impl OperationsBuilder<'_, '_> {
+    fn schedule(&mut self, at: Time, peer: Peer, command: Command) {
         self.commands.push((at, peer, command));
     }
 
@@ -450,7 +450,7 @@ impl OrdersBuilder<'_, '_> {
             peer,
             at,
         });
-        self.ask(at, peer, Command::Share { tag, root });
+        self.schedule(at, peer, Command::Share { tag, root });
         self.involved.insert((content, peer));
     }
 
@@ -467,13 +467,13 @@ impl OrdersBuilder<'_, '_> {
             at,
         });
         let sources = Vec::new();
-        self.ask(at, peer, Command::Fetch { tag, root, sources });
+        self.schedule(at, peer, Command::Fetch { tag, root, sources });
         self.involved.insert((content, peer));
         let Some(spec) = self.planner.scenario.content.get(content) else {
             return;
         };
         if spec.order == BlockOrder::RarestFirst {
-            self.ask(at, peer, Command::RarestFirst { tag });
+            self.schedule(at, peer, Command::RarestFirst { tag });
         }
     }
 

@@ -22,10 +22,10 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs `case` with `seed`. An error names the step whose result was unexpected.
 pub fn run(case: &Case, seed: u64) -> Result<(), String> {
-    let mut world = World::new(case, seed)?;
-    world.join(case.peers)?;
+    let mut harness = Harness::new(case, seed)?;
+    harness.join(case.peers)?;
     for (i, step) in case.steps.iter().enumerate() {
-        world.step(step).map_err(|error| {
+        harness.step(step).map_err(|error| {
             format!(
                 "{}, step {}: {step:?}: {error}; replay with seed {seed}",
                 case.name,
@@ -36,14 +36,14 @@ pub fn run(case: &Case, seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-struct World {
+struct Harness {
     simulation: LabSimulation<Off>,
     catalogue: Arc<Catalogue>,
     root: Cid,
     tag: Tag,
 }
 
-impl World {
+impl Harness {
     fn new(case: &Case, seed: u64) -> Result<Self, String> {
         let dag = Dag::synthetic(seed, case.bytes, Shape::default());
         let root = *dag.root();
@@ -81,7 +81,7 @@ impl World {
                 LabHost::new(Arc::clone(&self.catalogue)),
             );
             if i > 0 {
-                match self.ask(i, |_| Command::Join {
+                match self.execute(i, |_| Command::Join {
                     contacts: vec![Peer(0)],
                 })? {
                     Answer::Joined { contacts } if contacts > 0 => {}
@@ -111,7 +111,7 @@ impl World {
                 cid_of(0x55, HashKind::Blake3, b"nobody ever shared this"),
                 &[],
             ),
-            Step::Put { by } => match self.ask(by, |tag| Command::PutValue {
+            Step::Put { by } => match self.execute(by, |tag| Command::PutValue {
                 tag,
                 key: key(),
                 value: VALUE.to_vec(),
@@ -120,7 +120,7 @@ impl World {
                 other => Err(format!("{other:?}")),
             },
             Step::Get { by, expect } => {
-                match self.ask(by, |tag| Command::GetValue { tag, key: key() })? {
+                match self.execute(by, |tag| Command::GetValue { tag, key: key() })? {
                     Answer::Value(value) if value.as_deref() == expect.then_some(VALUE) => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
@@ -129,18 +129,18 @@ impl World {
     }
 }
 
-impl World {
+impl Harness {
     fn publish(&mut self, peer: usize) -> Result<(), String> {
         self.host(peer)?.fill(0);
         let root = self.root;
-        match self.ask(peer, |tag| Command::Share { tag, root })? {
+        match self.execute(peer, |tag| Command::Share { tag, root })? {
             Answer::Shared { replicas } if replicas > 0 => Ok(()),
             other => Err(format!("{other:?}")),
         }
     }
 
     fn providers(&mut self, by: usize, cid: Cid, expect: &[usize]) -> Result<(), String> {
-        let found = match self.ask(by, |tag| Command::FindProviders {
+        let found = match self.execute(by, |tag| Command::FindProviders {
             tag,
             cid,
             wanted: 0,
@@ -207,7 +207,11 @@ impl World {
     }
 
     /// Issues a command and runs the simulation until its result arrives.
-    fn ask(&mut self, peer: usize, command: impl FnOnce(Tag) -> Command) -> Result<Answer, String> {
+    fn execute(
+        &mut self,
+        peer: usize,
+        command: impl FnOnce(Tag) -> Command,
+    ) -> Result<Answer, String> {
         let tag = self.begin(peer, command)?;
         self.answer(peer, tag)
     }

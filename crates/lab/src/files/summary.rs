@@ -81,9 +81,10 @@ impl Summary {
     }
 
     /// Returns a placeholder summary with every metric that a run of `scenario` can produce.
-    pub(super) fn to_come(scenario: &Scenario) -> Self {
+    pub(super) fn placeholder(scenario: &Scenario) -> Self {
         let seconds = Some(Quantiles::default());
-        let is_asked = |is: fn(&Operation) -> bool| scenario.workload.iter().any(|w| is(&w.what));
+        let has_workload =
+            |is: fn(&Operation) -> bool| scenario.workload.iter().any(|w| is(&w.what));
         let contents = scenario.content.iter().map(|content| ContentSummary {
             name: content.name.clone(),
             seconds,
@@ -91,8 +92,8 @@ impl Summary {
             ..ContentSummary::default()
         });
         let has_library = !scenario.libraries().is_empty();
-        let has_lookups = !scenario.lookup.is_empty() || is_asked(Operation::is_lookup);
-        let has_values = is_asked(|what| matches!(what, Operation::Put(_) | Operation::Get(_)));
+        let has_lookups = !scenario.lookup.is_empty() || has_workload(Operation::is_lookup);
+        let has_values = has_workload(|what| matches!(what, Operation::Put(_) | Operation::Get(_)));
         Self {
             contents: contents.collect(),
             library: has_library.then(|| FetchSummary {
@@ -339,22 +340,22 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
     /// Returns whether the lookup's first result is the peer closest to its key. Only peers online
     /// at `ended` count, and the initiator is not a candidate.
     fn is_exact(&self, lookup: &Lookup, closest: &[Peer], ended: Time) -> bool {
-        let is_there = |peer: &Peer| !self.is_absent(*peer, ended);
-        let found = closest.iter().copied().find(is_there);
+        let is_online = |peer: &Peer| !self.is_absent(*peer, ended);
+        let found = closest.iter().copied().find(is_online);
         let distance = |peer: &Peer| self.simulation.key(*peer) ^ lookup.key;
         // Compare distances first: that avoids the online check for nearly all peers.
         let bound = found.as_ref().map(distance);
         let nearest = (0..self.plan.joins.len() as u32)
             .map(Peer)
             .filter(|peer| bound.is_none_or(|bound| distance(peer) <= bound))
-            .filter(|peer| *peer != lookup.peer && is_there(peer))
+            .filter(|peer| *peer != lookup.peer && is_online(peer))
             .min_by_key(distance);
         found == nearest
     }
 
     /// Returns whether `peer` was offline at `at`, and so never received a command issued then.
     fn is_absent(&self, peer: Peer, at: Time) -> bool {
-        !self.plan.is_there(peer, at) || self.has_left(peer, at)
+        !self.plan.is_online(peer, at) || self.has_left(peer, at)
     }
 
     fn has_left(&self, peer: Peer, at: Time) -> bool {
@@ -366,7 +367,7 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
     /// pending.
     fn is_pending(&self, peer: Peer, at: Time) -> bool {
         let now = self.simulation.now();
-        self.plan.stays(peer, at, now) && !self.has_left(peer, now)
+        self.plan.stays_online(peer, at, now) && !self.has_left(peer, now)
     }
 
     /// Returns whether `fetch` resumes after its peer restarts.

@@ -77,7 +77,7 @@ pub(crate) struct ChecksumValidator;
 impl Validator for ChecksumValidator {
     fn validate(&self, key: &[u8], value: &[u8], _now: Time) -> Result<(), Invalid> {
         if value.len() < HEADER_LEN || value[8..HEADER_LEN] != checksum(key, value) {
-            return Err(Invalid::Value("its seal is broken"));
+            return Err(Invalid::Value("its checksum is missing or wrong"));
         }
         Ok(())
     }

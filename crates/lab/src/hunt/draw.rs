@@ -49,8 +49,8 @@ impl Drawing {
         scenario: &Scenario,
         seed: u64,
     ) -> Scenario {
-        let honest = match kinds {
-            None => Vec::from(HONEST),
+        let benign = match kinds {
+            None => Vec::from(BENIGN),
             Some(kinds) => kinds
                 .iter()
                 .flat_map(|kind| Draw::of(*kind))
@@ -59,7 +59,7 @@ impl Drawing {
         };
         let mut drawn = scenario.clone();
         drawn.seed = seed;
-        let has_kinds = self.byzantine || !honest.is_empty();
+        let has_kinds = self.byzantine || !benign.is_empty();
         if !has_kinds || scenario.peers == 0 || self.most == 0 || scenario.duration.is_zero() {
             return drawn;
         }
@@ -73,7 +73,7 @@ impl Drawing {
                     keeps_disks: kinds.is_some_and(|kinds| !kinds.contains(&FaultKind::Disk)),
                     rng: &mut rng,
                 }
-                .fault(&honest, self.byzantine);
+                .fault(&benign, self.byzantine);
                 drawn.fault.push(fault);
                 if super::is_valid(&drawn) {
                     break;
@@ -125,7 +125,7 @@ impl Draw {
 }
 
 /// The default draws: faults in which no peer is Byzantine.
-const HONEST: [Draw; 12] = [
+const BENIGN: [Draw; 12] = [
     Draw::Crash,
     Draw::Crash,
     Draw::Restart,
@@ -150,7 +150,7 @@ struct FaultGenerator<'a> {
 }
 
 impl FaultGenerator<'_> {
-    fn fault(&mut self, honest: &[Draw], byzantine: bool) -> FaultSpec {
+    fn fault(&mut self, benign: &[Draw], byzantine: bool) -> FaultSpec {
         // With Byzantine peers, a third of the faults are malicious, and a quarter of those are
         // attackers that join.
         let byzantine_kinds = [
@@ -159,10 +159,10 @@ impl FaultGenerator<'_> {
             Draw::Byzantine,
             Draw::Sybils,
         ];
-        let kind = if honest.is_empty() || (byzantine && self.rng.below(3) == 0) {
+        let kind = if benign.is_empty() || (byzantine && self.rng.below(3) == 0) {
             self.pick(&byzantine_kinds)
         } else {
-            self.pick(honest)
+            self.pick(benign)
         };
         let what = match kind {
             Draw::Crash => PeerTrouble::Crash {

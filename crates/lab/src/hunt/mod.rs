@@ -311,12 +311,13 @@ impl Tally {
     }
 }
 
-/// Runs `scenario` with its own seed and checks `laws`, until it ends or `go_on` returns `false`.
+/// Runs `scenario` with its own seed and checks `laws`, until it ends or `should_continue` returns
+/// `false`.
 pub(crate) fn trial(
     scenario: &Scenario,
     laws: &Laws,
     prepared: &Arc<dyn Prepared>,
-    go_on: &dyn Fn() -> bool,
+    should_continue: &dyn Fn() -> bool,
 ) -> Result<Trial, HuntError> {
     let seed = scenario.seed;
     catching_panics(seed, || {
@@ -324,7 +325,7 @@ pub(crate) fn trial(
         let mut run = prepared.start(scenario.clone(), seed, Box::new(Off), Some(laws))?;
         let mut stopped = false;
         let violation = run.run(1, &mut |_| {
-            stopped = !go_on();
+            stopped = !should_continue();
             !stopped
         });
         let faults = scenario.faults().count() as u64;

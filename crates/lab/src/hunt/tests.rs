@@ -155,7 +155,7 @@ fn attackers_are_drawn_around_what_is_stored_and_around_other_keys() {
 }
 
 #[test]
-fn a_swarm_shrinks_to_fewer_and_to_honest_attackers() {
+fn a_sybil_attack_shrinks_to_fewer_and_to_honest_attackers() {
     let mut scenario = scenario(
         "[[fault]]\nkind = \"sybil\"\nat = \"10 s\"\ncount = 16\nbehaviour = \"silent\"\n",
     );
@@ -189,7 +189,7 @@ fn a_swarm_shrinks_to_fewer_and_to_honest_attackers() {
 }
 
 #[test]
-fn a_world_without_peers_or_time_draws_nothing_and_breaks_nothing() {
+fn an_empty_scenario_gets_no_faults_and_has_no_violation() {
     let empty = Scenario::parse(
         "title = \"t\"\npeers = 0\nduration = \"10 s\"",
         "x.toml".as_ref(),

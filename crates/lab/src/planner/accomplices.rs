@@ -11,17 +11,17 @@ use peerglass_core::{Peer, Time};
 use super::{PeerStrike, Strike};
 use crate::scenario::{Behaviour, Join};
 
-/// Returns the periods in which each peer is an accomplice. `strikes` must be sorted by time.
-pub(super) fn periods(joins: &[Join], strikes: &[(Time, Strike)]) -> Vec<(Peer, Range<Time>)> {
+/// Returns the periods in which each peer is an accomplice. `fault_events` must be sorted by time.
+pub(super) fn periods(joins: &[Join], fault_events: &[(Time, Strike)]) -> Vec<(Peer, Range<Time>)> {
     let sybils = joins.iter().zip(0..).filter(|(join, _)| join.key.is_some());
-    let liars = of_peers(strikes).filter(|(_, _, what)| is_lie(what));
+    let liars = of_peers(fault_events).filter(|(_, _, what)| is_lie(what));
     let mut candidates: BTreeMap<Peer, Candidate> = sybils
         .map(|(_, peer)| Peer(peer))
         .chain(liars.map(|(_, peer, _)| peer))
         .filter_map(|peer| Some((peer, Candidate::of(joins.get(peer.index())?))))
         .collect();
     let mut periods = Vec::new();
-    for (at, peer, what) in of_peers(strikes) {
+    for (at, peer, what) in of_peers(fault_events) {
         if let Some(candidate) = candidates.get_mut(&peer) {
             periods.extend(candidate.change(at, what).map(|period| (peer, period)));
         }
@@ -70,8 +70,8 @@ impl Candidate {
     }
 }
 
-fn of_peers(strikes: &[(Time, Strike)]) -> impl Iterator<Item = (Time, Peer, &PeerStrike)> {
-    strikes.iter().filter_map(|(at, strike)| match strike {
+fn of_peers(fault_events: &[(Time, Strike)]) -> impl Iterator<Item = (Time, Peer, &PeerStrike)> {
+    fault_events.iter().filter_map(|(at, strike)| match strike {
         Strike::Peer { peer, what } => Some((*at, *peer, what)),
         _ => None,
     })

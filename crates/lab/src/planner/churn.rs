@@ -248,7 +248,7 @@ impl Planner<'_> {
 
     /// Fails if the plan exceeds `MOST` entries, which bounds its memory use.
     pub(super) fn check_size(&self) -> Result<(), PlanError> {
-        let planned = self.outages.downtimes.len() + self.intervals.len() + self.strikes.len();
+        let planned = self.outages.downtimes.len() + self.intervals.len() + self.fault_events.len();
         if planned <= MOST {
             Ok(())
         } else {

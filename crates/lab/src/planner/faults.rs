@@ -90,7 +90,7 @@ impl Planner<'_> {
                 until,
                 fresh: !keep_state,
             }),
-            PeerTrouble::Freeze => self.strikes.push((
+            PeerTrouble::Freeze => self.fault_events.push((
                 from,
                 Strike::Peer {
                     peer,
@@ -222,7 +222,7 @@ impl Planner<'_> {
             for rule in rules {
                 let number = self.rules;
                 self.rules += 1;
-                self.strikes.push((
+                self.fault_events.push((
                     from,
                     Strike::Rule {
                         number,
@@ -230,7 +230,7 @@ impl Planner<'_> {
                     },
                 ));
                 if let Some(lasting) = fault.lasting {
-                    self.strikes
+                    self.fault_events
                         .push((from + lasting.0, Strike::Lift { number }));
                 }
             }

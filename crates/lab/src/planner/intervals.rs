@@ -21,7 +21,11 @@ pub(super) struct FaultInterval {
 }
 
 /// Appends the fault events of all intervals up to `end` to `out`.
-pub(super) fn strikes(mut intervals: Vec<FaultInterval>, end: Time, out: &mut Vec<(Time, Strike)>) {
+pub(super) fn fault_events(
+    mut intervals: Vec<FaultInterval>,
+    end: Time,
+    out: &mut Vec<(Time, Strike)>,
+) {
     // The sort is stable: of two faults that start together, the later one in the file wins.
     intervals.sort_by_key(|interval| (interval.peer, kind(&interval.what), interval.from));
     for same_kind in intervals.chunk_by(|a, b| (a.peer, kind(&a.what)) == (b.peer, kind(&b.what))) {
@@ -132,7 +136,7 @@ mod tests {
 
     fn events(intervals: Vec<FaultInterval>) -> Vec<(u64, PeerStrike)> {
         let mut out = Vec::new();
-        strikes(intervals, Time::from_secs(100), &mut out);
+        fault_events(intervals, Time::from_secs(100), &mut out);
         out.into_iter()
             .filter_map(|(at, strike)| {
                 if let Strike::Peer { what, .. } = strike {

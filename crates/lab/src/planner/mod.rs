@@ -58,7 +58,7 @@ pub(crate) struct Schedule<C> {
     /// The rates of the peers whose links differ from the network's.
     pub(crate) links: BTreeMap<Peer, Throttle>,
     /// The starts and ends of faults, in the order in which they are applied.
-    pub(crate) strikes: Vec<(Time, Strike)>,
+    pub(crate) fault_events: Vec<(Time, Strike)>,
     /// The planned crashes and restarts, for looking up whether a peer is online.
     pub(crate) presence: Presence,
     /// The periods in which each peer is an accomplice, which lying peers name in their responses.
@@ -80,26 +80,26 @@ impl<C> Schedule<C> {
     /// Plans `scenario` with `seed`.
     ///
     /// `plan_commands` plans the commands. Its result, the protocol's record of them, is returned
-    /// with the plan. `place` maps a content's name to its position in the key space.
+    /// with the plan. `content_key` maps a content's name to its position in the key space.
     pub(crate) fn new<O>(
         scenario: &Scenario,
         seed: u64,
         plan_commands: impl FnOnce(&mut Planner<'_>, &mut Commands<C>) -> Result<O, PlanError>,
-        place: impl Fn(&str) -> Option<Key>,
+        content_key: impl Fn(&str) -> Option<Key>,
     ) -> Result<(Self, O), PlanError> {
         let mut planner = Planner::new(scenario, seed);
         let mut commands = Vec::new();
         planner.plan_joins();
         let operations = plan_commands(&mut planner, &mut commands)?;
-        let strikes = planner.plan_strikes(&place)?;
+        let fault_events = planner.plan_fault_events(&content_key)?;
         let schedule = Self {
-            accomplices: accomplices::periods(&planner.joins, &strikes),
+            accomplices: accomplices::periods(&planner.joins, &fault_events),
             links: planner.links(),
             joins: planner.joins,
             commands,
             nats: planner.nats,
-            presence: Presence::of(&strikes),
-            strikes,
+            presence: Presence::of(&fault_events),
+            fault_events,
         };
         Ok((schedule, operations))
     }
@@ -118,7 +118,7 @@ pub struct Planner<'a, C = ()> {
     outages: Outages,
     intervals: Vec<FaultInterval>,
     /// The starts and ends of the faults planned so far, not yet sorted.
-    strikes: Vec<(Time, Strike)>,
+    fault_events: Vec<(Time, Strike)>,
     /// The number of link rules so far, which is also the next rule's number.
     rules: u32,
     released: PhantomData<C>,
@@ -135,7 +135,7 @@ impl<'a> Planner<'a> {
             nats: Vec::new(),
             outages: Outages::default(),
             intervals: Vec::new(),
-            strikes: Vec::new(),
+            fault_events: Vec::new(),
             rules: 0,
             released: PhantomData,
         }
@@ -170,23 +170,27 @@ impl<'a> Planner<'a> {
     }
 
     /// Plans NATs, faults and churn, and returns the fault events sorted by time.
-    fn plan_strikes(
+    fn plan_fault_events(
         &mut self,
-        place: &dyn Fn(&str) -> Option<Key>,
+        content_key: &dyn Fn(&str) -> Option<Key>,
     ) -> Result<Vec<(Time, Strike)>, PlanError> {
         let faults: Vec<FaultSpec> = self.scenario.faults().map(|(_, fault)| fault).collect();
         self.plan_nats();
         self.plan_faults(&faults)?;
-        self.plan_sybils(&faults, place);
+        self.plan_sybils(&faults, content_key);
         self.plan_churn()?;
         self.plan_restarts(&faults);
         let end = Time::ZERO + self.scenario.duration.0;
         self.outages.sort();
-        intervals::strikes(std::mem::take(&mut self.intervals), end, &mut self.strikes);
-        let mut strikes = std::mem::take(&mut self.strikes);
+        intervals::fault_events(
+            std::mem::take(&mut self.intervals),
+            end,
+            &mut self.fault_events,
+        );
+        let mut fault_events = std::mem::take(&mut self.fault_events);
         self.outages
-            .strikes(|peer| self.joined(peer), end, &mut strikes);
-        strike::sort(&mut strikes);
-        Ok(strikes)
+            .fault_events(|peer| self.joined(peer), end, &mut fault_events);
+        strike::sort(&mut fault_events);
+        Ok(fault_events)
     }
 }

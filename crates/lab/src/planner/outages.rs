@@ -73,7 +73,7 @@ impl Outages {
     }
 
     /// Appends all crashes and restarts up to `end` to `out`. Requires `sort`.
-    pub(super) fn strikes(
+    pub(super) fn fault_events(
         &self,
         joined: impl Fn(Peer) -> Time,
         end: Time,

@@ -11,7 +11,7 @@ use crate::units::Span;
 pub(crate) struct Presence(Vec<(Peer, Time, bool)>);
 
 impl Presence {
-    pub(super) fn of(strikes: &[(Time, Strike)]) -> Self {
+    pub(super) fn of(fault_events: &[(Time, Strike)]) -> Self {
         let change = |(at, strike): &(Time, Strike)| match strike {
             Strike::Peer {
                 peer,
@@ -23,7 +23,7 @@ impl Presence {
             } => Some((*peer, *at, true)),
             _ => None,
         };
-        let mut changes: Vec<_> = strikes.iter().filter_map(change).collect();
+        let mut changes: Vec<_> = fault_events.iter().filter_map(change).collect();
         changes.sort_unstable();
         Self(changes)
     }
@@ -46,7 +46,7 @@ impl<C> Schedule<C> {
 
     /// Returns whether `peer` is online for a command issued at `at`. Joins, crashes and restarts
     /// at the same instant take effect before the command.
-    pub(crate) fn is_there(&self, peer: Peer, at: Time) -> bool {
+    pub(crate) fn is_online(&self, peer: Peer, at: Time) -> bool {
         let joined = self.joins.get(peer.index()).map(|join| join.at);
         let changes = &self.presence.0;
         let last = changes.partition_point(|(other, when, _)| (*other, *when) <= (peer, at));
@@ -56,11 +56,11 @@ impl<C> Schedule<C> {
     }
 
     /// Returns whether `peer` is continuously online from `from` to `end`.
-    pub(crate) fn stays(&self, peer: Peer, from: Time, end: Time) -> bool {
+    pub(crate) fn stays_online(&self, peer: Peer, from: Time, end: Time) -> bool {
         let changes = &self.presence.0;
         let next = changes.partition_point(|(other, when, _)| (*other, *when) <= (peer, from));
         let next_change = changes.get(next);
-        self.is_there(peer, from)
+        self.is_online(peer, from)
             && next_change.is_none_or(|(other, when, _)| *other != peer || *when > end)
     }
 }
@@ -71,13 +71,13 @@ mod tests {
     use crate::plan::Join;
 
     #[test]
-    fn a_peer_is_there_from_its_join_to_its_crash_and_again_after_its_restart() {
+    fn a_peer_is_online_from_its_join_to_its_crash_and_after_its_restart() {
         let secs = Time::from_secs;
         let strike = |at, peer, what| {
             let peer = Peer(peer);
             (secs(at), Strike::Peer { peer, what })
         };
-        let strikes = vec![
+        let fault_events = vec![
             strike(20, 1, PeerStrike::Crash),
             strike(25, 0, PeerStrike::Crash),
             strike(30, 1, PeerStrike::Restart { fresh: true }),
@@ -93,10 +93,10 @@ mod tests {
             nats: Vec::new(),
             links: Default::default(),
             accomplices: Vec::new(),
-            presence: Presence::of(&strikes),
-            strikes,
+            presence: Presence::of(&fault_events),
+            fault_events,
         };
-        let is_online = |peer, at| schedule.is_there(Peer(peer), secs(at));
+        let is_online = |peer, at| schedule.is_online(Peer(peer), secs(at));
         assert_eq!(
             [4, 5, 24, 25, 99].map(|at| is_online(0, at)),
             [false, true, true, false, false]
@@ -106,8 +106,13 @@ mod tests {
             [false, true, false, false, true]
         );
         assert!(!is_online(7, 50));
-        let stays = |from, end| schedule.stays(Peer(1), secs(from), secs(end));
-        assert!(stays(10, 19) && !stays(10, 20) && !stays(25, 28) && stays(30, 99));
+        let stays_online = |from, end| schedule.stays_online(Peer(1), secs(from), secs(end));
+        assert!(
+            stays_online(10, 19)
+                && !stays_online(10, 20)
+                && !stays_online(25, 28)
+                && stays_online(30, 99)
+        );
         let order = schedule.presence.in_order(secs(25));
         assert_eq!(
             order,

@@ -17,11 +17,11 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 
 impl Planner<'_> {
     /// Plans the joins of Sybil peers. They are numbered after the honest peers, in the order of
-    /// their faults. `place` maps a content's name to its key.
+    /// their faults. `content_key` maps a content's name to its key.
     pub(super) fn plan_sybils(
         &mut self,
         faults: &[FaultSpec],
-        place: impl Fn(&str) -> Option<Key>,
+        content_key: impl Fn(&str) -> Option<Key>,
     ) {
         for (number, fault) in faults.iter().enumerate() {
             let Fault::Swarm {
@@ -38,7 +38,7 @@ impl Planner<'_> {
             let target = match near {
                 Near::Random => random,
                 Near::Key(digits) => key_of(digits).unwrap_or(random),
-                Near::Content(name) => place(name).unwrap_or(random),
+                Near::Content(name) => content_key(name).unwrap_or(random),
             };
             let honest = self.scenario.peers;
             let bits = bits.unwrap_or_else(|| honest.max(1).ilog2() + 10);
@@ -53,7 +53,7 @@ impl Planner<'_> {
                     key: Some(near_to(target, bits, &mut rng)),
                 });
                 if let Some(behaviour) = behaviour {
-                    self.strikes.push((
+                    self.fault_events.push((
                         at,
                         Strike::Peer {
                             peer,

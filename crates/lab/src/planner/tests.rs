@@ -50,7 +50,7 @@ fn plan(more: &str) -> Plan {
 }
 
 /// Returns the plan's crashes and restarts as `(time, peer, is_up)`.
-fn ups_and_downs(plan: &Plan) -> Vec<(Time, u32, bool)> {
+fn crashes_and_restarts(plan: &Plan) -> Vec<(Time, u32, bool)> {
     let of = |(at, strike): &(Time, Strike)| match strike {
         Strike::Peer {
             peer,
@@ -116,7 +116,7 @@ fn changing_one_fault_keeps_the_targets_of_the_others() {
              {share} }}\n"
         ))
     };
-    let crashes = |plan: &Plan| ups_and_downs(plan);
+    let crashes = |plan: &Plan| crashes_and_restarts(plan);
     assert_eq!(crashes(&with("0.1")), crashes(&with("0.9")));
     assert_eq!(with("0.1").commands.len(), plan("").commands.len());
     assert_eq!(with("0.1").publishes, plan("").publishes);
@@ -209,7 +209,7 @@ fn only_peers_that_are_down_are_restarted() {
         "[[fault]]\nkind = \"restart\"\nat = \"40 s\"\nwho = { fraction = 0.5 }\nkeep_state = \
          false\n",
     );
-    let told = ups_and_downs(&plan);
+    let told = crashes_and_restarts(&plan);
     let down: Vec<u32> = told
         .iter()
         .filter(|(_, _, up)| !up)
@@ -260,7 +260,7 @@ fn attackers_are_numbered_last_and_are_closest_to_the_key() {
             .count(),
         20
     );
-    let gone = ups_and_downs(&plan)
+    let gone = crashes_and_restarts(&plan)
         .into_iter()
         .filter(|(at, peer, _)| *peer >= 50 && *at == Time::from_secs(40))
         .count();
@@ -278,7 +278,7 @@ fn availability(churn: &str, peers: u32, hours: u64) -> (f64, usize) {
     let end = Time::ZERO + scenario.duration.0;
     let mut since = BTreeMap::new();
     let mut down = 0.0;
-    for (at, peer, up) in ups_and_downs(&plan) {
+    for (at, peer, up) in crashes_and_restarts(&plan) {
         if up {
             down += since
                 .remove(&peer)
@@ -455,20 +455,20 @@ proptest! {
         prop_assert!(plan.strikes.iter().all(|(at, _)| *at <= end));
         prop_assert!(plan.strikes.is_sorted_by_key(|(at, _)| *at));
         prop_assert!(plan.commands.iter().all(|(at, peer, _)| *at <= end && peer.0 < scenario.peers));
-        lives_alternate(&plan);
+        assert_crashes_and_restarts_alternate(&plan);
         rules_are_lifted_once(&plan, end);
         // If every fault has a duration, none is active at the end of the run.
         let faults: Vec<FaultSpec> = scenario.faults().map(|(_, fault)| fault).collect();
         if faults.iter().all(|fault| fault.lasting.is_some()) {
-            nothing_is_left(&plan);
+            assert_peer_faults_end(&plan);
         }
     }
 }
 
 /// Asserts that each peer's crashes and restarts alternate, and that none precedes its join.
-fn lives_alternate(plan: &Plan) {
+fn assert_crashes_and_restarts_alternate(plan: &Plan) {
     let mut up = vec![true; plan.joins.len()];
-    for (at, peer, comes) in ups_and_downs(plan) {
+    for (at, peer, comes) in crashes_and_restarts(plan) {
         assert_ne!(up[peer as usize], comes, "p{peer} at {at}");
         assert!(
             at >= plan.joins[peer as usize].at,
@@ -496,7 +496,7 @@ fn rules_are_lifted_once(plan: &Plan, end: Time) {
     }
 }
 
-fn nothing_is_left(plan: &Plan) {
+fn assert_peer_faults_end(plan: &Plan) {
     let mut last = HashMap::new();
     for (_, strike) in &plan.strikes {
         if let Strike::Peer { peer, what } = strike

@@ -7,7 +7,7 @@ use crate::interface::TraceError;
 use crate::table::{Table, is_title, number};
 
 /// Headers that identify the column of durations when no header names a unit.
-const LENGTHS: [&str; 8] = [
+const DURATION_HEADERS: [&str; 8] = [
     "session",
     "sessions",
     "length",
@@ -66,9 +66,11 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
         .flat_map(|(names, _)| *names)
         .copied()
         .collect();
-    let column = table.column(&units).or_else(|| table.column(&LENGTHS));
+    let column = table
+        .column(&units)
+        .or_else(|| table.column(&DURATION_HEADERS));
     if column.is_none()
-        && let Some(cell) = table.damaged_column(&[&units[..], &LENGTHS].concat())
+        && let Some(cell) = table.damaged_column(&[&units[..], &DURATION_HEADERS].concat())
     {
         return Err(refuse(table.rows[0].line, cell));
     }
@@ -77,7 +79,9 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
     if let Some((line, title)) = table.title(column) {
         // `about 12` is a malformed value, but `sessions 2024` is a header.
         let has_value = title.split(' ').any(|word| number(word).is_some())
-            && !words.iter().any(|word| LENGTHS.contains(&&word[..]));
+            && !words
+                .iter()
+                .any(|word| DURATION_HEADERS.contains(&&word[..]));
         let is_index = number(title).is_some();
         if !is_index && (has_value || !is_title(title)) {
             return Err(refuse(line, title));

@@ -116,7 +116,9 @@ impl Difference {
             index.map(|index| others.swap_remove(index)).is_some()
         };
         let kept: Vec<bool> = new.iter().map(&mut is_kept).collect();
-        let removed = unmatched.iter().filter(|(_, strikes)| !strikes.is_empty());
+        let removed = unmatched
+            .iter()
+            .filter(|(_, fault_events)| !fault_events.is_empty());
         let cancelled: Vec<_> = removed
             .filter_map(|((at, peer, _), _)| Some((*at, (*peer)?)))
             .collect();

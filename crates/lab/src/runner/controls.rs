@@ -116,14 +116,14 @@ impl<S: Adapter> Controls for Run<WatchOf<S>, S> {
         let amended = amendment::with_fault(self.scenario(), fault, now)?;
         let (old, _) = plan_run(self.adapter(), self.scenario(), seed)?;
         let (mut new, _) = plan_run(self.adapter(), &amended, seed)?;
-        let difference = Difference::between(&old.strikes, &new.strikes, now)?;
+        let difference = Difference::between(&old.fault_events, &new.fault_events, now)?;
         if difference.is_empty() && new.joins.len() == old.joins.len() {
             return Err(InjectError::NoEffect);
         }
         if !difference.cancelled.is_empty() {
             self.simulation_mut().cancel_faults(&difference.cancelled);
         }
-        (new.strikes, new.commands, new.nats) = (difference.added, Vec::new(), Vec::new());
+        (new.fault_events, new.commands, new.nats) = (difference.added, Vec::new(), Vec::new());
         self.amend(amended, new)?;
         self.simulation_mut().carry_out_watched();
         Ok(())

@@ -14,7 +14,7 @@ use crate::summary::Findings;
 use crate::watch::{Counts, WatchSpec};
 
 /// A recorder that counts every record, and forwards to `inner` the part that it requested.
-struct Watching {
+struct Counting {
     counts: Rc<RefCell<Counts>>,
     inner: Box<dyn Recorder>,
     /// The capture level of `inner`.
@@ -22,7 +22,7 @@ struct Watching {
     wants: Capture,
 }
 
-impl Recorder for Watching {
+impl Recorder for Counting {
     fn wants(&self) -> Capture {
         self.wants
     }
@@ -55,7 +55,7 @@ pub(super) fn run<E>(
     let inner_capture = inner.wants();
     let wants = counts.wants().with(inner_capture);
     let counts = Rc::new(RefCell::new(counts));
-    let run = start(Box::new(Watching {
+    let run = start(Box::new(Counting {
         counts: Rc::clone(&counts),
         inner,
         inner_capture,

@@ -293,14 +293,14 @@ fn workloads(rng: &mut Rng, names: &[String], contents: &[ContentSpec]) -> Vec<W
         size: Size(16 + rng.below(1 << 10)),
     };
     let stored = [Operation::Put(values), Operation::Get(values)];
-    let mut whats = vec![
+    let mut operations = vec![
         Operation::Lookup,
         Operation::Publish(popular.clone()),
         Operation::Fetch(popular),
         Operation::Publish(named),
     ];
-    whats.truncate(rng.index(5));
-    whats.extend(stored.into_iter().take(rng.index(3)));
+    operations.truncate(rng.index(5));
+    operations.extend(stored.into_iter().take(rng.index(3)));
     let make = |what| {
         let pace = match rng.below(3) {
             0 => Pace::Poisson(Frequency(rng.unit() + 0.01)),
@@ -321,7 +321,7 @@ fn workloads(rng: &mut Rng, names: &[String], contents: &[ContentSpec]) -> Vec<W
             diurnal,
         }
     };
-    whats.into_iter().map(make).collect()
+    operations.into_iter().map(make).collect()
 }
 
 fn behaviour(rng: &mut Rng) -> Behaviour {
@@ -337,7 +337,7 @@ fn behaviour(rng: &mut Rng) -> Behaviour {
     }
 }
 
-fn peer_trouble(rng: &mut Rng) -> PeerTrouble {
+fn peer_fault(rng: &mut Rng) -> PeerTrouble {
     match rng.below(8) {
         0 => PeerTrouble::Crash {
             keep_state: rng.chance(0.5),
@@ -364,7 +364,7 @@ fn peer_trouble(rng: &mut Rng) -> PeerTrouble {
     }
 }
 
-fn link_trouble(rng: &mut Rng) -> LinkTrouble {
+fn link_fault(rng: &mut Rng) -> LinkTrouble {
     match rng.below(4) {
         0 => LinkTrouble::Delay(length(rng)),
         1 => LinkTrouble::Loss(share(rng)),
@@ -380,7 +380,7 @@ fn fault(rng: &mut Rng, names: &[String], contents: &[ContentSpec]) -> FaultSpec
         0 => Fault::Links {
             from: scope(rng, names),
             to: scope(rng, names),
-            what: link_trouble(rng),
+            what: link_fault(rng),
         },
         1 => {
             let one_way = rng.chance(0.5);
@@ -409,7 +409,7 @@ fn fault(rng: &mut Rng, names: &[String], contents: &[ContentSpec]) -> FaultSpec
         }
         _ => Fault::Peers {
             who: scope(rng, names),
-            what: peer_trouble(rng),
+            what: peer_fault(rng),
         },
     };
     match &what {

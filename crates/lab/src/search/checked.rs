@@ -15,7 +15,7 @@ pub(super) trait Checked:
     fn panic(state: &Self::State) -> Option<&str>;
 
     /// Describes a request of the application at `peer`.
-    fn ask_text(&self, peer: usize, number: usize) -> String;
+    fn request_text(&self, peer: usize, number: usize) -> String;
 }
 
 impl<P: Protocol, F> Checked for Native<P, F>
@@ -36,13 +36,13 @@ where
         state.panic.as_deref()
     }
 
-    fn ask_text(&self, peer: usize, number: usize) -> String {
-        in_words(&self.asks[peer][number])
+    fn request_text(&self, peer: usize, number: usize) -> String {
+        one_line(&self.asks[peer][number])
     }
 }
 
 /// Formats a value on one line: its name and its fields.
-pub(super) fn in_words(value: &dyn Describe) -> String {
+pub(super) fn one_line(value: &dyn Describe) -> String {
     let mut fields = Fields::default();
     value.fields(&mut fields);
     let fields = fields.iter();

@@ -10,14 +10,14 @@ use peerglass_check::search::Exploration;
 use peerglass_check::{Event, Moment, Surprise};
 use peerglass_core::Peer;
 
-use super::checked::{Checked, in_words};
+use super::checked::{Checked, one_line};
 use crate::scenario::order::{Happens, Turn};
 
 /// Replays the next event of a run, and returns whether it has the same result as in the search.
 pub(super) type Replayer<'a, Y> = &'a mut dyn FnMut(&Turn, &Moment<Y>) -> bool;
 
 /// The suffix that describes a loss which is part of a crash, and not a separate fault.
-pub(super) const CUT_OFF: &str = "is lost with its sender";
+pub(super) const LOST_IN_CRASH: &str = "is lost with its sender";
 
 /// The text before the links of a partition that dropped a message. Such a loss is not a separate
 /// fault.
@@ -141,22 +141,22 @@ fn describe<Y: Checked>(
         What::Start => format!("{me} comes up"),
         What::Crash => format!("{me} crashes"),
         What::Ask(number) => {
-            let ask = system.ask_text(moment.peer, *number);
+            let request = system.request_text(moment.peer, *number);
             match is_up {
-                true => format!("{me} gets the request {ask}"),
-                false => format!("{me} is down and misses the request {ask}"),
+                true => format!("{me} gets the request {request}"),
+                false => format!("{me} is down and misses the request {request}"),
             }
         }
         What::Message { from, .. } if detail.is_unreachable => match is_up {
             true => format!("{me} learns that p{from} is unreachable"),
             false => format!("{me} is down and misses the notice that p{from} is unreachable"),
         },
-        What::Timer(timer) => format!("{me}'s timer fires: {}", in_words(timer)),
+        What::Timer(timer) => format!("{me}'s timer fires: {}", one_line(timer)),
         What::Message { from, message } => {
             let from = Peer(*from as u32);
-            let message = in_words(message);
+            let message = one_line(message);
             match moment.surprise {
-                _ if detail.is_cut_off => format!("{message} from {from} to {me} {CUT_OFF}"),
+                _ if detail.is_cut_off => format!("{message} from {from} to {me} {LOST_IN_CRASH}"),
                 _ if detail.is_partitioned => {
                     format!("{message} from {from} to {me} {PARTITIONED} {links}")
                 }
@@ -170,11 +170,11 @@ fn describe<Y: Checked>(
         }
     };
     let sent = moment.sent.iter();
-    let sent = sent.map(|(to, message)| format!("sends {} to p{to}", in_words(message)));
+    let sent = sent.map(|(to, message)| format!("sends {} to p{to}", one_line(message)));
     let emitted = moment
         .told
         .iter()
-        .map(|event| format!("reports {}", in_words(event)));
+        .map(|event| format!("reports {}", one_line(event)));
     let effects: Vec<String> = sent.chain(emitted).collect();
     match &effects[..] {
         [] => what,

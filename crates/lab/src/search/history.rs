@@ -23,7 +23,7 @@ use super::checked::Checked;
 pub(super) struct Histories {
     pub(super) handlers: Rc<dyn Handlers>,
     /// The descriptions of each peer's requests.
-    pub(super) asks: Vec<Vec<String>>,
+    pub(super) requests: Vec<Vec<String>>,
     /// Whether handlers may read the clock. If not, one that does fails with `ReadsClock`.
     pub(super) reads_clock: bool,
 }
@@ -66,7 +66,7 @@ pub(super) enum Input {
     Message(Peer, Output),
     Timer(Output),
     /// The peer's request with this index.
-    Ask(usize),
+    Request(usize),
     Unreachable(Peer),
 }
 
@@ -125,11 +125,11 @@ impl System for Histories {
     type Error = ReadsClock;
 
     fn peers(&self) -> usize {
-        self.asks.len()
+        self.requests.len()
     }
 
     fn asks(&self, peer: usize) -> usize {
-        self.asks[peer].len()
+        self.requests[peer].len()
     }
 
     fn reads_clock(&self) -> bool {
@@ -170,7 +170,7 @@ impl System for Histories {
                 vec![Input::Message(Peer(from as u32), message.clone())]
             }
             Event::Timer(timer) => vec![Input::Timer(timer.clone())],
-            Event::Ask(number) => vec![Input::Ask(number)],
+            Event::Ask(number) => vec![Input::Request(number)],
         };
         let call = |input| self.call((peer, state), now, seed, input, gaps);
         inputs.into_iter().map(call).collect()
@@ -210,8 +210,8 @@ impl Checked for Histories {
         state.panic.as_deref()
     }
 
-    fn ask_text(&self, peer: usize, number: usize) -> String {
-        self.asks[peer][number].clone()
+    fn request_text(&self, peer: usize, number: usize) -> String {
+        self.requests[peer][number].clone()
     }
 }
 

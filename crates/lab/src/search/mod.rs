@@ -31,17 +31,16 @@
 //! | `ReadsClock` | the error that restarts a search with the clock as part of the state |
 //! | `Moment` | one event of a run that the checker found, with the peer's reaction |
 //! | `Turn`, `Happens` | one event of an `[[order]]`, and its kind |
-//! | `Stage` | the executor of an `[[order]]` |
 //! | `ExternalLaws` | invariants that are not written in Rust |
 
 mod checked;
 pub(crate) mod counterexample;
+mod executor;
 pub(crate) mod external;
 mod history;
 mod invariants;
 mod rebuild;
 mod replay;
-mod stage;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -60,13 +59,13 @@ use crate::interface::MAX_CHECKED_PEERS;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 use crate::subject_adapter::SubjectAdapter;
-use checked::{Checked, in_words};
-use counterexample::{CUT_OFF, PARTITIONED, Replayer, to_order};
+use checked::{Checked, one_line};
+use counterexample::{LOST_IN_CRASH, PARTITIONED, Replayer, to_order};
+use executor::{OrderExecutor, commands_of};
 use external::ExternalLaws;
 use history::{Histories, Output};
 use invariants::{Invariants, Violated};
 use rebuild::Rebuilder;
-use stage::{Stage, commands_of};
 
 pub use crate::interface::{Found, Options, SearchError, Searched, Searcher};
 pub use crate::scenario::order::{Happens, Turn};
@@ -99,7 +98,7 @@ impl Searched {
 
 impl Scenario {
     /// Model-checks the scenario by exploring every order of events within the limits. Calls
-    /// `go_on` periodically with the number of states, and stops if it returns `false`.
+    /// `should_continue` periodically with the number of states, and stops if it returns `false`.
     ///
     /// # Errors
     /// Fails if the protocol or an invariant cannot be model-checked, or the scenario cannot be
@@ -107,11 +106,11 @@ impl Scenario {
     pub fn search(
         &self,
         options: &Options,
-        go_on: &mut dyn FnMut(usize) -> bool,
+        should_continue: &mut dyn FnMut(usize) -> bool,
     ) -> Result<Searched, SearchError> {
         let entry = self.registry_entry();
         match entry.searcher() {
-            Some(search) => search(self, options, go_on),
+            Some(search) => search(self, options, should_continue),
             None => Err(SearchError::NotComparable(entry.name())),
         }
     }
@@ -143,7 +142,7 @@ type Comparable<S> =
 pub fn of<S>(
     scenario: &Scenario,
     options: &Options,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Result<Searched, SearchError>
 where
     S: Subject,
@@ -158,7 +157,7 @@ where
         + Debug,
 {
     let adapter = Arc::new(SubjectAdapter::<S>::of(scenario));
-    let mut stage = Stage::new(
+    let mut executor = OrderExecutor::new(
         Arc::clone(&adapter),
         scenario.clone(),
         scenario.seed,
@@ -180,22 +179,22 @@ where
         invariants.violated(&adapter.0, &system.config, &mut peers)
     };
     let replay = &mut |turn: &Turn, moment: &Moment<Comparable<S>>| {
-        stage.execute(turn).is_ok() && moment.after.as_ref() == Some(stage.life(turn.peer))
+        executor.execute(turn).is_ok() && moment.after.as_ref() == Some(executor.life(turn.peer))
     };
-    search(scenario, options, system, evaluate, replay, go_on)
+    search(scenario, options, system, evaluate, replay, should_continue)
 }
 
 /// Model-checks a scenario of any protocol, and identifies its states by their histories.
 pub(crate) fn by_history<S: Subject>(
     scenario: &Scenario,
     options: &Options,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Result<Searched, SearchError> {
     if scenario.peers > MAX_CHECKED_PEERS {
         return Err(SearchError::NotComparable(S::NAME));
     }
     let adapter = Arc::new(SubjectAdapter::<S>::of(scenario));
-    let mut stage = Stage::new(
+    let mut executor = OrderExecutor::new(
         Arc::clone(&adapter),
         scenario.clone(),
         scenario.seed,
@@ -213,13 +212,13 @@ pub(crate) fn by_history<S: Subject>(
     };
     // States cannot be compared, so a replay is verified by the messages that it sends.
     let replay = &mut |turn: &Turn, moment: &Moment<Histories>| {
-        stage.execute(turn).is_ok() && {
-            let expected = moment.sent.iter().map(|(to, sent)| (*to, in_words(sent)));
-            expected.eq(stage.just_sent().map(|(to, sent)| (to, in_words(sent))))
+        executor.execute(turn).is_ok() && {
+            let expected = moment.sent.iter().map(|(to, sent)| (*to, one_line(sent)));
+            expected.eq(executor.just_sent().map(|(to, sent)| (to, one_line(sent))))
         }
     };
     let system = Rc::clone(&rebuilder).system()?;
-    search_histories(scenario, options, system, evaluate, replay, go_on)
+    search_histories(scenario, options, system, evaluate, replay, should_continue)
 }
 
 /// Instantiates the search here, instead of in every crate that has a protocol.
@@ -230,9 +229,9 @@ fn search_histories(
     system: Histories,
     evaluate: Evaluator<'_, Histories>,
     replay: Replayer<'_, Histories>,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Result<Searched, SearchError> {
-    search(scenario, options, system, evaluate, replay, go_on)
+    search(scenario, options, system, evaluate, replay, should_continue)
 }
 
 /// Evaluates invariants in a state of the system `Y`.
@@ -244,13 +243,13 @@ fn search<Y: Checked>(
     mut system: Y,
     evaluate: Evaluator<'_, Y>,
     replay: Replayer<'_, Y>,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Result<Searched, SearchError> {
     let (invariants, skipped) = select(scenario, options)?;
     // The random runs can meet several violations, of which any may be the one reported.
     let mut laws = BTreeMap::new();
     let mut search = |system: &Y| {
-        let mut judge = |views: &[View<'_, Y>]| {
+        let mut check_state = |views: &[View<'_, Y>]| {
             let found = panic_or_goal(options, views).or_else(|| {
                 let invariants = Some(&invariants).filter(|all| !all.is_empty())?;
                 let (law, says) = evaluate(system, invariants, views)?;
@@ -261,14 +260,14 @@ fn search<Y: Checked>(
                 says
             }))
         };
-        let go_on = &mut |states| Ok(go_on(states));
+        let should_continue = &mut |states| Ok(should_continue(states));
         explore_under(
             system,
             scenario.model(),
             &options.limits,
-            &mut judge,
+            &mut check_state,
             None,
-            go_on,
+            should_continue,
         )
         .map_err(|end| end.failed.why)
     };
@@ -343,7 +342,7 @@ fn panic_or_goal<Y: Checked>(
         }
         let mut told = view.told.iter();
         if let Some(event) = reach.and_then(|name| told.find(|event| event.name() == name)) {
-            return Some((None, format!("p{peer} reports {}", in_words(event))));
+            return Some((None, format!("p{peer} reports {}", one_line(event))));
         }
     }
     None
@@ -365,7 +364,7 @@ fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits
         return "every reachable state".to_owned();
     }
     let all = if explored.is_sampled() { "some" } else { "all" };
-    let with = |surprises: u32| match surprises {
+    let with = |faults: u32| match faults {
         0 => "without a fault".to_owned(),
         1 => "with at most 1 fault".to_owned(),
         more => format!("with at most {more} faults"),
@@ -377,9 +376,9 @@ fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits
     };
     let whole = report
         .covered
-        .map(|surprises| format!("{all} runs {}{long}", with(surprises)));
+        .map(|faults| format!("{all} runs {}{long}", with(faults)));
     let part = report.events.map(|events| {
-        let next = report.covered.map_or(0, |surprises| surprises + 1);
+        let next = report.covered.map_or(0, |faults| faults + 1);
         format!("{all} runs {} and {}", with(next), most(events))
     });
     match (whole, part) {
@@ -399,7 +398,7 @@ impl fmt::Display for Found {
             let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
             // `Turn` is a released type without a field for a loss that is part of a crash or a
             // partition, so this reads its description.
-            if is_fault && !turn.says.ends_with(CUT_OFF) && !turn.says.contains(PARTITIONED) {
+            if is_fault && !turn.says.ends_with(LOST_IN_CRASH) && !turn.says.contains(PARTITIONED) {
                 f.write_str("   (a fault)")?;
             }
         }

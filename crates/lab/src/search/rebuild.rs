@@ -12,9 +12,9 @@ use peerglass_check::native::{self, Life, Place};
 use peerglass_check::{Gaps, Outcome};
 use peerglass_core::{Effect, Peer, Protocol, Time};
 
-use super::checked::in_words;
+use super::checked::one_line;
+use super::executor::commands_of;
 use super::history::{Call, Handlers, Histories, History, Input, Output, Value};
-use super::stage::commands_of;
 use crate::interface::PlanError;
 use crate::scenario::Scenario;
 use crate::subject::{Command, Config, Subject};
@@ -48,9 +48,9 @@ impl<S: Subject> Rebuilder<S> {
     /// Returns the system that calls these handlers.
     pub(super) fn system(self: Rc<Self>) -> Result<Histories, PlanError> {
         let commands = commands_of(&self.adapter, &self.scenario)?;
-        let texts = |own: &Vec<Command<S>>| own.iter().map(|ask| in_words(ask)).collect();
+        let texts = |own: &Vec<Command<S>>| own.iter().map(|command| one_line(command)).collect();
         Ok(Histories {
-            asks: commands.iter().map(texts).collect(),
+            requests: commands.iter().map(texts).collect(),
             handlers: self,
             reads_clock: false,
         })
@@ -116,7 +116,9 @@ impl<S: Subject> Rebuilder<S> {
             Input::RestartWithMemory => Box::new(|protocol, _, cx| protocol.restart(cx)),
             Input::Message(from, message) => handle(native::Input::Message(*from, message.get())),
             Input::Timer(timer) => handle(native::Input::Timer(timer.get())),
-            Input::Ask(number) => handle(native::Input::Command(self.command(call.peer, *number))),
+            Input::Request(number) => {
+                handle(native::Input::Command(self.command(call.peer, *number)))
+            }
             Input::Unreachable(other) => {
                 Box::new(|protocol, _, cx| protocol.on_unreachable(*other, cx))
             }

@@ -8,8 +8,8 @@ use peerglass_sim::laws::{Law, NoPanic};
 use peerglass_sim::{Panic, Stats, Violation};
 use peerglass_trace::{Off, Recorder, Totals};
 
+use super::executor::OrderExecutor;
 use super::external;
-use super::stage::Stage;
 use crate::adapter::Adapter;
 use crate::interface::Laws;
 use crate::run::RunError;
@@ -22,7 +22,7 @@ use crate::summary::Findings;
 
 /// A run with a fixed order of events.
 pub(crate) struct Replay<S: Subject> {
-    stage: Stage<S>,
+    executor: OrderExecutor<S>,
     turns: std::vec::IntoIter<Turn>,
     seed: u64,
     #[allow(
@@ -44,7 +44,8 @@ impl<S: Subject> Replay<S> {
         laws: Option<&Laws>,
     ) -> Result<Self, RunError> {
         let turns = scenario.order().to_vec();
-        let mut dry_run = Stage::new(Arc::clone(adapter), scenario.clone(), seed, Box::new(Off))?;
+        let mut dry_run =
+            OrderExecutor::new(Arc::clone(adapter), scenario.clone(), seed, Box::new(Off))?;
         for (turn, number) in turns.iter().zip(1..) {
             dry_run
                 .execute(turn)
@@ -55,7 +56,7 @@ impl<S: Subject> Replay<S> {
         Ok(Self {
             laws: wanted.filter_map(|name| adapter.0.law(name)).collect(),
             ignores_panics: !laws.is_some_and(|laws| laws.wants("panic")),
-            stage: Stage::new(Arc::clone(adapter), scenario, seed, recorder)?,
+            executor: OrderExecutor::new(Arc::clone(adapter), scenario, seed, recorder)?,
             turns: turns.into_iter(),
             seed,
         })
@@ -67,14 +68,14 @@ impl<S: Subject> Replay<S> {
             law,
             says,
             seed: self.seed,
-            time: self.stage.now(),
-            record: self.stage.journal().records().checked_sub(1),
+            time: self.executor.now(),
+            record: self.executor.journal().records().checked_sub(1),
             at_look: true,
             peer,
             expected,
             found,
         };
-        if let Some((peer, why)) = self.stage.panicked().filter(|_| !self.ignores_panics) {
+        if let Some((peer, why)) = self.executor.panicked().filter(|_| !self.ignores_panics) {
             let law: &dyn Law<S::Protocol, Heard<S::Protocol>> = &NoPanic;
             let expected = "a handler that returns".to_owned();
             return Some(violation(
@@ -85,7 +86,7 @@ impl<S: Subject> Replay<S> {
                 why.to_owned(),
             ));
         }
-        let shown = self.stage.shown();
+        let shown = self.executor.shown();
         let own = self.laws.iter_mut().find_map(|law| {
             let breach = law.on_peers(&shown).err()?;
             let expected = breach.expected;
@@ -100,7 +101,7 @@ impl<S: Subject> Replay<S> {
         });
         own.or_else(|| {
             let says = "it must hold in every state";
-            let found = self.stage.check_external()?;
+            let found = self.executor.check_external()?;
             let expected = "that it holds".to_owned();
             Some(violation(external::NAME, says, None, expected, found))
         })
@@ -112,10 +113,10 @@ impl<S: Subject> Runner for Replay<S> {
         while let Some(turn) = self.turns.next() {
             // The event succeeded in the dry run. It can fail now only after a panic in
             // `Protocol::show`, which the unrecorded dry run never called.
-            let executed = self.stage.execute(&turn);
-            debug_assert!(executed.is_ok() || self.stage.panicked().is_some());
+            let executed = self.executor.execute(&turn);
+            debug_assert!(executed.is_ok() || self.executor.panicked().is_some());
             let broken = self.check_invariants();
-            if broken.is_some() || !self.is_recorded() || !progress(self.stage.now()) {
+            if broken.is_some() || !self.is_recorded() || !progress(self.executor.now()) {
                 return broken;
             }
         }
@@ -123,20 +124,20 @@ impl<S: Subject> Runner for Replay<S> {
     }
 
     fn findings(&self) -> Findings {
-        Findings::Other(Box::new(self.stage.report()))
+        Findings::Other(Box::new(self.executor.report()))
     }
 
     fn now(&self) -> Time {
-        self.stage.now()
+        self.executor.now()
     }
 
     fn stats(&self) -> Stats {
-        let shown = self.stage.shown();
+        let shown = self.executor.shown();
         Stats {
-            events: self.stage.events,
-            pending: self.stage.in_flight(),
-            in_flight: self.stage.in_flight() as u64,
-            records: self.stage.journal().records(),
+            events: self.executor.events,
+            pending: self.executor.in_flight(),
+            in_flight: self.executor.in_flight() as u64,
+            records: self.executor.journal().records(),
             peers: shown.len(),
             up: shown.iter().filter(|peer| peer.is_up).count(),
             ..Stats::default()
@@ -144,12 +145,12 @@ impl<S: Subject> Runner for Replay<S> {
     }
 
     fn totals(&self) -> Totals {
-        self.stage.totals().clone()
+        self.executor.totals().clone()
     }
 
     fn panics(&self) -> Vec<Panic> {
-        let panic = self.stage.panicked().map(|(peer, message)| Panic {
-            time: self.stage.now(),
+        let panic = self.executor.panicked().map(|(peer, message)| Panic {
+            time: self.executor.now(),
             peer,
             record: None,
             message: message.to_owned(),
@@ -158,10 +159,10 @@ impl<S: Subject> Runner for Replay<S> {
     }
 
     fn is_recorded(&self) -> bool {
-        self.stage.journal().recorder.error().is_none()
+        self.executor.journal().recorder.error().is_none()
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {
-        self.stage.finish()
+        self.executor.finish()
     }
 }

@@ -79,14 +79,14 @@ pub(super) fn placeholder_report(
     }))
 }
 
-/// Returns the outcome of each operation that began by the end of the `measured` interval. `stays`
-/// says whether a peer is online from a time until the end.
+/// Returns the outcome of each operation that began by the end of the `measured` interval.
+/// `stays_online` says whether a peer is online from a time until the end.
 pub(super) fn attempts(
     asked: &[Asked],
     measured: RangeInclusive<Time>,
     ended: &[(Time, Ended)],
     is_present: &dyn Fn(Peer, Time) -> bool,
-    stays: &dyn Fn(Peer, Time) -> bool,
+    stays_online: &dyn Fn(Peer, Time) -> bool,
 ) -> Vec<(Asked, Attempt)> {
     // Several peers may report the end of one operation. The first success counts, or else the
     // first failure.
@@ -101,7 +101,7 @@ pub(super) fn attempts(
         let result = match end {
             Some((false, _)) => Status::Complete,
             None if !is_present(asked.peer, asked.at) => Status::Absent,
-            None if stays(asked.peer, asked.at) => Status::Running,
+            None if stays_online(asked.peer, asked.at) => Status::Running,
             _ => Status::Failed,
         };
         let end = end.map(|it| it.1);

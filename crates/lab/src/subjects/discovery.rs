@@ -178,9 +178,9 @@ where
     fn forgery(&self, behaviour: Behaviour) -> Option<Forgery<D::Message>> {
         D::FALSE_HOLDER?;
         match behaviour {
-            Behaviour::Lie(Lie::Providers) => Some(claim::<D>),
+            Behaviour::Lie(Lie::Providers) => Some(claim_to_hold::<D>),
             Behaviour::Equivocate => Some(|message, from, to, rng| {
-                is_deceived(to).then(|| claim::<D>(message, from, to, rng))?
+                is_deceived(to).then(|| claim_to_hold::<D>(message, from, to, rng))?
             }),
             _ => None,
         }
@@ -220,7 +220,7 @@ fn located(event: &Event) -> Option<Located> {
 }
 
 /// Answers a search with the claim that the sender holds the item.
-fn claim<D: Discovery>(
+fn claim_to_hold<D: Discovery>(
     message: &mut D::Message,
     from: Peer,
     _: Peer,
@@ -242,13 +242,13 @@ pub fn item(kind: &str, ask: &mut Ask<'_>) -> Key {
 /// Returns the error for a scenario whose workloads refer to items that no peer announces.
 #[must_use]
 pub fn unannounced(scenario: &Scenario) -> Option<String> {
-    let is_asked = |kind: &str| {
+    let has_workload = |kind: &str| {
         let mut workloads = scenario.workload.iter();
         workloads.any(|w| matches!(&w.what, scenario::Operation::Other(other) if other == kind))
     };
     let why =
         "nothing is announced that could be found: add a [[workload]] with kind = \"announce\"";
-    ((is_asked(FIND) || is_asked(COPY)) && !is_asked(ANNOUNCE)).then(|| why.to_owned())
+    ((has_workload(FIND) || has_workload(COPY)) && !has_workload(ANNOUNCE)).then(|| why.to_owned())
 }
 
 /// Returns the measures of any discovery protocol. `finding` names the messages that searches
@@ -258,7 +258,7 @@ pub fn measures<S: Subject>(
     finding: &[&str],
     located: &dyn Fn(&subject::Event<S>) -> Option<Located>,
 ) -> Vec<Measure> {
-    let mut measures = success(&judge(seen, located), seen.from);
+    let mut measures = success(&find_outcomes(seen, located), seen.from);
     measures.extend(cost(seen, finding));
     measures
 }
@@ -276,7 +276,10 @@ pub fn routes<S: Subject>(
         };
         (find.number, route)
     };
-    judge(seen, located).into_iter().map(route).collect()
+    find_outcomes(seen, located)
+        .into_iter()
+        .map(route)
+        .collect()
 }
 
 /// A successful find.
@@ -289,7 +292,7 @@ struct Hit {
 }
 
 /// Returns the finds that could succeed, each with a `Hit` if it did.
-fn judge<S: Subject>(
+fn find_outcomes<S: Subject>(
     seen: &Seen<'_, S>,
     located: &dyn Fn(&subject::Event<S>) -> Option<Located>,
 ) -> Vec<(Asked, Option<Hit>)> {
@@ -301,7 +304,7 @@ fn judge<S: Subject>(
     }
     let was_issued = |asked: &&Asked| seen.is_there(asked.peer, asked.at);
     let all = holders(seen.asked.iter().filter(was_issued));
-    let mut judged = Vec::new();
+    let mut outcomes = Vec::new();
     for find in seen.asked.iter().filter(|asked| asked.kind == FIND) {
         let holders = find.about.and_then(|about| all.get(&about));
         let is_holder = |peer: Peer, at: Time| {
@@ -330,14 +333,14 @@ fn judge<S: Subject>(
                 stretch: direct.map(|direct| seconds / direct.as_secs_f64()),
             }
         });
-        judged.push((*find, hit));
+        outcomes.push((*find, hit));
     }
-    judged
+    outcomes
 }
 
 /// Returns the success rate of the finds since `from`, and their duration, hops and stretch.
-fn success(judged: &[(Asked, Option<Hit>)], from: Time) -> Vec<Measure> {
-    let counted = judged.iter().filter(|it| it.0.at >= from);
+fn success(outcomes: &[(Asked, Option<Hit>)], from: Time) -> Vec<Measure> {
+    let counted = outcomes.iter().filter(|it| it.0.at >= from);
     let hits = Vec::from_iter(counted.clone().filter_map(|it| it.1.as_ref()));
     let hops = Vec::from_iter(hits.iter().map(|hit| f64::from(hit.hops)));
     let seconds = Vec::from_iter(hits.iter().map(|hit| hit.seconds));

@@ -83,8 +83,8 @@ impl Subject for People {
         },
     }];
 
-    const LAWS: &'static [&'static str] = &[ONCE, TRUTH, ARRIVAL];
-    const STATE_LAWS: &'static [&'static str] = &[ONCE, TRUTH];
+    const LAWS: &'static [&'static str] = &[AT_MOST_ONCE, DURABLE_DELIVERY, EVENTUAL_DELIVERY];
+    const STATE_LAWS: &'static [&'static str] = &[AT_MOST_ONCE, DURABLE_DELIVERY];
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
         let why = "announce must be more than nothing";
@@ -178,9 +178,9 @@ impl Subject for People {
     }
 }
 
-const ONCE: &str = "once";
-const TRUTH: &str = "truth";
-const ARRIVAL: &str = "arrival";
+const AT_MOST_ONCE: &str = "once";
+const DURABLE_DELIVERY: &str = "truth";
+const EVENTUAL_DELIVERY: &str = "arrival";
 
 /// One of the three delivery guarantees. Peers that have lost their disk are exempt, because their
 /// stored messages are gone.
@@ -201,8 +201,8 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
 
     fn says(&self) -> &'static str {
         match self.name {
-            ONCE => "no message is handed over twice",
-            TRUTH => "what is called delivered is on the receiver's disk",
+            AT_MOST_ONCE => "no message is handed over twice",
+            DURABLE_DELIVERY => "what is called delivered is on the receiver's disk",
             _ => "what is on the sender's disk arrives, once the network is whole",
         }
     }
@@ -217,7 +217,7 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
     }
 
     fn on_look(&mut self, view: &View<'_, Mail, Heard<Mail>>) -> Verdict {
-        if self.name == ARRIVAL && view.is_end() {
+        if self.name == EVENTUAL_DELIVERY && view.is_end() {
             return self.check_eventual_delivery(view);
         }
         self.on_peers(&view.shown())
@@ -238,7 +238,7 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
             *checked = host.events().len();
             for (_, event) in new {
                 match event {
-                    Event::Letter(message) if self.name == ONCE => {
+                    Event::Letter(message) if self.name == AT_MOST_ONCE => {
                         let is_new = self.delivered.insert((peer, message.from, message.id));
                         if !is_new && !self.wiped.contains(&peer) {
                             let found = format!("{} of {:?} again", message.id, message.from);
@@ -249,7 +249,7 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
                         to,
                         id,
                         state: State::Delivered,
-                    } if self.name == TRUTH => {
+                    } if self.name == DURABLE_DELIVERY => {
                         let other = keys
                             .get(to)
                             .filter(|other| !self.wiped.contains(&other.peer));

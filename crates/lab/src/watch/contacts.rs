@@ -26,9 +26,9 @@ use peerglass_trace::topology::{Change, Link, Topology};
 use peerglass_trace::{Record, What};
 use serde::Serialize;
 
-use super::breaking::Breaking;
 use super::healing::{Healing, PartitionTracker};
 use super::load::Spread;
+use super::resilience::Breaking;
 use crate::summary::{NEXT_LINE, Quantiles, mean, seconds};
 
 /// The maximum number of source peers from which path lengths are measured.
@@ -77,7 +77,7 @@ pub struct GraphReport {
 
 impl ContactReport {
     /// Returns a placeholder report in which every metric is present.
-    pub(super) fn to_come() -> Self {
+    pub(super) fn placeholder() -> Self {
         let times = Some(Quantiles::default());
         Self {
             first_contact: times,

@@ -2,7 +2,7 @@
 //! peers find contacts, the overlay graph, and its resilience to crashes and partitions.
 //!
 //! ```text
-//!   simulation ──records──▶ Watching ─┬─▶ Load, Contacts: counted as they come
+//!   simulation ──records──▶ Counting ─┬─▶ Load, Contacts: counted as they come
 //!                                     └─▶ the recorder that the run has anyway
 //!   findings ◀── Watched ◀── at the end
 //! ```
@@ -14,13 +14,13 @@
 //! |---|---|
 //! | `load` | messages and bytes per peer, and their imbalance |
 //! | `contacts` | the overlay: time to find contacts, their number, and the graph's structure |
-//! | `breaking` | how many peers can fail before the overlay is disconnected |
+//! | `resilience` | how many peers can fail before the overlay is disconnected |
 //! | `healing` | recovery from a partition |
 
-mod breaking;
 mod contacts;
 mod healing;
 mod load;
+mod resilience;
 
 use std::fmt;
 
@@ -29,10 +29,10 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-pub use breaking::Breaking;
 pub use contacts::ContactReport;
 pub use healing::Healing;
 pub use load::{LoadReport, Spread};
+pub use resilience::Breaking;
 
 use contacts::Contacts;
 use load::Load;
@@ -98,10 +98,10 @@ pub struct Watched {
 
 impl Watched {
     /// Returns a placeholder with every metric that `spec` can produce.
-    pub(crate) fn to_come(spec: WatchSpec) -> Self {
+    pub(crate) fn placeholder(spec: WatchSpec) -> Self {
         Self {
             load: spec.load.then(LoadReport::default),
-            contacts: spec.contacts.then(ContactReport::to_come),
+            contacts: spec.contacts.then(ContactReport::placeholder),
         }
     }
 }

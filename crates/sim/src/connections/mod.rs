@@ -30,7 +30,7 @@ pub(crate) const STREAM_IDLE: Duration = Duration::from_secs(30);
 /// The real node closes a connection without streams after this long.
 const CONNECTION_IDLE: Duration = Duration::from_secs(60);
 /// Separates the RNG of retransmissions from the others.
-pub(crate) const RETRANSMISSIONS: u64 = 0x7265_7365_6e64_2121;
+pub(crate) const RETRANSMISSION_SALT: u64 = 0x7265_7365_6e64_2121;
 
 /// A class of traffic on a connection. The protocol is negotiated separately for each.
 #[derive(Clone, Copy)]
@@ -167,7 +167,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let now = self.shard.now;
         let world = self.world;
         let step = !packet.order ^ now.as_nanos();
-        let mut rng = Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, step);
+        let mut rng = Rng::for_step(world.seed ^ RETRANSMISSION_SALT, packet.from, step);
         let mut attempt = |samples, lost| {
             let route = world.route(packet.from, packet.to);
             // A retransmission repeats only the request or the answer.
@@ -236,7 +236,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             deadline: self.shard.now + IDLE_TIMEOUT,
             samples,
             attempts: Attempts::new(packets(queued.envelope.bytes.into())),
-            rng: Rng::for_step(seed ^ RETRANSMISSIONS, packet.from, packet.order),
+            rng: Rng::for_step(seed ^ RETRANSMISSION_SALT, packet.from, packet.order),
         }
     }
 

@@ -282,7 +282,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_packet_is_lost_for_sure_or_never_at_the_ends(seed: u64, order: u64, mut bad: bool) {
+        fn loss_probabilities_of_zero_and_one_are_exact(seed: u64, order: u64, mut bad: bool) {
             let rng = || Rng::for_step(seed, Peer(0), order);
             let before = bad;
             prop_assert!(!Loss::None.lose(&mut bad, &mut rng()) && !Loss::Bernoulli(0.0).lose(&mut bad, &mut rng()));

@@ -140,9 +140,9 @@ pub enum Verdict {
 }
 
 /// Separates the RNGs of packets from those of handlers.
-const PACKETS: u64 = 0x7061_636b_6574_7321;
-const RETURNS: u64 = 0x7265_7475_726e_7321;
-const DISTANCES: u64 = 0x6469_7374_616e_6365;
+const PACKET_SALT: u64 = 0x7061_636b_6574_7321;
+const REFUSAL_SALT: u64 = 0x7265_7475_726e_7321;
+const DISTANCE_SALT: u64 = 0x6469_7374_616e_6365;
 
 impl Network {
     /// Checks all parameters.
@@ -196,7 +196,7 @@ impl Network {
         packet: &Packet,
         bad: Option<&mut bool>,
     ) -> Verdict {
-        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        let mut rng = Rng::for_step(seed ^ PACKET_SALT, packet.from, packet.order);
         if bad.is_some_and(|bad| self.loss.lose(bad, &mut rng)) {
             return Verdict::Lost(DropCause::Loss);
         }
@@ -221,7 +221,7 @@ impl Network {
         packet: &Packet,
         bad: &mut bool,
     ) -> Option<Duration> {
-        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        let mut rng = Rng::for_step(seed ^ PACKET_SALT, packet.from, packet.order);
         if self.loss.lose(bad, &mut rng) {
             None
         } else {
@@ -236,7 +236,7 @@ impl Network {
         seed: u64,
         packet: &Packet,
     ) -> Duration {
-        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        let mut rng = Rng::for_step(seed ^ PACKET_SALT, packet.from, packet.order);
         self.transit(quantiles, seed, packet, &mut rng)
     }
 
@@ -285,7 +285,7 @@ impl Network {
         to: Peer,
     ) -> Duration {
         let packet = Packet { from, to, order: 0 };
-        let mut rng = Rng::for_step(seed ^ DISTANCES, from, u64::from(to.0));
+        let mut rng = Rng::for_step(seed ^ DISTANCE_SALT, from, u64::from(to.0));
         self.spread
             .draw(&self.latency, quantiles, seed, &packet, &mut rng)
     }
@@ -308,7 +308,7 @@ impl Network {
             Detection::Never => None,
             Detection::After(delay) => Some(delay),
             Detection::RoundTrip => {
-                let mut rng = Rng::for_step(seed ^ RETURNS, packet.from, packet.order);
+                let mut rng = Rng::for_step(seed ^ REFUSAL_SALT, packet.from, packet.order);
                 let (from, to) = (packet.to, packet.from);
                 Some(self.transit(
                     quantiles,

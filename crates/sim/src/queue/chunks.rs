@@ -96,7 +96,7 @@ impl<T> Chunks<T> {
 
     /// Appends an entry to `bucket`, and returns its empty item.
     #[inline(always)]
-    pub(super) fn vacancy(&mut self, bucket: &mut Bucket, stamp: Stamp) -> &mut Option<T> {
+    pub(super) fn vacant_entry(&mut self, bucket: &mut Bucket, stamp: Stamp) -> &mut Option<T> {
         let last = self.all.get(bucket.last as usize);
         if last.is_none_or(|chunk| chunk.len == CHUNK_LEN as u32) {
             let fresh = self.fresh();
@@ -131,7 +131,7 @@ impl<T> Chunks<T> {
 
     /// Calls `visit` with the index and stamp of each event in a bucket, in insertion order.
     /// Appends the bucket's chunks to `chunks`.
-    pub(super) fn unchain(
+    pub(super) fn visit_bucket(
         &self,
         bucket: Bucket,
         chunks: &mut Vec<u32>,

@@ -32,7 +32,7 @@ impl<T> Late<T> {
     }
 
     /// Adds an entry with this stamp, and returns its empty item for the caller to fill.
-    pub(super) fn vacancy(&mut self, stamp: Stamp) -> &mut Option<T> {
+    pub(super) fn vacant_entry(&mut self, stamp: Stamp) -> &mut Option<T> {
         let at = self.free.pop().unwrap_or_else(|| {
             self.items.push(None);
             (self.items.len() - 1) as u32

@@ -143,17 +143,17 @@ impl<T> Queue<T> {
     #[inline(always)]
     pub(crate) fn push_with(&mut self, stamp: Stamp, item: impl FnOnce() -> T) {
         // Dropping the `None` would read memory that is not in the cache.
-        core::mem::forget(self.vacancy(stamp).replace(item()));
+        core::mem::forget(self.vacant_entry(stamp).replace(item()));
     }
 
     /// Adds an entry with this stamp, and returns its empty item for the caller to fill.
-    fn vacancy(&mut self, stamp: Stamp) -> &mut Option<T> {
+    fn vacant_entry(&mut self, stamp: Stamp) -> &mut Option<T> {
         self.len += 1;
         let window = stamp.time.as_nanos() >> self.shift;
         if window < self.ring.next() {
-            self.late.vacancy(stamp)
+            self.late.vacant_entry(stamp)
         } else {
-            self.ring.vacancy(window, stamp, &mut self.chunks)
+            self.ring.vacant_entry(window, stamp, &mut self.chunks)
         }
     }
 
@@ -259,7 +259,7 @@ impl<T> Queue<T> {
         let chunks = &self.chunks;
         let sorted = &mut self.sorted;
         let mask = (1u64 << self.shift) - 1;
-        chunks.unchain(bucket, &mut self.open, |index, stamp| {
+        chunks.visit_bucket(bucket, &mut self.open, |index, stamp| {
             sorted.push((stamp.time.as_nanos() & mask) << 32 | u64::from(index))
         });
         self.sorted.sort_unstable();

@@ -47,7 +47,7 @@ impl Ring {
 
     /// Adds an event of a window that has not been opened, and returns its empty item.
     #[inline(always)]
-    pub(super) fn vacancy<'a, T>(
+    pub(super) fn vacant_entry<'a, T>(
         &mut self,
         window: u64,
         stamp: Stamp,
@@ -61,7 +61,7 @@ impl Ring {
             self.occupied[at / 64] |= 1 << (at % 64);
             &mut self.buckets[at]
         };
-        chunks.vacancy(bucket, stamp)
+        chunks.vacant_entry(bucket, stamp)
     }
 
     /// Takes the bucket of the next non-empty window. All windows up to it then count as opened.
@@ -105,7 +105,7 @@ impl Ring {
             let bucket = epoch.remove();
             chunks.drain(bucket, |chunks, entry| {
                 let window = entry.stamp.time.as_nanos() >> shift;
-                *self.vacancy(window, entry.stamp, chunks) = entry.item;
+                *self.vacant_entry(window, entry.stamp, chunks) = entry.item;
             });
         }
     }

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_near_theory_may_lie_outside_but_not_far() {
+    fn an_approximate_theory_must_lie_within_the_tolerance() {
         let within = Tolerance::Within(0.05);
         assert!(comparison(1.04, 0.01).holds(within), "outside, but near");
         assert!(!comparison(0.94, 0.01).holds(within), "far");

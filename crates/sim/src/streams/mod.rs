@@ -93,7 +93,7 @@ pub(crate) enum StreamEvent {
     /// The last byte of a message has left, and arrives at this time.
     Left(Item, Time),
     /// The message with this key has outlasted a fault that dropped every packet.
-    Outlasted { key: usize, fault: &'static str },
+    SurvivedOutage { key: usize, fault: &'static str },
     /// The connection has closed before a message had left.
     Lost(Item, DropCause),
     /// The connection has closed, in both directions.

@@ -13,9 +13,9 @@ use peerglass_record::DropCause;
 
 use super::queue::{Queue, mean_delay};
 use super::shared_links::{SMALL, SharedLinks};
-use super::window::{ROUNDS, Rounds, Sample, Window};
+use super::window::{ROUNDS, RoundTripTimes, Sample, Window};
 use super::{Item, Pair, Path, StreamEvent};
-use crate::connections::{Dial, RETRANSMISSIONS, STREAM_IDLE};
+use crate::connections::{Dial, RETRANSMISSION_SALT, STREAM_IDLE};
 use crate::network::transport::{IDLE_TIMEOUT, PACKET, packets, retransmission};
 use crate::network::{Flow, Transport};
 
@@ -131,7 +131,12 @@ impl Stream {
             if let Some(fault) = self.path.route.blocking_fault()
                 && path.route.blocking_fault().is_none()
             {
-                let event = |it: &Item| (self.pair, StreamEvent::Outlasted { key: it.key, fault });
+                let event = |it: &Item| {
+                    (
+                        self.pair,
+                        StreamEvent::SurvivedOutage { key: it.key, fault },
+                    )
+                };
                 shared_links.events.extend(self.items().map(event));
             }
             self.path = path;
@@ -253,7 +258,7 @@ impl Stream {
         let max_window = self
             .transport
             .window(self.offset - self.slow_start_offset, loss);
-        match self.window.mean(self.rounds(ack_delay)) {
+        match self.window.mean(self.rtts(ack_delay)) {
             Some(window) if window < max_window => (window, Some(ROUNDS * window)),
             _ => {
                 let is_growing = max_window < self.transport.window(u32::MAX.into(), loss);
@@ -262,10 +267,10 @@ impl Stream {
         }
     }
 
-    fn rounds(&self, ack_delay: Duration) -> Rounds {
+    fn rtts(&self, ack_delay: Duration) -> RoundTripTimes {
         let min_rtt = self.path.route.round_trip;
         let acknowledged = min_rtt.saturating_add(ack_delay).as_secs_f64();
-        Rounds {
+        RoundTripTimes {
             min_rtt: min_rtt.as_secs_f64(),
             acknowledged,
             full: acknowledged + mean_delay(min_rtt).as_secs_f64(),
@@ -281,12 +286,12 @@ impl Stream {
         if !segment.ack_delay.is_zero() {
             shared_links.acknowledge(now, self.pair, bytes as u64);
         }
-        let rounds = self.rounds(segment.ack_delay);
+        let rtts = self.rtts(segment.ack_delay);
         let seconds = now.since(segment.began).as_secs_f64();
         // A small message alone does not show what the path can carry.
-        if (!is_small || self.queue.len() > 1) && seconds > 0.0 && rounds.min_rtt > 0.0 {
+        if (!is_small || self.queue.len() > 1) && seconds > 0.0 && rtts.min_rtt > 0.0 {
             self.window.update(&Sample {
-                rounds,
+                rtts,
                 window: segment.window,
                 bytes: bytes / self.transport.overhead(),
                 seconds,
@@ -336,7 +341,11 @@ impl Stream {
             .round_trip
             .div_duration_f64(now.since(self.began))
             .min(1.0);
-        let rng = &mut Rng::for_step(shared_links.seed ^ RETRANSMISSIONS, self.pair.0, item.order);
+        let rng = &mut Rng::for_step(
+            shared_links.seed ^ RETRANSMISSION_SALT,
+            self.pair.0,
+            item.order,
+        );
         let loss = route.loss + (1.0 - route.loss) * self.forward_queue.loss;
         let round_trip = route.round_trip.saturating_add(self.forward_queue.mean());
         let delay = retransmission(tail * packets(item.bytes), loss, round_trip, rng);

@@ -38,7 +38,7 @@ pub(super) enum Window {
 
 /// The round-trip times of a segment, in seconds.
 #[derive(Clone, Copy)]
-pub(super) struct Rounds {
+pub(super) struct RoundTripTimes {
     /// Without queues.
     pub(super) min_rtt: f64,
     /// With the queues that its acknowledgements meet.
@@ -49,7 +49,7 @@ pub(super) struct Rounds {
 
 /// A segment that has left.
 pub(super) struct Sample {
-    pub(super) rounds: Rounds,
+    pub(super) rtts: RoundTripTimes,
     /// The window that it was allowed.
     pub(super) window: f64,
     /// Its size, including retransmissions.
@@ -65,27 +65,27 @@ impl Window {
 
     /// Returns the mean window of the next [`ROUNDS`] if no link limits the stream, or `None` in
     /// slow start.
-    pub(super) fn mean(self, rounds: Rounds) -> Option<f64> {
+    pub(super) fn mean(self, rtts: RoundTripTimes) -> Option<f64> {
         let Self::Steady { model, reno } = self else {
             return None;
         };
-        let model = model * libm::pow(rounds.growth().max(1.0), ROUNDS / 2.0);
+        let model = model * libm::pow(rtts.growth().max(1.0), ROUNDS / 2.0);
         let reno = reno + ROUNDS / 2.0 * MSS;
         Some(model.max(reno).max(MIN_PACKETS * MSS))
     }
 
     pub(super) fn update(&mut self, sample: &Sample) {
-        let Sample { rounds, .. } = *sample;
+        let Sample { rtts, .. } = *sample;
         let rate = sample.bytes / sample.seconds;
-        let count = sample.seconds / rounds.acknowledged;
+        let count = sample.seconds / rtts.acknowledged;
         // Leave room for the growth that `Window::mean` adds for the next segment.
         let max_reno = (reno_packets(sample.loss) - ROUNDS / 2.0).max(0.0) * MSS;
-        let bdp = rate * rounds.min_rtt;
-        let is_full = STEADY_GAIN * rate * rounds.acknowledged < sample.window;
+        let bdp = rate * rtts.min_rtt;
+        let is_full = STEADY_GAIN * rate * rtts.acknowledged < sample.window;
         match self {
             Self::SlowStart { .. } if !is_full => {}
             Self::SlowStart { full_rounds } => {
-                *full_rounds += sample.seconds / rounds.full;
+                *full_rounds += sample.seconds / rtts.full;
                 if *full_rounds >= FULL_ROUNDS {
                     let model = STEADY_GAIN * bdp;
                     let reno = max_reno.min(BETA * bdp);
@@ -94,23 +94,23 @@ impl Window {
             }
             Self::Steady { model, reno } => {
                 let measured = STEADY_GAIN * bdp;
-                *model = if !is_full && rounds.growth() > 1.0 {
+                *model = if !is_full && rtts.growth() > 1.0 {
                     // Only what was in use can grow: another cap may have limited the segment.
                     model.max(*reno).min(sample.window)
-                        * libm::pow(rounds.growth(), count.min(ROUNDS))
+                        * libm::pow(rtts.growth(), count.min(ROUNDS))
                 } else {
                     measured.max(*model + (measured - *model) * (count / ROUNDS).min(1.0))
                 };
                 *reno = (*reno + count * MSS).min(max_reno);
                 if is_full {
-                    *reno = reno.min(rate * rounds.full);
+                    *reno = reno.min(rate * rtts.full);
                 }
             }
         }
     }
 }
 
-impl Rounds {
+impl RoundTripTimes {
     /// Returns the factor by which a round changes the model window, if that limits the stream.
     fn growth(self) -> f64 {
         STEADY_GAIN * self.min_rtt / self.acknowledged
@@ -126,7 +126,7 @@ pub(super) fn reno_packets(loss: f64) -> f64 {
 mod tests {
     use super::*;
 
-    const IDLE: Rounds = Rounds {
+    const IDLE: RoundTripTimes = RoundTripTimes {
         min_rtt: 0.1,
         acknowledged: 0.1,
         full: 0.17,
@@ -138,7 +138,7 @@ mod tests {
         let rate = share.min(allowed / IDLE.min_rtt);
         let seconds = ROUNDS * IDLE.min_rtt;
         window.update(&Sample {
-            rounds: IDLE,
+            rtts: IDLE,
             window: allowed,
             bytes: rate * seconds,
             seconds,
@@ -154,7 +154,7 @@ mod tests {
             reno: 0.0,
         };
         let sample = Sample {
-            rounds: IDLE,
+            rtts: IDLE,
             window: 1e5,
             bytes: 6e5,
             seconds: 0.6,

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_of_another_name_or_size_breaks_the_law_and_no_other_does() {
+    fn only_a_block_with_a_wrong_cid_or_size_is_a_violation() {
         let dag = Dag::synthetic(1, 3 << 20, Shape::default());
         let right: Vec<(Cid, u32)> = (0..dag.len() as u32)
             .map(|block| (*dag.cid(block), dag.size(block)))

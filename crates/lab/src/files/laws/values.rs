@@ -153,7 +153,7 @@ impl Values {
     }
 
     /// Returns whether a quorum of peers holds older versions, so that a GET may see only those.
-    fn is_outvoted(&self, record: &Record, fork: &Simulation<Stack, LabHost, Off>) -> bool {
+    fn has_stale_quorum(&self, record: &Record, fork: &Simulation<Stack, LabHost, Off>) -> bool {
         let is_older =
             |other: &&Record| other.name == record.name && other.version() < record.version();
         let older: Vec<_> = self
@@ -226,7 +226,7 @@ impl Law<Stack, LabHost> for Values {
         let mut reads: Vec<Read<'_>> = Vec::new();
         for record in records
             .into_iter()
-            .filter(|record| !self.is_outvoted(record, &fork))
+            .filter(|record| !self.has_stale_quorum(record, &fork))
             .take(MAX_RECORDS)
         {
             let near = closest(view, record.name.key());
@@ -264,12 +264,12 @@ impl Law<Stack, LabHost> for Values {
         fork.run_until(time);
         reads
             .iter()
-            .try_for_each(|read| read.judge(fork.host(read.reader)))
+            .try_for_each(|read| read.verify(fork.host(read.reader)))
     }
 }
 
 impl Read<'_> {
-    fn judge(&self, host: Option<&LabHost>) -> Verdict {
+    fn verify(&self, host: Option<&LabHost>) -> Verdict {
         let answer = host
             .and_then(|host| {
                 host.answers()
@@ -277,7 +277,7 @@ impl Read<'_> {
                     .find(|answered| answered.tag == self.tag)
             })
             .map(|answered| &answered.answer);
-        let Err(found) = self.record.judge(answer) else {
+        let Err(found) = self.record.verify(answer) else {
             return Ok(());
         };
         let holders: Vec<String> = self.holders.iter().map(ToString::to_string).collect();

@@ -7,7 +7,7 @@ use peerglass_core::{Acquaintances, Peer, Time};
 use peerglass_kad::{Name, Target};
 use peerglass_stack::{Command, Tag};
 
-use super::{Asked, Fetch, Get, Lookup, Orders, OrdersBuilder, Put};
+use super::{Asked, Fetch, Get, Lookup, OperationsBuilder, Orders, Put};
 use crate::files::host::{Answer, Catalogue};
 use crate::files::value;
 use crate::interface::{InjectError, Reply, Request, Requested};
@@ -71,7 +71,7 @@ impl Orders {
         if let Request::Share(name, size) = &request {
             register(name, *size, scenario, catalogue)?;
         }
-        let mut builder = OrdersBuilder {
+        let mut builder = OperationsBuilder {
             planner,
             commands,
             roots: &catalogue.roots(),
@@ -116,12 +116,12 @@ impl Orders {
     }
 }
 
-impl OrdersBuilder<'_, '_> {
+impl OperationsBuilder<'_, '_> {
     pub(super) fn find_node(&mut self, target: Target, peer: Peer, at: Time) -> Tag {
         let tag = Asked::Lookup(self.operations.lookups.len() as u32).tag();
         let key = target.key(Acquaintances::derived(self.planner.seed));
         self.operations.lookups.push(Lookup { tag, peer, at, key });
-        self.ask(at, peer, Command::FindNode { tag, target });
+        self.schedule(at, peer, Command::FindNode { tag, target });
         tag
     }
 
@@ -137,14 +137,14 @@ impl OrdersBuilder<'_, '_> {
             name,
             size,
         });
-        self.ask(at, peer, Command::PutValue { tag, key, value });
+        self.schedule(at, peer, Command::PutValue { tag, key, value });
         tag
     }
 
     pub(super) fn get(&mut self, name: Name, peer: Peer, at: Time) -> Tag {
         let tag = Asked::Get(self.operations.gets.len() as u32).tag();
         let key = name.bytes().to_vec();
-        self.ask(at, peer, Command::GetValue { tag, key });
+        self.schedule(at, peer, Command::GetValue { tag, key });
         self.operations.gets.push(Get {
             tag,
             peer,
@@ -167,7 +167,7 @@ impl OrdersBuilder<'_, '_> {
         self.fetch(content, peer, at);
         let spec = self.planner.scenario.content.get(content);
         if spec.is_none() {
-            self.ask(at, peer, Command::RarestFirst { tag });
+            self.schedule(at, peer, Command::RarestFirst { tag });
         }
         if spec.is_none_or(|it| it.swarm || it.reshare) {
             self.operations.reshare.push((peer, content));

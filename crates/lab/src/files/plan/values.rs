@@ -4,7 +4,7 @@ use peerglass_core::{Peer, Rng, Time};
 use peerglass_kad::Name;
 use peerglass_stack::Tag;
 
-use super::OrdersBuilder;
+use super::OperationsBuilder;
 use super::zipf::Zipf;
 use crate::files::value;
 use crate::planner::Members;
@@ -47,7 +47,7 @@ impl Put {
     }
 }
 
-impl OrdersBuilder<'_, '_> {
+impl OperationsBuilder<'_, '_> {
     /// Puts each value once, in order of popularity. Further puts write newer versions of values
     /// sampled by popularity.
     pub(super) fn plan_puts(

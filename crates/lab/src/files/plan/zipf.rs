@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_exponent_all_are_alike_and_without_items_nothing_breaks() {
+    fn exponent_zero_is_uniform_and_zero_items_do_not_panic() {
         assert_eq!(Zipf::new(4, 0.0).cumulative, [0.25, 0.5, 0.75, 1.0]);
         assert_eq!(Zipf::new(0, 1.0).draw(&mut Rng::new(1)), 0);
     }

@@ -146,7 +146,7 @@ impl Flows {
         if !self.finished.is_empty() {
             return Some(self.now);
         }
-        self.settle();
+        self.update_rates();
         self.next().map(|(time, _)| time)
     }
 
@@ -180,7 +180,7 @@ impl Flows {
             return;
         }
         self.advance(now);
-        self.settle();
+        self.update_rates();
         let Some(link) = self.table.link(link) else {
             return;
         };
@@ -223,7 +223,7 @@ impl Flows {
     /// Returns the rate of a transfer in bits per second, which is infinite without any limit, or
     /// `None` if it is not active.
     pub fn rate(&mut self, id: u64) -> Option<f64> {
-        self.settle();
+        self.update_rates();
         self.table.find(id).map(|slot| self.table.flow(slot).rate)
     }
 
@@ -259,7 +259,7 @@ impl Flows {
     /// Completes the flows that are due up to `now`, one instant at a time, because each completion
     /// speeds up other flows.
     fn run(&mut self, now: Time) {
-        self.settle();
+        self.update_rates();
         while let Some((time, _)) = self.next().filter(|(time, _)| *time <= now) {
             self.now = self.now.max(time);
             while let Some((_, slot)) = self.next().filter(|(other, _)| *other == time) {
@@ -268,7 +268,7 @@ impl Flows {
             }
             // More may change at the last instant, so its rates are computed on demand.
             if time < now {
-                self.settle();
+                self.update_rates();
             }
         }
         self.now = now;

@@ -18,7 +18,7 @@ const ROUNDING: f64 = 1e-9;
 
 impl Flows {
     /// Recomputes the rates of all flows that the pending changes can affect.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn update_rates(&mut self) {
         while !self.changed_flows.is_empty() || !self.changed_links.is_empty() {
             let (flows, links) = self.component();
             let mut maybe_overloaded = self.share(&flows, &links);

@@ -217,7 +217,7 @@ fn simulate(history: &[(u64, Request)], mut look: impl FnMut(&mut Flows, &[usize
 
 /// Checks max-min fairness for all flows, including those whose rates were not recomputed.
 fn assert_fair(flows: &mut Flows, classes: &[usize]) {
-    flows.settle();
+    flows.update_rates();
     let limit = |(peer, direction): LinkId| {
         let (up, down) = CLASSES[classes[peer.index()]];
         if direction == Direction::Up { up } else { down }

@@ -21,9 +21,9 @@ use peerglass_core::Rng;
 use super::Latency;
 
 /// The number of linear segments from p = 0 to 1.
-const LINES: usize = 1024;
+const SEGMENTS: usize = 1024;
 /// The number of segments at each end that are too curved to interpolate, and are computed exactly.
-const TAIL_LINES: usize = LINES / 40;
+const TAIL_SEGMENTS: usize = SEGMENTS / 40;
 
 /// The quantiles of a normal or log-normal latency.
 #[derive(Clone, Debug)]
@@ -37,11 +37,11 @@ impl QuantileTable {
     pub(crate) fn of(latency: &Latency) -> Option<Self> {
         let height = |i: usize| {
             latency
-                .quantile(i as f64 / LINES as f64)
+                .quantile(i as f64 / SEGMENTS as f64)
                 .map(|nanos| nanos as f32)
         };
         Some(Self {
-            points: (0..=LINES).map(height).collect::<Option<_>>()?,
+            points: (0..=SEGMENTS).map(height).collect::<Option<_>>()?,
         })
     }
 
@@ -49,11 +49,11 @@ impl QuantileTable {
     #[inline]
     pub(crate) fn draw(&self, latency: &Latency, rng: &mut Rng) -> f64 {
         let p = rng.unit();
-        let at = p * LINES as f64;
-        let line = (p * LINES as f64) as usize;
-        match self.points.get(line..line + 2) {
-            Some([from, to]) if (TAIL_LINES..LINES - TAIL_LINES).contains(&line) => {
-                f64::from(*from) + f64::from(*to - *from) * (at - line as f64)
+        let at = p * SEGMENTS as f64;
+        let segment = (p * SEGMENTS as f64) as usize;
+        match self.points.get(segment..segment + 2) {
+            Some([from, to]) if (TAIL_SEGMENTS..SEGMENTS - TAIL_SEGMENTS).contains(&segment) => {
+                f64::from(*from) + f64::from(*to - *from) * (at - segment as f64)
             }
             _ => latency.quantile(p).unwrap_or_default(),
         }

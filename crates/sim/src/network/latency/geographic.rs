@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_live_where_people_live() {
+    fn cities_are_drawn_by_population() {
         let world = Geographic::default();
         let n = 200_000;
         let mut counts = vec![0u32; CITIES.len()];
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn the_smallest_latency_is_reached_and_not_next_to_nothing() {
+    fn the_minimum_latency_is_attained_and_well_above_zero() {
         let world = Geographic::default();
         assert!(world.min() > Duration::from_millis(1), "{:?}", world.min());
         let lowest = (0..20_000)
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_worlds_are_refused_by_name() {
+    fn invalid_parameters_are_rejected_by_name() {
         let refused = |stretch, median, sigma| {
             Geographic::new(
                 stretch,

@@ -108,7 +108,7 @@ impl Record {
     }
 
     /// Checks the result of a read. The error describes what the reader got instead.
-    pub(super) fn judge(&self, answer: Option<&Answer>) -> Result<(), String> {
+    pub(super) fn verify(&self, answer: Option<&Answer>) -> Result<(), String> {
         match (&self.kind, answer) {
             (Kind::Provider(_), Some(Answer::Providers(found))) if found.contains(&self.author) => {
                 Ok(())

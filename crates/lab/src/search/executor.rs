@@ -1,5 +1,5 @@
-//! [`Stage`]: applies events to peers one at a time, in an order that the caller chooses, and
-//! records them like any other run.
+//! [`OrderExecutor`]: applies events to peers one at a time, in an order that the caller chooses,
+//! and records them like any other run.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::summary::Report;
 const STEP: Duration = Duration::from_millis(1);
 
 /// The peers of a scenario, with their pending messages, timers and requests.
-pub(crate) struct Stage<S: Subject> {
+pub(crate) struct OrderExecutor<S: Subject> {
     adapter: Arc<SubjectAdapter<S>>,
     scenario: Scenario,
     seed: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Stage<S: Subject> {
     frames: Frames<Message<S>>,
     plan: Schedule<Command<S>>,
     asked: Vec<Asked>,
-    actors: Vec<Actor<S>>,
+    nodes: Vec<PeerState<S>>,
     in_flight: Vec<Packet<Message<S>>>,
     /// The pending unreachable notices, for messages whose receiver was down: sender, receiver and
     /// causing record.
@@ -46,7 +46,7 @@ pub(crate) struct Stage<S: Subject> {
 }
 
 /// A peer with its pending timers and requests.
-struct Actor<S: Subject> {
+struct PeerState<S: Subject> {
     life: Life<S::Protocol>,
     is_up: bool,
     /// Whether the peer has ever started.
@@ -57,7 +57,7 @@ struct Actor<S: Subject> {
     /// The time that the peer's handlers see. It advances only when one of its timers fires.
     clock: Duration,
     /// The remaining requests, each with its index among all operations. A join has no index.
-    asks: VecDeque<(Option<usize>, Command<S>)>,
+    requests: VecDeque<(Option<usize>, Command<S>)>,
     host: Heard<S::Protocol>,
     /// The number of messages delivered to it.
     received: u32,
@@ -90,16 +90,16 @@ fn requests_of<S: Subject>(
         let command = adapter.join(join.contacts.clone());
         command.map(|command| (None, command)).into_iter().collect()
     });
-    let mut asks: Vec<VecDeque<_>> = joins.collect();
+    let mut requests: Vec<VecDeque<_>> = joins.collect();
     let commands = std::mem::take(&mut plan.commands).into_iter().enumerate();
     let mut commands: Vec<_> = commands.collect();
     commands.sort_by_cached_key(|(_, (at, ..))| *at);
     for (number, (_, peer, command)) in commands {
-        if let Some(own) = asks.get_mut(peer.index()) {
+        if let Some(own) = requests.get_mut(peer.index()) {
             own.push_back((Some(number), command));
         }
     }
-    asks
+    requests
 }
 
 /// Plans `scenario`, and returns the commands of each peer's requests.
@@ -115,7 +115,7 @@ pub(super) fn commands_of<S: Subject>(
         .collect())
 }
 
-impl<S: Subject> Stage<S> {
+impl<S: Subject> OrderExecutor<S> {
     pub(crate) fn new(
         adapter: Arc<SubjectAdapter<S>>,
         scenario: Scenario,
@@ -124,20 +124,23 @@ impl<S: Subject> Stage<S> {
     ) -> Result<Self, PlanError> {
         let (mut plan, asked) = plan_run(&*adapter, &scenario, seed)?;
         let config = adapter.config(&scenario);
-        let asks = requests_of(&adapter, &mut plan);
-        let actors = asks.into_iter().zip(0..).map(|(asks, me)| Actor {
-            life: Life::new(adapter.peer(&config, Peer(me))),
-            is_up: false,
-            was_up: false,
-            timers: Vec::new(),
-            clock: Duration::ZERO,
-            asks,
-            host: Heard::default(),
-            received: 0,
-            fields: peerglass_core::Shown::default(),
-        });
+        let requests = requests_of(&adapter, &mut plan);
+        let nodes = requests
+            .into_iter()
+            .zip(0..)
+            .map(|(requests, me)| PeerState {
+                life: Life::new(adapter.peer(&config, Peer(me))),
+                is_up: false,
+                was_up: false,
+                timers: Vec::new(),
+                clock: Duration::ZERO,
+                requests,
+                host: Heard::default(),
+                received: 0,
+                fields: peerglass_core::Shown::default(),
+            });
         Ok(Self {
-            actors: actors.collect(),
+            nodes: nodes.collect(),
             frames: adapter.frames(),
             adapter,
             scenario,
@@ -171,7 +174,7 @@ impl<S: Subject> Stage<S> {
     }
 
     pub(super) fn life(&self, peer: u32) -> &Life<S::Protocol> {
-        &self.actors[peer as usize].life
+        &self.nodes[peer as usize].life
     }
 
     fn between(&self, from: u32, to: u32) -> impl Iterator<Item = usize> + '_ {
@@ -188,17 +191,17 @@ impl<S: Subject> Stage<S> {
     /// Returns the reason if the event is impossible. In that case, no peer has changed.
     pub(crate) fn execute(&mut self, turn: &Turn) -> Result<(), String> {
         let me = turn.peer;
-        let Some(actor) = self.actors.get(me as usize) else {
+        let Some(node) = self.nodes.get(me as usize) else {
             return Err(format!("there is no p{me}"));
         };
-        let is_up = actor.is_up;
+        let is_up = node.is_up;
         let expected = turn.what != Happens::Up;
         let depends_on_up = matches!(turn.what, Happens::Up | Happens::Crash | Happens::Timer);
         if depends_on_up && is_up != expected {
             let how = if is_up { "up" } else { "down" };
             return Err(format!("p{me} is {how}"));
         }
-        if turn.what == Happens::Up && actor.was_up && self.scenario.model().permanent_crashes {
+        if turn.what == Happens::Up && node.was_up && self.scenario.model().permanent_crashes {
             return Err(format!(
                 "p{me} would restart, but [model] has permanent_crashes"
             ));
@@ -210,7 +213,7 @@ impl<S: Subject> Stage<S> {
             Happens::Crash => {
                 self.crash(me, "crash", Cause::NONE);
             }
-            Happens::Ask => self.ask(me, turn.dice)?,
+            Happens::Ask => self.issue_request(me, turn.dice)?,
             Happens::Timer => self.fire(me, turn.nth, turn.dice)?,
             Happens::Message if self.notify(turn) => {}
             Happens::Message | Happens::Copy | Happens::Loss => self.packet(turn)?,
@@ -218,18 +221,18 @@ impl<S: Subject> Stage<S> {
         Ok(())
     }
 
-    fn start(&mut self, me: u32, keeps_memory: bool, dice: u64) {
+    fn start(&mut self, me: u32, keeps_memory: bool, seed: u64) {
         let cause = self
             .journal
             .note(self.now, Peer(me), Cause::NONE, |_| What::Up);
         let fresh = self.adapter.peer(&self.config, Peer(me));
-        let actor = &mut self.actors[me as usize];
-        let was_up = std::mem::replace(&mut actor.was_up, true);
-        actor.is_up = true;
+        let node = &mut self.nodes[me as usize];
+        let was_up = std::mem::replace(&mut node.was_up, true);
+        node.is_up = true;
         match (was_up, keeps_memory) {
-            (false, _) => self.handle(me, Input::Start, dice, cause),
-            (true, false) => self.handle(me, Input::Return(fresh), dice, cause),
-            (true, true) => self.call(me, dice, cause, |life, place| {
+            (false, _) => self.handle(me, Input::Start, seed, cause),
+            (true, false) => self.handle(me, Input::Return(fresh), seed, cause),
+            (true, true) => self.call(me, seed, cause, |life, place| {
                 life.run(place, |protocol, _, cx| protocol.restart(cx))
             }),
         }
@@ -245,43 +248,43 @@ impl<S: Subject> Stage<S> {
             now: Time::ZERO,
             dice: 0,
         };
-        let actor = &mut self.actors[me as usize];
-        if actor.life.panic.is_none()
-            && let Some(restored) = actor.life.restored(&place)
+        let node = &mut self.nodes[me as usize];
+        if node.life.panic.is_none()
+            && let Some(restored) = node.life.restored(&place)
         {
-            actor.life.protocol = restored;
+            node.life.protocol = restored;
         }
-        actor.is_up = false;
-        actor.timers.clear();
+        node.is_up = false;
+        node.timers.clear();
         self.crashes += 1;
     }
 
-    fn ask(&mut self, me: u32, dice: u64) -> Result<(), String> {
-        let asked = self.actors[me as usize].asks.pop_front();
+    fn issue_request(&mut self, me: u32, seed: u64) -> Result<(), String> {
+        let asked = self.nodes[me as usize].requests.pop_front();
         let (number, command) = asked.ok_or("its application asks for nothing more")?;
         if let Some(asked) = number.and_then(|number| self.asked.get_mut(number)) {
             asked.at = self.now;
         }
-        if !self.actors[me as usize].is_up {
+        if !self.nodes[me as usize].is_up {
             return Ok(());
         }
         let cause = self.journal.note(self.now, Peer(me), Cause::NONE, |words| {
             What::Command(words.describe(&command))
         });
-        self.handle(me, Input::Command(command), dice, cause);
+        self.handle(me, Input::Command(command), seed, cause);
         Ok(())
     }
 
-    fn fire(&mut self, me: u32, nth: u64, dice: u64) -> Result<(), String> {
-        let actor = &mut self.actors[me as usize];
-        if nth >= actor.timers.len() as u64 {
+    fn fire(&mut self, me: u32, nth: u64, seed: u64) -> Result<(), String> {
+        let node = &mut self.nodes[me as usize];
+        if nth >= node.timers.len() as u64 {
             return Err(format!("p{me} has set no such timer"));
         }
-        let (left, timer, due, cause) = actor.timers.remove(nth as usize);
-        for (other, ..) in &mut actor.timers {
+        let (left, timer, due, cause) = node.timers.remove(nth as usize);
+        for (other, ..) in &mut node.timers {
             *other = other.saturating_sub(left);
         }
-        actor.clock += left;
+        node.clock += left;
         // A timer may fire late, but never early.
         self.now = self.now.max(due);
         let cause = self
@@ -289,7 +292,7 @@ impl<S: Subject> Stage<S> {
             .note_traffic(self.now, Peer(me), cause, |words| {
                 What::Timer(words.describe(&timer))
             });
-        self.handle(me, Input::Timer(timer), dice, cause);
+        self.handle(me, Input::Timer(timer), seed, cause);
         Ok(())
     }
 
@@ -304,7 +307,7 @@ impl<S: Subject> Stage<S> {
         let Some((_, other, cause)) = at.map(|at| self.notices.remove(at)) else {
             return false;
         };
-        if self.actors[me as usize].is_up {
+        if self.nodes[me as usize].is_up {
             let peer = Peer(other);
             let cause = self
                 .journal
@@ -336,7 +339,7 @@ impl<S: Subject> Stage<S> {
             self.in_flight.remove(at);
         }
         let kind = self.totals.kind(message.name());
-        let is_up = self.actors[to as usize].is_up;
+        let is_up = self.nodes[to as usize].is_up;
         if turn.what == Happens::Loss || !is_up {
             let why = if is_up {
                 DropCause::Loss
@@ -360,7 +363,7 @@ impl<S: Subject> Stage<S> {
             return Ok(());
         }
         self.totals.delivered(kind, bytes);
-        self.actors[to as usize].received += 1;
+        self.nodes[to as usize].received += 1;
         let cause = self
             .journal
             .note_traffic(self.now, Peer(to), cause, |words| {
@@ -376,31 +379,31 @@ impl<S: Subject> Stage<S> {
         Ok(())
     }
 
-    fn handle(&mut self, me: u32, input: Input<S::Protocol>, dice: u64, cause: Cause) {
-        self.call(me, dice, cause, |life, place| life.befall(input, place));
+    fn handle(&mut self, me: u32, input: Input<S::Protocol>, seed: u64, cause: Cause) {
+        self.call(me, seed, cause, |life, place| life.befall(input, place));
     }
 
     /// Calls a handler and applies its effects.
     fn call(
         &mut self,
         me: u32,
-        dice: u64,
+        seed: u64,
         cause: Cause,
         handler: impl FnOnce(&mut Life<S::Protocol>, &Place<'_, S::Protocol>) -> Effects<S>,
     ) {
-        let actor = &mut self.actors[me as usize];
+        let node = &mut self.nodes[me as usize];
         let place = Place {
             config: &self.config,
             me: Peer(me),
-            now: Time::ZERO + actor.clock,
-            dice,
+            now: Time::ZERO + node.clock,
+            dice: seed,
         };
-        let effects = handler(&mut actor.life, &place);
+        let effects = handler(&mut node.life, &place);
         self.apply(me, effects, cause);
     }
 
     fn apply(&mut self, me: u32, effects: Effects<S>, cause: Cause) {
-        if let Some(why) = self.actors[me as usize].life.panic.clone() {
+        if let Some(why) = self.nodes[me as usize].life.panic.clone() {
             return self.crash(me, &why, cause);
         }
         for effect in effects {
@@ -408,15 +411,15 @@ impl<S: Subject> Stage<S> {
                 Effect::Send { to, message } => self.send(me, to, message, cause),
                 Effect::Wake { delay, timer } => {
                     let due = self.now + delay;
-                    let actor = &mut self.actors[me as usize];
-                    actor.timers.push((delay, timer, due, cause));
+                    let node = &mut self.nodes[me as usize];
+                    node.timers.push((delay, timer, due, cause));
                 }
                 Effect::Event(event) => {
                     self.totals.event(event.name());
                     self.journal.note(self.now, Peer(me), cause, |words| {
                         What::Event(words.describe(&*event))
                     });
-                    self.actors[me as usize].host.push(self.now, *event);
+                    self.nodes[me as usize].host.push(self.now, *event);
                 }
                 Effect::Step(mut step) => {
                     self.journal.note_step(self.now, Peer(me), cause, &mut step);
@@ -430,24 +433,24 @@ impl<S: Subject> Stage<S> {
 
     /// Records the fields that a handler changed. A panic in `show` counts as the handler's.
     fn show(&mut self, me: u32, cause: Cause) {
-        let peers = self.actors.len();
-        let actor = &mut self.actors[me as usize];
+        let peers = self.nodes.len();
+        let node = &mut self.nodes[me as usize];
         let outcome = record_state(
             &mut self.journal,
             (self.now, Peer(me), cause),
-            &mut actor.fields,
-            Time::ZERO + actor.clock,
+            &mut node.fields,
+            Time::ZERO + node.clock,
             // The keys that the model checker gives to handlers.
             Acquaintances::derived(0),
             &|show| {
                 show.set_peers(peers);
-                actor.life.protocol.show(&self.config, show);
+                node.life.protocol.show(&self.config, show);
             },
         );
         if let Err(panic) = outcome {
             // `said` extracts the message from a panic's payload.
             let why = said(&*panic).unwrap_or("no message");
-            actor.life.panic = Some(why.to_owned());
+            node.life.panic = Some(why.to_owned());
             self.crash(me, why, cause);
         }
     }
@@ -463,7 +466,7 @@ impl<S: Subject> Stage<S> {
                 What::Sent { to, message, bytes }
             });
         // A message to a peer that does not exist is dropped.
-        if to.index() < self.actors.len() {
+        if to.index() < self.nodes.len() {
             self.in_flight.push(Packet {
                 from,
                 to: to.0,
@@ -477,13 +480,13 @@ impl<S: Subject> Stage<S> {
 
     /// Returns the views of all peers that invariants read.
     pub(crate) fn shown(&self) -> Vec<Shown<'_, S::Protocol, Heard<S::Protocol>>> {
-        let actors = self.actors.iter().zip(0..);
-        actors
-            .map(|(actor, peer)| Shown {
+        let nodes = self.nodes.iter().zip(0..);
+        nodes
+            .map(|(node, peer)| Shown {
                 peer: Peer(peer),
-                protocol: &actor.life.protocol,
-                host: &actor.host,
-                is_up: actor.is_up,
+                protocol: &node.life.protocol,
+                host: &node.host,
+                is_up: node.is_up,
             })
             .collect()
     }
@@ -491,7 +494,7 @@ impl<S: Subject> Stage<S> {
     /// Describes a violation of the scenario's external invariants. As in the model checker, they
     /// apply once all peers have started.
     pub(super) fn check_external(&self) -> Option<String> {
-        let have_started = self.actors.iter().all(|actor| actor.was_up);
+        let have_started = self.nodes.iter().all(|node| node.was_up);
         let laws = super::external_laws(&self.scenario).filter(|_| have_started)?;
         let peers = external::describe(&self.config, &self.shown(), Heard::events);
         laws.judge(&peers)
@@ -499,8 +502,8 @@ impl<S: Subject> Stage<S> {
 
     /// Returns the first peer whose handler panicked, with the panic message.
     pub(crate) fn panicked(&self) -> Option<(Peer, &str)> {
-        let mut actors = self.actors.iter().zip(0..);
-        actors.find_map(|(actor, peer)| Some((Peer(peer), actor.life.panic.as_deref()?)))
+        let mut nodes = self.nodes.iter().zip(0..);
+        nodes.find_map(|(node, peer)| Some((Peer(peer), node.life.panic.as_deref()?)))
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -525,12 +528,12 @@ impl<S: Subject> Stage<S> {
 
     /// Returns the summary of the run.
     pub(crate) fn report(&self) -> Report {
-        let peers = self.actors.iter().zip(0..).map(|(actor, peer)| SeenPeer {
+        let peers = self.nodes.iter().zip(0..).map(|(node, peer)| SeenPeer {
             peer: Peer(peer),
-            is_up: actor.is_up,
-            state: &actor.life.protocol,
-            received: actor.received,
-            events: actor.host.events(),
+            is_up: node.is_up,
+            state: &node.life.protocol,
+            received: node.received,
+            events: node.host.events(),
         });
         let finished = FinishedRun {
             scenario: &self.scenario,

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_dies_with_its_centre_and_a_clique_never() {
+    fn a_star_fragments_without_its_hub_and_a_clique_never_fragments() {
         let star: Vec<_> = (1..20).map(|leaf| (0, leaf)).collect();
         let found = Breaking::of(&graph(20, &star));
         assert_eq!(found.hubs, 0.05);
