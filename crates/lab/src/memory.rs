@@ -3,6 +3,9 @@
 //! A run that is killed after ten minutes for lack of memory yields no result. The estimate is
 //! linear in the number of peers, operations, faults and blocks. It is deliberately rough and
 //! conservative; `peerglass sim --force` overrides it.
+//!
+//! Only the blocks of libraries count. Those of `[[content]]` would add about 350 MiB per TiB, and
+//! could refuse a scenario that released versions run.
 
 use std::path::PathBuf;
 
