@@ -118,7 +118,7 @@ def recheck(case: Scenario, is_unchanged: bool) -> dict[str, Any]:
     answer["invariants"] = [*map(name_of, case._laws), *answer["invariants"]]
     answer |= {"bounds": f"the {len(order)} events of the counterexample", "runs": 1}
     answer |= {"gaps": sorted(judge.gaps), "case": None}
-    why, described = answer.pop("misfit", None), answer.pop("described")
+    why, described = answer.pop("replay_error", None), answer.pop("described")
     if not why and "says" not in answer and (number := _divergence(case, described, is_unchanged)):
         why = f"event {number} does not replay as it is described"
     if why:

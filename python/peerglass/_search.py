@@ -456,12 +456,12 @@ def _with_case(
     answer = _needing_asserts(scenario, blank | {"assumed": _native.assumptions(request)} | answer)
     if (case := answer["case"]) is None:
         return answer
-    tables, file, story = tomllib.loads(case), searched._file, answer.get("story")
+    tables, file, report = tomllib.loads(case), searched._file, answer.get("report")
     faults = [*tables.get("fault", ()), *tables.get("crash", ())]
     lines = _built_in_check.lines(tables.get("order", ())) or _simulated_hunt.fault_lines(faults)
     return {
         "path": tables.get("order") or faults,
-        "lines": story.splitlines()[-len(lines) :] if story else lines,
+        "lines": report.splitlines()[-len(lines) :] if report else lines,
         "simulate": lambda: _simulated_hunt.recorded(
             scenario.from_text(case, file).but(builtin_laws=True)
         ),

@@ -13,7 +13,7 @@ use crate::failure::{Code, Failure};
 use crate::invocation::{self, Host};
 use crate::output::{self, Output};
 use crate::program::{Cli, Command};
-use crate::{commands, flags, guesses, help, limits, panics, paths, platform, routers};
+use crate::{commands, flags, help, limits, panics, paths, platform, routers, suggestions};
 
 /// Runs the command in a Python process, which must exit afterwards.
 ///
@@ -59,7 +59,7 @@ fn parse_and_run() -> ExitCode {
         Ok(cli) => run(&cli),
         Err(usage) => match commands::python::misplaced_invariant(&usage) {
             Some(failure) => Err(failure),
-            None => print_usage(&guesses::with_synonym(usage)),
+            None => print_usage(&suggestions::with_synonym(usage)),
         },
     };
     match ended {

@@ -52,19 +52,17 @@ pub mod protocol;
 pub mod entry;
 
 mod args;
-mod board;
 mod commands;
 mod destination;
 mod failure;
 mod flags;
-mod guesses;
 mod help;
 mod hint;
 mod invocation;
 mod left_out;
 mod limits;
 mod live;
-mod observing;
+mod monitoring;
 mod output;
 mod panics;
 mod paths;
@@ -79,6 +77,8 @@ mod routers;
 mod running;
 mod settings;
 mod signals;
+mod status_panel;
+mod suggestions;
 
 #[doc(no_inline)]
 pub use {serde, tokio};

@@ -94,12 +94,12 @@ async fn read(
     rows: &SyncSender<Result<Row, Failure>>,
 ) -> Result<(), Failure> {
     let doing = || format!("read the records of the node at {address}");
-    let mut answer = server.get(path).await.while_doing(doing)?;
+    let mut response = server.get(path).await.while_doing(doing)?;
     let mut lines = Lines::default();
     let mut header = false;
-    while let Some(chunk) = next(&mut answer).await.while_doing(doing)? {
+    while let Some(chunk) = next(&mut response).await.while_doing(doing)? {
         lines.add(&chunk);
-        if lines.waiting() > MAX_LINE_LEN {
+        if lines.buffered_len() > MAX_LINE_LEN {
             return Err(Failure::new(
                 Code::Failed,
                 doing(),
@@ -123,8 +123,8 @@ async fn read(
 
 /// Returns the next chunk. A broken connection is a normal end, because a node that stops closes
 /// its connections.
-async fn next(answer: &mut Answer) -> Result<Option<Vec<u8>>, HttpError> {
-    match answer.next().await {
+async fn next(response: &mut Answer) -> Result<Option<Vec<u8>>, HttpError> {
+    match response.next().await {
         Ok(chunk) => Ok(chunk.map(|chunk| chunk.to_vec())),
         Err(HttpError::Broken { .. }) => Ok(None),
         Err(error) => Err(error),
@@ -146,7 +146,7 @@ impl Lines {
         self.bytes.extend_from_slice(chunk);
     }
 
-    fn waiting(&self) -> usize {
+    fn buffered_len(&self) -> usize {
         self.bytes.len() - self.at
     }
 
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_whole_wherever_pieces_are_cut() {
+    fn lines_are_reassembled_across_chunk_boundaries() {
         let text = "one\ntwö\n\nthree\n";
         for cut in 0..text.len() {
             let mut lines = Lines::default();
@@ -174,7 +174,7 @@ mod tests {
                 found.extend(std::iter::from_fn(|| lines.next()));
             }
             assert_eq!(
-                (found, lines.waiting()),
+                (found, lines.buffered_len()),
                 (["one", "twö", "", "three"].map(str::to_owned).to_vec(), 4),
                 "cut at {cut}"
             );

@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn characters_stay_whole_wherever_pieces_are_cut() {
+    fn characters_are_reassembled_across_chunk_boundaries() {
         let text = "aü€👩z";
         for cut in 0..text.len() {
             let mut rest = Vec::new();

@@ -36,9 +36,9 @@ pub(crate) fn with_home(path: PathBuf) -> PathBuf {
 
 fn checked(path: PathBuf) -> Result<PathBuf, &'static str> {
     // The prefix `\\?\` is not a file name.
-    let has = |sign: char| {
+    let has = |symbol: char| {
         path.components().any(
-            |it| matches!(it, Component::Normal(name) if name.to_string_lossy().contains(sign)),
+            |it| matches!(it, Component::Normal(name) if name.to_string_lossy().contains(symbol)),
         )
     };
     if has('"') {

@@ -14,11 +14,11 @@ use peerglass_trace::filter::Look;
 use peerglass_trace::{Capture, Filter, JsonLines, RunHeader};
 
 use crate::failure::{Failure, While, of_run};
-use crate::guesses::Input;
 use crate::hint::Hint;
 use crate::live::LiveNode;
 pub(crate) use crate::live::Rows;
 use crate::output::{self, name};
+use crate::suggestions::Input;
 
 /// Returns whether `path` names a JSON Lines file rather than a directory.
 fn is_json_lines(path: &Path) -> bool {

@@ -16,7 +16,7 @@ use tokio::sync::Mutex;
 
 use crate::args::NodeArgs;
 use crate::failure::{Failure, While};
-use crate::observing::Monitoring;
+use crate::monitoring::Monitoring;
 use crate::output::Output;
 use crate::signals::{Interruption, interrupted, interruption};
 use crate::{args, flags, reach, recording, routers, settings};
@@ -77,16 +77,16 @@ pub(crate) fn client_with(
     Ok(Nodes::open(args, &adapt, output)?.0)
 }
 
-/// Awaits `first`, then serves until Ctrl-C, `peerglass stop` or the end of `until`. Then closes
+/// Awaits `setup`, then serves until Ctrl-C, `peerglass stop` or the end of `until`. Then closes
 /// the handle.
 pub(crate) async fn serve(
     server: &Server,
-    first: impl Future<Output = Result<(), Failure>>,
+    setup: impl Future<Output = Result<(), Failure>>,
     until: impl Future<Output = Result<(), Failure>>,
     output: Output,
 ) -> Result<(), Failure> {
     let serving = async {
-        first.await?;
+        setup.await?;
         output.say("serving; press Ctrl-C to stop");
         pending().await
     };

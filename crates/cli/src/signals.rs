@@ -15,11 +15,11 @@ pub(crate) fn interrupted() -> Failure {
 }
 
 /// Whether this program goes on without its terminal.
-static OUTLIVES: AtomicBool = AtomicBool::new(false);
+static IS_DETACHED: AtomicBool = AtomicBool::new(false);
 
 /// Keeps the node running when its terminal is closed.
 pub(crate) fn outlive_the_terminal() {
-    OUTLIVES.store(true, Ordering::Relaxed);
+    IS_DETACHED.store(true, Ordering::Relaxed);
     #[cfg(unix)]
     if let Ok(mut hangup) = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup()) {
         // Catching SIGHUP keeps it from ending the process.
@@ -39,7 +39,7 @@ pub(crate) fn interruption() -> impl Future<Output = ()> + Send {
     let (mut interrupt, mut terminate, mut hangup) = {
         use tokio::signal::unix::{SignalKind, signal};
         let is_ended_by_hangup =
-            !OUTLIVES.load(Ordering::Relaxed) && !crate::platform::ignores_hangup();
+            !IS_DETACHED.load(Ordering::Relaxed) && !crate::platform::ignores_hangup();
         let hangup = is_ended_by_hangup.then(|| signal(SignalKind::hangup()).ok());
         (
             signal(SignalKind::interrupt()).ok(),

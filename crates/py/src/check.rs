@@ -48,7 +48,7 @@ pub(crate) use sent::Sent;
 
 /// Separates the invariant's name from the message of a violation, because a search passes on only
 /// one string. The message of a reached goal has neither name nor separator.
-const AFTER_NAME: char = '\0';
+const NAME_SEPARATOR: char = '\0';
 /// The number of initial handler calls that a random search tests for nondeterminism, and for
 /// results that invariants mutate. Both tests take longer than the calls.
 const PROBED_CALLS: u64 = 2000;
@@ -328,7 +328,7 @@ impl ClassSystem {
         let always: Law<'_, Self> = &mut |views| self.evaluate(py, &class.laws, goal, views);
         let resting: Law<'_, Self> = &mut |views| self.evaluate(py, &class.at_rest, None, views);
         let at_rest = (!class.at_rest.is_empty()).then_some(resting);
-        let go_on = |count: u64| request.goes_on(py, count);
+        let go_on = |count: u64| request.should_continue(py, count);
         // A search that has to start over stops at once, while there is still time.
         match method {
             Method::Check(limits) => {
@@ -336,10 +336,11 @@ impl ClassSystem {
                 explore_under(self, self.model, limits, always, at_rest, go_on)
             }
             Method::Hunt(options) => hunt(self, options, always, at_rest, &mut |runs| {
-                let goes_on =
+                let should_continue =
                     !(runs.is_power_of_two() && self.are_views_changed(py)) && go_on(runs)?;
-                self.runs.update(|most| most.max(runs + u64::from(goes_on)));
-                Ok(goes_on)
+                self.runs
+                    .update(|most| most.max(runs + u64::from(should_continue)));
+                Ok(should_continue)
             }),
             Method::Follow(options, cues) => follow(self, options, cues, always, at_rest),
             Method::Recheck(options, recorded) => recheck(self, options, recorded, always, at_rest),
@@ -365,7 +366,8 @@ impl ClassSystem {
         let verdict = || {
             let note_untimed = &mut |law: &str| self.note(&probes::untimed_gap(law));
             if let Some((law, says)) = judge(laws, &world, note_untimed)? {
-                let says = format!("{law}{AFTER_NAME}the invariant `{law}` is violated: {says}");
+                let says =
+                    format!("{law}{NAME_SEPARATOR}the invariant `{law}` is violated: {says}");
                 return Ok(Some(says));
             }
             match goal.map(|goal| goal.bind(py)) {
@@ -440,7 +442,7 @@ impl ClassSystem {
         found.set_item("rested", explored.has_rested)?;
         if let Some(mut broken) = report.broken {
             hide_internals(&mut broken.path);
-            let named = broken.says.split_once(AFTER_NAME);
+            let named = broken.says.split_once(NAME_SEPARATOR);
             let says = named.map_or(broken.says.as_str(), |(_, says)| says);
             crate::found::record(self, &broken.path, &explored.details, says, folder)?;
             let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());

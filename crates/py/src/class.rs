@@ -13,13 +13,13 @@ use pyo3::prelude::*;
 use crate::data::{Data, intern_name};
 use crate::error::PeerglassError;
 use crate::ledger::Ledger;
-use crate::message::Known;
+use crate::message::MessageRegistry;
 
 /// A `peerglass._outcome.Setup`: the arguments that Python passes for one run of a protocol.
 #[derive(FromPyObject)]
 pub(crate) struct Setup {
-    main: Kind,
-    others: BTreeMap<u32, Kind>,
+    main: PeerClass,
+    others: BTreeMap<u32, PeerClass>,
     commands: Vec<Py<PyAny>>,
     laws: Vec<Py<PyAny>>,
     at_rest: Vec<Py<PyAny>>,
@@ -36,9 +36,9 @@ pub(crate) struct Setup {
 
 /// A class that peers run, and its attributes that survive a crash.
 #[derive(FromPyObject)]
-struct Kind(Py<PyAny>, Vec<String>);
+struct PeerClass(Py<PyAny>, Vec<String>);
 
-impl Kind {
+impl PeerClass {
     fn name(&self) -> &'static str {
         Python::attach(|py| {
             let name = self.0.bind(py).getattr("__name__");
@@ -51,9 +51,9 @@ impl Kind {
 /// A user's protocol, and its setup for one run or one node.
 pub(crate) struct Class {
     /// The class of every peer that is not in `others`.
-    main: Kind,
+    main: PeerClass,
     /// The peers that run another class.
-    others: BTreeMap<u32, Kind>,
+    others: BTreeMap<u32, PeerClass>,
     /// The commands of the scheduled asks, by index.
     pub(crate) asks: Vec<Py<PyAny>>,
     /// The commands that were added while a simulation ran, by index. The indices have gaps,
@@ -77,19 +77,19 @@ pub(crate) struct Class {
     pub(crate) latencies: BTreeMap<(Peer, Peer), Duration>,
     pub(crate) ledger: Ledger,
     /// The message classes, by name.
-    pub(crate) messages: Known,
+    pub(crate) messages: MessageRegistry,
     /// The first exception that a handler or invariant raised. It ends the run.
     raised: Mutex<Option<Raised>>,
     /// The settings that apply only on a real node.
-    real: Option<Real>,
+    real: Option<NodeSettings>,
 }
 
 /// The settings of a protocol that runs on a real node.
-pub(crate) struct Real {
+pub(crate) struct NodeSettings {
     /// The number of peers that keep their numbers across a restart.
     pub(crate) group: u32,
     /// The callback for an exception in a handler.
-    pub(crate) alarm: Box<dyn Fn() + Send + Sync>,
+    pub(crate) on_exception: Box<dyn Fn() + Send + Sync>,
 }
 
 /// An exception, and where it was raised.
@@ -105,7 +105,7 @@ impl Raised {
     }
 
     /// Returns the user's exception with a note that says where it was raised, followed by `more`.
-    pub(crate) fn noted(self, more: &str) -> PyErr {
+    pub(crate) fn with_note(self, more: &str) -> PyErr {
         if !self.is_user_error() {
             return self.error;
         }
@@ -120,8 +120,8 @@ impl Raised {
 
 impl Class {
     pub(crate) fn new(setup: Setup) -> PyResult<Arc<Self>> {
-        let kinds = setup.others.values().chain([&setup.main]);
-        let messages = Python::attach(|py| Known::to(&distinct(py, kinds)))?;
+        let peer_classes = setup.others.values().chain([&setup.main]);
+        let messages = Python::attach(|py| MessageRegistry::to(&distinct(py, peer_classes)))?;
         let edge = |(from, to, nanos)| ((Peer(from), Peer(to)), Duration::from_nanos(nanos));
         Ok(Arc::new(Self {
             ledger: Ledger::new(setup.commands.len(), setup.outcome),
@@ -144,10 +144,10 @@ impl Class {
     pub(crate) fn on_node(
         class: Py<PyAny>,
         survives: Vec<String>,
-        real: Real,
+        real: NodeSettings,
     ) -> PyResult<Arc<Self>> {
-        let messages = Python::attach(|py| Known::to(&[class.bind(py).clone()]))?;
-        let bare = Self::bare(Kind(class, survives), messages);
+        let messages = Python::attach(|py| MessageRegistry::to(&[class.bind(py).clone()]))?;
+        let bare = Self::bare(PeerClass(class, survives), messages);
         bare.ledger.set_peers(real.group);
         Ok(Arc::new(Self {
             real: Some(real),
@@ -158,10 +158,13 @@ impl Class {
     /// Returns a placeholder for a scenario that has ended. It is never called.
     pub(crate) fn none() -> Arc<Self> {
         let none = Python::attach(|py| py.None());
-        Arc::new(Self::bare(Kind(none, Vec::new()), Known::default()))
+        Arc::new(Self::bare(
+            PeerClass(none, Vec::new()),
+            MessageRegistry::default(),
+        ))
     }
 
-    fn bare(main: Kind, messages: Known) -> Self {
+    fn bare(main: PeerClass, messages: MessageRegistry) -> Self {
         Self {
             main,
             others: BTreeMap::new(),
@@ -205,24 +208,25 @@ impl Class {
 
     /// Returns the names of the attributes of `peer` that survive a crash.
     pub(crate) fn survives(&self, peer: u32) -> &[String] {
-        &self.kind(peer).1
+        &self.peer_class(peer).1
     }
 
     /// Returns whether any peer has attributes that survive a crash.
     pub(crate) fn saves(&self) -> bool {
-        self.kinds().any(|Kind(_, survives)| !survives.is_empty())
+        self.peer_classes()
+            .any(|PeerClass(_, survives)| !survives.is_empty())
     }
 
     /// Returns each class that peers run, once.
     pub(crate) fn classes<'py>(&self, py: Python<'py>) -> Vec<Bound<'py, PyAny>> {
-        distinct(py, self.kinds())
+        distinct(py, self.peer_classes())
     }
 
-    fn kinds(&self) -> impl Iterator<Item = &Kind> {
+    fn peer_classes(&self) -> impl Iterator<Item = &PeerClass> {
         [&self.main].into_iter().chain(self.others.values())
     }
 
-    fn kind(&self, peer: u32) -> &Kind {
+    fn peer_class(&self, peer: u32) -> &PeerClass {
         self.others.get(&peer).unwrap_or(&self.main)
     }
 
@@ -282,7 +286,7 @@ impl Class {
 
     /// Returns the name of the class that `peer` runs.
     pub(crate) fn name_at(&self, peer: u32) -> &'static str {
-        self.kind(peer).name()
+        self.peer_class(peer).name()
     }
 
     /// Returns the operation under which `cx.step` calls are recorded. Its number is 0, which means
@@ -302,7 +306,7 @@ impl Class {
         peer: u32,
         state: Option<&Data>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let class = self.kind(peer).0.bind(py);
+        let class = self.peer_class(peer).0.bind(py);
         let Some(state) = state else {
             return class.call0();
         };
@@ -337,12 +341,12 @@ impl Class {
 
     /// Checks that the name of each class in `value` resolves to that class when it is decoded.
     fn check_classes(&self, value: &Data, what: &str) -> PyResult<()> {
-        let lost = value.find(&mut |data| match (data, &self.real) {
+        let unresolvable = value.find(&mut |data| match (data, &self.real) {
             (Data::Message(shape, _), Some(_)) => !self.messages.is_visible(shape),
             (Data::Message(shape, _), None) => !self.messages.learn(shape),
             _ => false,
         });
-        let Some(Data::Message(shape, _)) = lost else {
+        let Some(Data::Message(shape, _)) = unresolvable else {
             return Ok(());
         };
         let why = match self.real {
@@ -374,18 +378,18 @@ impl Class {
             place: place(),
         });
         if let Some(real) = &self.real {
-            (real.alarm)();
+            (real.on_exception)();
         }
     }
 }
 
-/// Returns the classes of `kinds`, each once.
+/// Returns the classes of `peer_classes`, each once.
 fn distinct<'a, 'py>(
     py: Python<'py>,
-    kinds: impl Iterator<Item = &'a Kind>,
+    peer_classes: impl Iterator<Item = &'a PeerClass>,
 ) -> Vec<Bound<'py, PyAny>> {
     let mut classes: Vec<Bound<'py, PyAny>> = Vec::new();
-    for Kind(class, _) in kinds {
+    for PeerClass(class, _) in peer_classes {
         if !classes.iter().any(|known| known.is(class)) {
             classes.push(class.bind(py).clone());
         }

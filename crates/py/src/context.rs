@@ -37,7 +37,7 @@ pub(crate) enum Randomness {
     /// An exhaustive search: the choices to make, and the number of options of each choice so far.
     Enumerated {
         plan: Vec<usize>,
-        among: Vec<usize>,
+        option_counts: Vec<usize>,
         /// The RNG for the choices that have too many options to enumerate.
         rest: Rng,
         /// Whether a choice was sampled instead of enumerated.
@@ -82,21 +82,21 @@ impl Context {
         }
     }
 
-    fn index(&mut self, among: usize) -> usize {
+    fn index(&mut self, count: usize) -> usize {
         match &mut self.randomness {
-            Randomness::Sampled(rng) => rng.index(among),
+            Randomness::Sampled(rng) => rng.index(count),
             Randomness::Enumerated {
                 plan,
-                among: so_far,
+                option_counts,
                 rest,
                 has_sampled,
             } => {
-                if among > MAX_ENUMERATED {
+                if count > MAX_ENUMERATED {
                     *has_sampled = true;
-                    return rest.index(among);
+                    return rest.index(count);
                 }
-                let choice = plan.get(so_far.len()).copied().unwrap_or(0);
-                so_far.push(among);
+                let choice = plan.get(option_counts.len()).copied().unwrap_or(0);
+                option_counts.push(count);
                 choice
             }
         }
@@ -105,7 +105,7 @@ impl Context {
 
 impl Context {
     /// Queues an effect.
-    fn note(&mut self, effect: Effect) -> PyResult<()> {
+    fn push_effect(&mut self, effect: Effect) -> PyResult<()> {
         self.check_current()?;
         self.effects.push(effect);
         Ok(())
@@ -209,14 +209,14 @@ impl Context {
         }
         let data = Data::of(message, "the message")?;
         let size = if self.class.is_real() { 0 } else { size };
-        self.note(Effect::Send(to, data, message.clone().unbind(), size))
+        self.push_effect(Effect::Send(to, data, message.clone().unbind(), size))
     }
 
     /// Schedules `on_timer(timer)` after a delay: `"250 ms"`, or a number of seconds.
     #[pyo3(signature = (delay, timer = None))]
     fn wake_in(&mut self, delay: &Bound<'_, PyAny>, timer: Option<Py<PyAny>>) -> PyResult<()> {
         let timer = timer.unwrap_or_else(|| delay.py().None());
-        self.note(Effect::Wake(duration(delay)?, timer))
+        self.push_effect(Effect::Wake(duration(delay)?, timer))
     }
 
     /// Emits an event to the application, invariants and records: `emit("answered", n=3)`.
@@ -226,7 +226,7 @@ impl Context {
         for (key, value) in fields.into_iter().flatten() {
             told.push((key.extract()?, Data::of(&value, "the emitted event")?));
         }
-        self.note(Effect::Emit(name, told))
+        self.push_effect(Effect::Emit(name, told))
     }
 
     /// Ends an ask with a result. `ask` is the value that `cx.ask` had in `on_command`.
@@ -246,7 +246,7 @@ impl Context {
             return Err(not_issued(number));
         }
         let result = result.map_or(Ok(Data::None), |result| Data::of(&result, "the result"))?;
-        self.note(Effect::Done(number, result))
+        self.push_effect(Effect::Done(number, result))
     }
 
     /// Records a decision for traces and replays: `step("defer", why="my request is older")`.
@@ -274,7 +274,7 @@ impl Context {
             let value = key.flatten().map_or_else(|| as_value(&value), Value::Key);
             step.fields.add(field, value);
         }
-        self.note(Effect::Step(operation, step))
+        self.push_effect(Effect::Step(operation, step))
     }
 
     /// Picks an option with the run's RNG. The model checker tries each.

@@ -22,7 +22,7 @@ use crate::class::Class;
 use crate::data::Data;
 use crate::error::PeerglassError;
 use crate::peer::Peer;
-use crate::protocol::{Asked, ClassEvent, JOIN};
+use crate::protocol::{ClassCommand, ClassEvent, JOIN};
 use crate::subject::ClassSubject;
 use crate::text::as_value;
 
@@ -39,7 +39,7 @@ pub(crate) fn search_messages(class: &Class) -> Option<Vec<String>> {
 }
 
 /// Returns the command that gives a new peer its contacts.
-pub(crate) fn join(class: &Class, contacts: &[Handle]) -> Option<Asked> {
+pub(crate) fn join(class: &Class, contacts: &[Handle]) -> Option<ClassCommand> {
     if !class.shares_files {
         search_messages(class)?;
     }
@@ -48,7 +48,7 @@ pub(crate) fn join(class: &Class, contacts: &[Handle]) -> Option<Asked> {
 }
 
 /// Returns the command for one operation of a workload of this kind.
-pub(crate) fn command(class: &Class, kind: &str, ask: &mut Ask<'_>) -> Option<Asked> {
+pub(crate) fn command(class: &Class, kind: &str, ask: &mut Ask<'_>) -> Option<ClassCommand> {
     let number = ask.number as u32;
     let item = discovery::item(kind, ask).to_bytes();
     let method = if kind == FIND { FIND } else { ANNOUNCE };
@@ -64,10 +64,10 @@ fn call<'py>(
     number: u32,
     method: &str,
     argument: impl IntoPyObject<'py>,
-) -> PyResult<Asked> {
+) -> PyResult<ClassCommand> {
     let command = (method, argument).into_bound_py_any(py)?;
     let shown = as_value(&command);
-    Ok(Asked::Now(number, command.unbind(), shown))
+    Ok(ClassCommand::Unscheduled(number, command.unbind(), shown))
 }
 
 fn or_raise<T>(class: &Class, result: PyResult<T>) -> Option<T> {

@@ -102,7 +102,7 @@ impl Experiment {
         if let Some(raised) = raised.collect::<Vec<_>>().pop()
             && (checked.is_err() || !raised.is_user_error())
         {
-            return Err(raised.noted(""));
+            return Err(raised.with_note(""));
         }
         checked.map_err(|why| PeerglassError::new_err(format!("cannot use the experiment: {why}")))
     }
@@ -163,7 +163,7 @@ impl Experiment {
             true => self.run_here(&options, tell.bind(py))?,
             false => py.detach(|| self.run_on_threads(&options, &tell))?,
         };
-        rows.iter().map(written).collect()
+        rows.iter().map(to_json).collect()
     }
 
     /// Returns the row of a run that the Python package executed, with its measurements.
@@ -186,7 +186,7 @@ impl Experiment {
         row.numbers.extend(measured);
         // NaN means no value. It also replaces a number of the summary with the same name.
         row.numbers.retain(|_, number| number.is_finite());
-        written(&row)
+        to_json(&row)
     }
 
     /// Compares the variants on the given rows.
@@ -212,7 +212,7 @@ impl Experiment {
     fn run_here(&self, options: &Options, tell: &Bound<'_, PyAny>) -> PyResult<Vec<Row>> {
         let mut reported = Ok(());
         let rows = self.experiment.run(options, |row, so_far, total| {
-            reported = written(row).and_then(|row| tell.call1((row, so_far, total)).map(drop));
+            reported = to_json(row).and_then(|row| tell.call1((row, so_far, total)).map(drop));
             reported.is_ok()
         });
         reported.and(rows.map_err(|why| raise("run the experiment", &why)))
@@ -224,7 +224,7 @@ impl Experiment {
         std::thread::scope(|scope| {
             let running = scope.spawn(move || {
                 self.experiment.run(options, |row, so_far, total| {
-                    sender.send((written(row), so_far, total)).is_ok()
+                    sender.send((to_json(row), so_far, total)).is_ok()
                 })
             });
             let mut raised = None;
@@ -284,7 +284,7 @@ fn shard_of(text: &str) -> PyResult<Shard> {
     text.parse().map_err(PeerglassError::new_err)
 }
 
-fn written(row: &Row) -> PyResult<String> {
+fn to_json(row: &Row) -> PyResult<String> {
     serde_json::to_string(row).map_err(|why| raise("serialize a run", &why))
 }
 
@@ -308,7 +308,7 @@ impl Rows {
     fn read(&self) -> PyResult<Vec<String>> {
         let rows = peerglass_runner::Rows::read(&self.folder)
             .map_err(|why| raise("resume the experiment", &why))?;
-        rows.iter().map(written).collect()
+        rows.iter().map(to_json).collect()
     }
 
     /// Appends a row.

@@ -19,7 +19,7 @@ use pyo3::prelude::*;
 use crate::check::{ClassSystem, Sent};
 use crate::data::Data;
 use crate::error::raise;
-use crate::protocol::{Asked, ClassEvent, ClassMessage};
+use crate::protocol::{ClassCommand, ClassEvent, ClassMessage};
 use crate::show::{self, Attributes};
 use crate::subject::Wire;
 
@@ -109,14 +109,16 @@ impl Run {
                 }
             }
             path::What::Ask(nth) => {
-                let asked = Asked::planned(&system.class, system.asks[moment.peer][*nth]);
-                self.journal
-                    .note(now, me, none, |words| What::Command(words.describe(&asked)))
+                let asked = ClassCommand::scheduled(&system.class, system.asks[moment.peer][*nth]);
+                self.journal.note(now, me, none, |describer| {
+                    What::Command(describer.describe(&asked))
+                })
             }
             path::What::Timer(timer) => {
                 let timer = ClassEvent::of("timer", vec![("value".to_owned(), timer.clone())]);
-                self.journal
-                    .note(now, me, none, |words| What::Timer(words.describe(&timer)))
+                self.journal.note(now, me, none, |describer| {
+                    What::Timer(describer.describe(&timer))
+                })
             }
             path::What::Message { from, message } => self.arrive(
                 (*from, moment.peer, message.data.clone()),
@@ -154,8 +156,8 @@ impl Run {
         });
         let lost = lost.or((!self.is_up[to.index()]).then_some(DropCause::PeerDown));
         let at = if lost.is_some() { from } else { to };
-        self.journal.note(self.now, at, cause, |words| {
-            let message = words.describe(&class_message);
+        self.journal.note(self.now, at, cause, |describer| {
+            let message = describer.describe(&class_message);
             match lost {
                 Some(why) => What::Dropped {
                     to,
@@ -215,9 +217,9 @@ impl Run {
         let me = Peer(moment.peer as u32);
         for (to, Sent { data: message, .. }) in &moment.sent {
             let class_message = ClassMessage::of(message.clone());
-            let sent = self.journal.note(now, me, cause, |words| What::Sent {
+            let sent = self.journal.note(now, me, cause, |describer| What::Sent {
                 to: Peer(*to as u32),
-                message: words.describe(&class_message),
+                message: describer.describe(&class_message),
                 bytes: self.wire.wire_len(&class_message),
             });
             self.in_flight
@@ -225,8 +227,9 @@ impl Run {
         }
         for (name, fields) in &moment.told {
             let told = ClassEvent::of(name, fields.clone());
-            self.journal
-                .note(now, me, cause, |words| What::Event(words.describe(&told)));
+            self.journal.note(now, me, cause, |describer| {
+                What::Event(describer.describe(&told))
+            });
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::class::Class;
 use crate::data::{Data, intern_name};
 use crate::peer::Peer;
 use crate::protocol::{ClassEvent, ClassPeer};
-use crate::rest::{activity, obstacle, survivor};
+use crate::rest::{activity, durable_state, unmet_precondition};
 use crate::simulate::warn;
 
 pub(crate) type Simulated<'a> = View<'a, ClassPeer, Heard<ClassPeer>>;
@@ -50,7 +50,7 @@ pub(crate) fn statement(py: Python<'_>, laws: &[Py<PyAny>], name: &str) -> &'sta
 }
 
 /// The user's invariant functions, which the simulator checks as a single invariant.
-pub(crate) struct Functions {
+pub(crate) struct InvariantFunctions {
     /// The name of the violated function, once there is one. `says` is its statement.
     name: &'static str,
     says: &'static str,
@@ -59,12 +59,12 @@ pub(crate) struct Functions {
     /// after every event would convert each event once for every later one.
     emissions: Vec<Option<Py<PyAny>>>,
     /// The time since which `at_rest` has been violated at every check.
-    stuck_since: Option<Time>,
+    violated_since: Option<Time>,
     /// With `progress_within`, checks before this time are skipped.
     next_check: Time,
 }
 
-impl Law<ClassPeer, Heard<ClassPeer>> for Functions {
+impl Law<ClassPeer, Heard<ClassPeer>> for InvariantFunctions {
     fn name(&self) -> &'static str {
         self.name
     }
@@ -102,14 +102,14 @@ impl Law<ClassPeer, Heard<ClassPeer>> for Functions {
     }
 }
 
-impl Functions {
+impl InvariantFunctions {
     pub(crate) fn of(class: &Class) -> Self {
         Self {
             name: "python",
             says: ALWAYS,
             every_event: class.every_event || class.progress_within.is_some(),
             emissions: Vec::new(),
-            stuck_since: None,
+            violated_since: None,
             next_check: Time::ZERO,
         }
     }
@@ -135,28 +135,29 @@ impl Functions {
             return Ok(None);
         }
         // An obstacle, such as a peer that is down, makes the at-rest invariants inapplicable.
-        let obstacle = obstacle(view);
+        let unmet_precondition = unmet_precondition(view);
         let is_active = || view.is_end().then(|| activity(py, view)).flatten();
-        let why_not_at_rest = obstacle.clone().or_else(is_active);
-        let is_judged = why_not_at_rest.is_none() || (obstacle.is_none() && within.is_some());
-        let broken = match is_judged {
+        let why_not_at_rest = unmet_precondition.clone().or_else(is_active);
+        let is_evaluated =
+            why_not_at_rest.is_none() || (unmet_precondition.is_none() && within.is_some());
+        let broken = match is_evaluated {
             true => judge(&class.at_rest, &self.world(py, view, true)?, &mut |_| ())?,
             false => None,
         };
-        let since = self.stuck_since.unwrap_or(view.now());
-        self.stuck_since = broken.is_some().then_some(since);
+        let since = self.violated_since.unwrap_or(view.now());
+        self.violated_since = broken.is_some().then_some(since);
         if !view.is_end() {
             return Ok(None);
         }
         let is_at_rest = why_not_at_rest.is_none();
-        let stuck = view.now().since(since);
-        let is_early = !is_at_rest && within.is_some_and(|within| stuck < within);
+        let violated_for = view.now().since(since);
+        let is_early = !is_at_rest && within.is_some_and(|within| violated_for < within);
         let undecided = match &broken {
             Some((law, _)) if is_early => Some(format!(
                 "have no verdict: `{law}` has been violated for less than `progress_within`, so \
                  raise `duration`"
             )),
-            _ => (why_not_at_rest.filter(|_| !is_judged)).map(|why| {
+            _ => (why_not_at_rest.filter(|_| !is_evaluated)).map(|why| {
                 format!("were not evaluated, because the run did not end at rest; {why}")
             }),
         };
@@ -165,13 +166,13 @@ impl Functions {
         Ok(broken.filter(|_| !is_early))
     }
 
-    /// Returns the `World` of a simulation, which has a time and a timeline. If `forgets` is set, a
+    /// Returns the `World` of a simulation, which has a time and a timeline. If `is_durable_only` is set, a
     /// peer that is down has only the attributes that survive a crash, as in the model checker.
     fn world<'py>(
         &mut self,
         py: Python<'py>,
         view: &Simulated<'_>,
-        forgets: bool,
+        is_durable_only: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
         let mut peers = Vec::new();
         let mut timeline = Vec::new();
@@ -183,8 +184,8 @@ impl Functions {
                 timeline.push((emitted.order, emission));
             }
             let object = match class_peer.object().map(|object| object.bind(py)) {
-                Some(object) if forgets && !view.alive(peer) => {
-                    Some(survivor(view.config(), peer.0, object)?)
+                Some(object) if is_durable_only && !view.alive(peer) => {
+                    Some(durable_state(view.config(), peer.0, object)?)
                 }
                 object => object.cloned(),
             };

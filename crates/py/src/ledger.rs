@@ -34,7 +34,7 @@ pub(crate) struct Ledger {
     /// The blocks that each download has received.
     receipts: Mutex<Receipts>,
     /// Whether a message has avoided a packet fault because its size put it on a stream.
-    has_spared: AtomicBool,
+    has_fault_exemption: AtomicBool,
 }
 
 impl Ledger {
@@ -181,7 +181,9 @@ impl Ledger {
     /// Notes the first message that travels on a stream only because of its size, and the packet
     /// fault that therefore does not apply to it.
     pub(crate) fn note_spared(&self, name: &str, fault: &str) {
-        if let (Some(outcome), false) = (&self.outcome, self.has_spared.swap(true, Relaxed)) {
+        if let (Some(outcome), false) =
+            (&self.outcome, self.has_fault_exemption.swap(true, Relaxed))
+        {
             // An `Outcome` takes any attribute.
             let _ = Python::attach(|py| outcome.setattr(py, "spared", (name, fault)));
         }

@@ -1,4 +1,4 @@
-//! [`Shape`]: a class whose instances are copied part by part, and [`Known`]: the classes that
+//! [`Shape`]: a class whose instances are copied part by part, and [`MessageRegistry`]: the classes that
 //! names on the wire can refer to.
 //!
 //! A class made with `@message` is the common case and needs no call into the package. Enums,
@@ -146,14 +146,14 @@ impl Message {
 
 /// The classes that a protocol's encoded values can refer to by name.
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct MessageRegistry {
     /// The classes that its source code can see, which are the same in every process.
     visible: HashMap<&'static str, Arc<Shape>>,
     /// The classes that simulated peers have saved, wherever they were defined.
     learned: Mutex<HashMap<&'static str, Arc<Shape>>>,
 }
 
-impl Known {
+impl MessageRegistry {
     /// Collects the classes that `protocols` can see. If names collide, the last protocol wins.
     pub(crate) fn to(protocols: &[Bound<'_, PyAny>]) -> PyResult<Self> {
         let mut known = Self::default();

@@ -15,11 +15,11 @@ use peerglass_wired::Wired;
 use pyo3::prelude::*;
 use tokio::sync::{Mutex, mpsc};
 
-use crate::class::{Class, Real};
+use crate::class::{Class, NodeSettings};
 use crate::data::Data;
 use crate::error::{PeerglassError, raise};
 use crate::peer::Peer;
-use crate::protocol::{Asked, ClassEvent, ClassPeer};
+use crate::protocol::{ClassCommand, ClassEvent, ClassPeer};
 use crate::runtime::runtime;
 use crate::subject::Wire;
 
@@ -80,11 +80,11 @@ impl Node {
         options.recorder = record.map(recorder).transpose()?;
         let (notifications, listener) = mpsc::unbounded_channel();
         // Only the protocol keeps the channel open, so that it closes when the protocol ends.
-        let alarm = notifications.downgrade();
-        let real = Real {
+        let weak_sender = notifications.downgrade();
+        let real = NodeSettings {
             group: group.len() as u32,
-            alarm: Box::new(move || {
-                if let Some(notifications) = alarm.upgrade() {
+            on_exception: Box::new(move || {
+                if let Some(notifications) = weak_sender.upgrade() {
                     let _ = notifications.send(Notification::Raised);
                 }
             }),
@@ -135,7 +135,7 @@ impl Node {
             |data| data.to_value(),
         );
         let number = self.class.ledger.next_ask();
-        let command = Box::new(Asked::Now(number, command, shown));
+        let command = Box::new(ClassCommand::Unscheduled(number, command, shown));
         py.detach(|| {
             runtime()?.block_on(async {
                 match &*self.slot.lock().await {
@@ -211,7 +211,7 @@ async fn forward(
         None => None,
         Some(hosted) if class.has_raised() => {
             hosted.stop().await;
-            class.take_raised().map(|raised| raised.noted(""))
+            class.take_raised().map(|raised| raised.with_note(""))
         }
         Some(mut hosted) => Some(raise("keep the protocol running", &hosted.ended().await)),
     };

@@ -55,11 +55,11 @@ pub(crate) struct ClassMessage {
 pub(crate) struct Timer(u32, Option<Label>);
 
 /// A command from the application.
-pub(crate) enum Asked {
+pub(crate) enum ClassCommand {
     /// A scheduled ask: its index in the scenario, and the command as records show it.
-    Planned(u32, Value),
+    Scheduled(u32, Value),
     /// An unscheduled ask: its number, the command, and the command as records show it.
-    Now(u32, Py<PyAny>, Value),
+    Unscheduled(u32, Py<PyAny>, Value),
     /// A file-sharing command: its number, the command, and its name. It is not recorded as an ask,
     /// because replays would then attribute to it the messages of the operations that the peer
     /// traces.
@@ -288,7 +288,7 @@ impl Protocol for ClassPeer {
     type Config = Arc<Class>;
     type Message = ClassMessage;
     type Timer = Timer;
-    type Command = Asked;
+    type Command = ClassCommand;
     type Event = ClassEvent;
 
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
@@ -346,19 +346,21 @@ impl Protocol for ClassPeer {
         }
     }
 
-    fn on_command(&mut self, asked: Asked, cx: &mut Cx<'_, Self>) {
+    fn on_command(&mut self, asked: ClassCommand, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
         if asked.number() != JOIN {
             class.note_issued(asked.number());
         }
-        if let Asked::Call(number, call, "fetch") = &asked
+        if let ClassCommand::Call(number, call, "fetch") = &asked
             && let Ok(call) = Python::attach(|py| Data::of(call.bind(py), ""))
         {
             class.ledger.receipts().begin(cx.me(), *number, &call);
         }
         let command = Python::attach(|py| match &asked {
-            Asked::Planned(index, _) => class.command(py, *index as usize),
-            Asked::Now(_, command, _) | Asked::Call(_, command, _) => Some(command.clone_ref(py)),
+            ClassCommand::Scheduled(index, _) => class.command(py, *index as usize),
+            ClassCommand::Unscheduled(_, command, _) | ClassCommand::Call(_, command, _) => {
+                Some(command.clone_ref(py))
+            }
         });
         if let Some(command) = command {
             self.call(Input::Command(asked.number(), &command), cx);
@@ -506,46 +508,47 @@ impl Describe for Timer {
     }
 }
 
-impl Asked {
+impl ClassCommand {
     /// Returns the scenario's ask with this index.
-    pub(crate) fn planned(class: &Class, index: usize) -> Self {
+    pub(crate) fn scheduled(class: &Class, index: usize) -> Self {
         let shown = Python::attach(|py| match class.command(py, index) {
             Some(command) => as_value(command.bind(py)),
             None => Value::Text(String::new()),
         });
-        Self::Planned(index as u32, shown)
+        Self::Scheduled(index as u32, shown)
     }
 
     /// Returns its number in the run, from 1.
     pub(crate) fn number(&self) -> u32 {
         match self {
-            Asked::Planned(index, _) => index + 1,
-            Asked::Now(number, ..) | Asked::Call(number, ..) => *number,
+            ClassCommand::Scheduled(index, _) => index + 1,
+            ClassCommand::Unscheduled(number, ..) | ClassCommand::Call(number, ..) => *number,
         }
     }
 }
 
-impl Describe for Asked {
+impl Describe for ClassCommand {
     fn name(&self) -> &'static str {
         match self {
-            Asked::Call(.., name) => name,
+            ClassCommand::Call(.., name) => name,
             _ if self.number() == JOIN => "join",
             _ => "ask",
         }
     }
 
     fn fields(&self, fields: &mut Fields) {
-        if let Asked::Planned(index, _) = self {
+        if let ClassCommand::Scheduled(index, _) = self {
             fields.add("number", *index);
         }
-        let (Asked::Planned(_, shown) | Asked::Now(_, _, shown)) = self else {
+        let (ClassCommand::Scheduled(_, shown) | ClassCommand::Unscheduled(_, _, shown)) = self
+        else {
             return fields.add("number", self.number());
         };
         fields.add("command", shown.clone());
         if self.number() != JOIN {
             fields.add("ask", self.number());
         }
-        if let Asked::Planned(..) = self {
+        if let ClassCommand::Scheduled(..) = self {
             fields.add("call", as_call(shown));
         }
     }

@@ -307,12 +307,12 @@ impl Recorded {
         let format: Format = format
             .parse()
             .map_err(|why| raise("export the records", &why))?;
-        let mut room = self.row_limit(filter.as_ref(), most);
+        let mut row_limit = self.row_limit(filter.as_ref(), most);
         // A format that `looks_around` also needs the records that the filter rejects.
         let rows = self
             .run
             .rows(filter.as_ref().filter(|_| !format.looks_around()))
-            .map(|row| row.and_then(|row| room.add(1).map(|()| row)));
+            .map(|row| row.and_then(|row| row_limit.add(1).map(|()| row)));
         let header = &self.run.manifest().header;
         export::write(format, options, header, filter.as_ref(), rows, out)
             .map(drop)
@@ -327,11 +327,11 @@ impl Recorded {
 
     fn row_limit<'a>(&'a self, filter: Option<&'a Filter>, most: Option<u64>) -> RowLimit<'a> {
         let messages = self.counted();
-        let least = match filter {
+        let min_rows = match filter {
             Some(_) => 0,
             None => self.run.len().max(messages.sent + messages.delivered),
         };
-        RowLimit::new(&self.run, filter, least, most)
+        RowLimit::new(&self.run, filter, min_rows, most)
     }
 
     /// Returns the run as the type that the command line reads.
@@ -370,7 +370,7 @@ struct Messages {
     bytes: Vec<i64>,
     arrived: Vec<Option<i64>>,
     /// The delivery outcome.
-    fate: Vec<Option<String>>,
+    outcome: Vec<Option<String>>,
     /// The row of each message, by the number of its `sent` record.
     open: HashMap<u64, usize>,
 }
@@ -390,15 +390,15 @@ impl Messages {
                     self.name.append_option(row.name());
                     self.bytes.push(row.bytes().unwrap_or_default() as i64);
                     self.arrived.push(None);
-                    self.fate.push(None);
+                    self.outcome.push(None);
                 }
                 ("received", Some(at)) => {
                     // A message may arrive twice: the first time counts.
                     self.arrived[at].get_or_insert(nanos(row.time()));
-                    self.fate[at] = Some("arrived".to_owned());
+                    self.outcome[at] = Some("arrived".to_owned());
                 }
-                ("dropped", Some(at)) if self.fate[at].is_none() => {
-                    self.fate[at] = Some(row.why().unwrap_or("lost").to_owned());
+                ("dropped", Some(at)) if self.outcome[at].is_none() => {
+                    self.outcome[at] = Some(row.why().unwrap_or("lost").to_owned());
                 }
                 _ => {}
             }
@@ -415,7 +415,7 @@ impl Messages {
             ("name", Arc::new(self.name.finish())),
             ("bytes", Arc::new(Int64Array::from(self.bytes))),
             ("arrived_ns", Arc::new(Int64Array::from(self.arrived))),
-            ("fate", Arc::new(StringArray::from(self.fate))),
+            ("fate", Arc::new(StringArray::from(self.outcome))),
         ])
     }
 }

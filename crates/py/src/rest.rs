@@ -14,7 +14,7 @@ use crate::data::Data;
 use crate::laws::{Simulated, state_of};
 
 /// Returns why the `at_rest` invariants do not apply to the present state, if they do not.
-pub(crate) fn obstacle(view: &Simulated<'_>) -> Option<String> {
+pub(crate) fn unmet_precondition(view: &Simulated<'_>) -> Option<String> {
     let ledger = &view.config().ledger;
     let missed = ledger.missed();
     if missed > 0 {
@@ -63,7 +63,7 @@ fn is_idle(
     let timer = Data::of_state(timer, "")?;
     let randomness = Randomness::Enumerated {
         plan: Vec::new(),
-        among: Vec::new(),
+        option_counts: Vec::new(),
         rest: Rng::new(0),
         has_sampled: false,
     };
@@ -76,21 +76,24 @@ fn is_idle(
         [Effect::Wake(_, again)] => Data::of_state(again.bind(py), "")? == timer,
         _ => false,
     };
-    let is_certain = matches!(&cx.randomness, Randomness::Enumerated { among, has_sampled: false, .. } if among.is_empty());
+    let is_certain = matches!(
+        &cx.randomness,
+        Randomness::Enumerated { option_counts, has_sampled: false, .. } if option_counts.is_empty()
+    );
     Ok(is_unchanged && does_nothing && is_certain && !cx.has_read_clock)
 }
 
 /// Returns an object with only those attributes of a peer that survive a crash.
-pub(crate) fn survivor<'py>(
+pub(crate) fn durable_state<'py>(
     class: &Class,
     peer: u32,
     object: &Bound<'py, PyAny>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    let survivor = class.object(object.py(), peer, Some(&Data::Map(Vec::new())))?;
+    let durable_state = class.object(object.py(), peer, Some(&Data::Map(Vec::new())))?;
     for name in class.survives(peer) {
         if let Ok(value) = object.getattr(name.as_str()) {
-            survivor.setattr(name.as_str(), value)?;
+            durable_state.setattr(name.as_str(), value)?;
         }
     }
-    Ok(survivor)
+    Ok(durable_state)
 }

@@ -21,26 +21,26 @@ pub(crate) struct RowLimit<'a> {
     run: &'a Run,
     filter: Option<&'a Filter>,
     /// The maximum number of rows; `None` once the table is known to fit.
-    most: Option<u64>,
+    max_rows: Option<u64>,
     /// A number of rows that the table is known to reach.
-    least: u64,
+    min_rows: u64,
     /// The number of records read so far.
     read: u64,
 }
 
 impl<'a> RowLimit<'a> {
-    /// `least` is a number of rows that the table is known to reach.
+    /// `min_rows` is a number of rows that the table is known to reach.
     pub(crate) fn new(
         run: &'a Run,
         filter: Option<&'a Filter>,
-        least: u64,
-        most: Option<u64>,
+        min_rows: u64,
+        max_rows: Option<u64>,
     ) -> Self {
         Self {
             run,
             filter,
-            most,
-            least,
+            max_rows,
+            min_rows,
             read: 0,
         }
     }
@@ -49,32 +49,35 @@ impl<'a> RowLimit<'a> {
     pub(crate) fn add(&mut self, records: usize) -> Result<(), ReadError> {
         self.read += records as u64;
         match self
-            .most
-            .take_if(|most| self.least > *most || self.read > *most / 16)
+            .max_rows
+            .take_if(|max_rows| self.min_rows > *max_rows || self.read > *max_rows / 16)
         {
-            Some(most) if self.least > most || self.exceeds(most)? => Err(ReadError {
-                path: PathBuf::new(),
-                why: format!(
-                    "the table would have more than {most} rows, too many for the available \
-                     memory: select fewer with a filter, as in `run.filter(\"kind == sent && time \
-                     < 10s\")`, or query the Parquet files in `run.folder` with DuckDB"
-                ),
-            }),
+            Some(max_rows) if self.min_rows > max_rows || self.exceeds(max_rows)? => {
+                Err(ReadError {
+                    path: PathBuf::new(),
+                    why: format!(
+                        "the table would have more than {max_rows} rows, too many for the \
+                         available memory: select fewer with a filter, as in \
+                         `run.filter(\"kind == sent && time < 10s\")`, or query the Parquet \
+                         files in `run.folder` with DuckDB"
+                    ),
+                })
+            }
             _ => Ok(()),
         }
     }
 
-    fn exceeds(&self, most: u64) -> Result<bool, ReadError> {
-        if self.run.known_len().is_some_and(|all| all <= most) {
+    fn exceeds(&self, max_rows: u64) -> Result<bool, ReadError> {
+        if self.run.known_len().is_some_and(|all| all <= max_rows) {
             return Ok(false);
         }
         let mut rows = 0;
         for batch in self.run.scan_columns(self.filter) {
             rows += batch?.len() as u64;
-            if rows > most {
+            if rows > max_rows {
                 break;
             }
         }
-        Ok(rows > most)
+        Ok(rows > max_rows)
     }
 }

@@ -20,21 +20,21 @@ use crate::contacts;
 use crate::context::{key_of, key_to_python};
 use crate::data::Data;
 use crate::forgery::ClassMessages;
-use crate::protocol::{Asked, ClassEvent, ClassMessage, ClassPeer};
+use crate::protocol::{ClassCommand, ClassEvent, ClassMessage, ClassPeer};
 use crate::subject::ClassSubject;
 
 impl Sharing for ClassSubject {
-    fn call(&self, number: u64, call: Call) -> Option<Asked> {
+    fn call(&self, number: u64, call: Call) -> Option<ClassCommand> {
         let class = Class::numbered(self.class)?;
         let number = number as u32;
         class.ledger.note_ask(number);
         if matches!(call, Call::Own) {
-            return Some(Asked::planned(&class, number as usize - 1));
+            return Some(ClassCommand::scheduled(&class, number as usize - 1));
         }
         let made = Python::attach(|py| command(py, call));
         let made = made.map_err(|error| class.raise(error, || "in the workload".to_owned()));
         let (name, command) = made.ok()?;
-        Some(Asked::Call(number, command, name))
+        Some(ClassCommand::Call(number, command, name))
     }
 
     fn reply(number: u64, event: &ClassEvent) -> Option<Reply> {
@@ -49,17 +49,17 @@ impl Sharing for ClassSubject {
         Some(reply(result).unwrap_or_else(|| Reply::Failed(malformed())))
     }
 
-    fn as_fetch(asked: &Asked) -> Option<(u64, Key)> {
-        let Asked::Call(number, command, "fetch") = asked else {
+    fn as_fetch(asked: &ClassCommand) -> Option<(u64, Key)> {
+        let ClassCommand::Call(number, command, "fetch") = asked else {
             return None;
         };
         let key = Python::attach(|py| key_of(&command.bind(py).get_item(1).ok()?))?;
         Some((u64::from(*number), key))
     }
 
-    fn repeat(number: u64, call: Call) -> Option<Asked> {
+    fn repeat(number: u64, call: Call) -> Option<ClassCommand> {
         let (name, command) = Python::attach(|py| command(py, call).ok())?;
-        Some(Asked::Call(number as u32, command, name))
+        Some(ClassCommand::Call(number as u32, command, name))
     }
 
     fn receipt(&self, number: u64) -> Option<Receipt> {

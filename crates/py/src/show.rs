@@ -16,7 +16,7 @@ use crate::text::{Snapshot, as_text, attributes_of, is_enum_member, slots_of};
 /// The maximum number of attributes that a protocol without `@shows` shows.
 const MAX_ATTRIBUTES: usize = 32;
 /// Maximum characters of an attribute `role` that gives a peer its colour.
-const LONGEST_ROLE: usize = 32;
+const MAX_ROLE_CHARS: usize = 32;
 
 /// A field as Python lists it: its kind, name and part, and its contents.
 pub(crate) type Field<'py> = (PyBackedStr, PyBackedStr, PyBackedStr, Bound<'py, PyAny>);
@@ -110,7 +110,7 @@ impl Attribute {
         let text = as_text(&value);
         let is_role = name == "role"
             && (value.is_instance_of::<PyString>() || is_enum_member(&value))
-            && (1..=LONGEST_ROLE).contains(&text.chars().count());
+            && (1..=MAX_ROLE_CHARS).contains(&text.chars().count());
         Self {
             name,
             text,

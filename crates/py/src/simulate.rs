@@ -122,7 +122,7 @@ pub(crate) fn check_expected(text: String, file: PathBuf, protocol: Option<Setup
     // A handler's own exception is left to the real run, which reports its location and seed.
     let raised = class.and_then(|class| class.take_raised());
     match raised.filter(|raised| !raised.is_user_error()) {
-        Some(interrupt) => Err(interrupt.noted("")),
+        Some(interrupt) => Err(interrupt.with_note("")),
         None => checked
             .map_err(|why| key_path::of_scenario(raise("use the scenario", &why), &why, &text)),
     }
@@ -169,7 +169,7 @@ pub(crate) fn simulate(
     let holds_python = class.is_some();
     let simulated = || {
         let (scenario, _registered) = read(text, &file, class.as_ref())?;
-        admit(&scenario, force)?;
+        preflight(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let mut progress = Progress::new(&scenario, progress);
         // Python code may have side effects, and invariants need the records anyway.
@@ -190,7 +190,7 @@ pub(crate) fn simulate(
             builtin_laws,
         );
         match class.and_then(|class| class.take_raised()) {
-            Some(raised) => Err(raised.noted(&format!("; {again} raises it again"))),
+            Some(raised) => Err(raised.with_note(&format!("; {again} raises it again"))),
             None => ended,
         }
     };
@@ -203,7 +203,7 @@ pub(crate) fn simulate(
 }
 
 /// Warns of settings that have no effect, and rejects a scenario that does not fit into memory.
-pub(crate) fn admit(scenario: &Scenario, force: bool) -> PyResult<()> {
+pub(crate) fn preflight(scenario: &Scenario, force: bool) -> PyResult<()> {
     for text in scenario.warnings() {
         // A scenario that was made of arguments has no file in which to look the line up.
         let located = text.strip_prefix("scenario.toml:");
@@ -236,35 +236,35 @@ pub(crate) fn level(capture: &str) -> PyResult<Capture> {
 /// Reports the completed fraction of a run, and notices Ctrl-C.
 struct Progress {
     /// The callback that gets the completed fraction.
-    tell: Option<Py<PyAny>>,
+    callback: Option<Py<PyAny>>,
     /// The scenario's duration.
     seconds: f64,
     /// The time of the last check for signals.
-    asked: Instant,
-    /// The exception, from a signal or from `tell`, that stops the run.
+    checked_at: Instant,
+    /// The exception, from a signal or from `callback`, that stops the run.
     stopped: Option<PyErr>,
 }
 
 impl Progress {
-    fn new(scenario: &Scenario, tell: Option<Py<PyAny>>) -> Self {
+    fn new(scenario: &Scenario, callback: Option<Py<PyAny>>) -> Self {
         Self {
-            tell,
+            callback,
             seconds: scenario.duration.0.as_secs_f64().max(1e-9),
-            asked: Instant::now(),
+            checked_at: Instant::now(),
             stopped: None,
         }
     }
 
     fn continues(&mut self, now: Time) -> bool {
-        if self.asked.elapsed() < SIGNAL_INTERVAL {
+        if self.checked_at.elapsed() < SIGNAL_INTERVAL {
             return true;
         }
-        self.asked = Instant::now();
-        let share = now.as_nanos() as f64 / 1e9 / self.seconds;
+        self.checked_at = Instant::now();
+        let fraction = now.as_nanos() as f64 / 1e9 / self.seconds;
         self.stopped = Python::attach(|py| {
             py.check_signals()?;
-            let tell = self.tell.as_ref();
-            tell.map_or(Ok(()), |tell| tell.call1(py, (share,)).map(drop))
+            let callback = self.callback.as_ref();
+            callback.map_or(Ok(()), |callback| callback.call1(py, (fraction,)).map(drop))
         })
         .err();
         self.stopped.is_none()
@@ -281,9 +281,15 @@ fn run_unrecorded(
     let mut continues = |now| progress.continues(now);
     let mut log = None;
     let keep = |it| log = Some(FirstRunLog(it));
-    let share = peerglass_runner::OnDemand::CHECKPOINT_SHARE;
-    let ended =
-        peerglass_runner::OnDemand::simulate(scenario, seed, capture, share, &mut continues, keep);
+    let fraction = peerglass_runner::OnDemand::CHECKPOINT_SHARE;
+    let ended = peerglass_runner::OnDemand::simulate(
+        scenario,
+        seed,
+        capture,
+        fraction,
+        &mut continues,
+        keep,
+    );
     let Some((run, findings)) = ended.map_err(|why| raise("set up the scenario", &why))? else {
         return Ok(None);
     };

@@ -89,7 +89,7 @@ impl Stepper {
         let class = protocol.map(Class::new).transpose()?;
         let (scenario, registered) = simulate::read(text, &file, class.as_ref())?;
         let scenario = stepped(scenario);
-        simulate::admit(&scenario, force)?;
+        simulate::preflight(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let header = simulate::header(&scenario, seed);
         let end = scenario.duration;
@@ -268,7 +268,7 @@ impl Stepper {
     fn request(
         &self,
         peer: u32,
-        request: requests::Given,
+        request: requests::RequestArguments,
         hook: Option<Py<PyAny>>,
     ) -> PyResult<(u64, Option<String>)> {
         let make = |controls: &mut dyn Controls| controls.request(Handle(peer), request.read()?);
@@ -466,7 +466,8 @@ impl Stepper {
             )));
         }
         let of_handler = self.class.as_ref().and_then(|class| class.take_raised());
-        let of_handler = of_handler.map(|raised| raised.noted(&format!(", seed {}", self.seed)));
+        let of_handler =
+            of_handler.map(|raised| raised.with_note(&format!(", seed {}", self.seed)));
         self.hook
             .take_raised()
             .or(of_handler)

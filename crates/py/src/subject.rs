@@ -21,8 +21,8 @@ use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::discovery;
 use crate::forgery::corrupt_block;
-use crate::laws::Functions;
-use crate::protocol::{Asked, ClassEvent, ClassMessage, ClassPeer};
+use crate::laws::InvariantFunctions;
+use crate::protocol::{ClassCommand, ClassEvent, ClassMessage, ClassPeer};
 use crate::receipts::Receipts;
 use crate::simulate::read;
 
@@ -92,10 +92,10 @@ pub(crate) struct ClassSubject {
 pub(crate) const ASK: &str = "ask";
 
 /// Returns a placeholder operation. `Subject::command` builds the real command from the class.
-const fn operation(kind: &'static str) -> Operation<Asked> {
+const fn operation(kind: &'static str) -> Operation<ClassCommand> {
     Operation {
         kind,
-        ask: |ask| Asked::Planned(ask.number as u32 - 1, Value::Text(String::new())),
+        ask: |ask| ClassCommand::Scheduled(ask.number as u32 - 1, Value::Text(String::new())),
     }
 }
 
@@ -104,7 +104,7 @@ impl Subject for ClassSubject {
 
     const NAME: &'static str = "python";
     const SENDS_BULK: bool = true;
-    const OPERATIONS: &'static [Operation<Asked>] = &[
+    const OPERATIONS: &'static [Operation<ClassCommand>] = &[
         operation(ASK),
         operation(ANNOUNCE),
         operation(COPY),
@@ -131,15 +131,15 @@ impl Subject for ClassSubject {
         class
     }
 
-    fn command(&self, operation: &Operation<Asked>, mut ask: Ask<'_>) -> Asked {
+    fn command(&self, operation: &Operation<ClassCommand>, mut ask: Ask<'_>) -> ClassCommand {
         let command = Class::numbered(self.class).and_then(|class| match operation.kind {
-            ASK => Some(Asked::planned(&class, ask.number as usize - 1)),
+            ASK => Some(ClassCommand::scheduled(&class, ask.number as usize - 1)),
             kind => discovery::command(&class, kind, &mut ask),
         });
         command.unwrap_or_else(|| (operation.ask)(ask))
     }
 
-    fn join(&self, contacts: Vec<Handle>) -> Option<Asked> {
+    fn join(&self, contacts: Vec<Handle>) -> Option<ClassCommand> {
         discovery::join(&*Class::numbered(self.class)?, &contacts)
     }
 
@@ -182,7 +182,7 @@ impl Subject for ClassSubject {
 
     fn law(&self, _: &str) -> Option<Box<dyn Law<ClassPeer, Heard<ClassPeer>>>> {
         let class = Class::numbered(self.class)?;
-        Some(Box::new(Functions::of(&class)))
+        Some(Box::new(InvariantFunctions::of(&class)))
     }
 }
 

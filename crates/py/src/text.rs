@@ -19,13 +19,13 @@ use crate::data::Data;
 use crate::peer::Peer;
 
 /// Maximum characters of a text.
-const LONGEST: usize = 200;
+const MAX_CHARS: usize = 200;
 /// Maximum bytes of a [`Label`].
-const LABEL: usize = 26;
+const MAX_LABEL_LEN: usize = 26;
 /// Maximum items that are shown of a container.
-const ITEMS: usize = 16;
+const MAX_ITEMS: usize = 16;
 /// Maximum items of a container that is read in full.
-const LARGE: usize = 4 * ITEMS;
+const MAX_SCANNED: usize = 4 * MAX_ITEMS;
 /// Maximum parts that are visited for one text.
 const BUDGET: usize = 512;
 /// Classes of the standard library whose `repr` depends only on their value.
@@ -37,9 +37,9 @@ type Object<'py> = Bound<'py, PyAny>;
 pub(crate) fn as_text(value: &Bound<'_, PyAny>) -> String {
     let text = match value.cast::<PyString>() {
         Ok(text) => start_of(text),
-        Err(_) => within(value, BUDGET),
+        Err(_) => render(value, BUDGET),
     };
-    match text.char_indices().nth(LONGEST) {
+    match text.char_indices().nth(MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }
@@ -49,7 +49,7 @@ pub(crate) fn as_text(value: &Bound<'_, PyAny>) -> String {
 #[pyfunction(name = "as_text")]
 pub(crate) fn as_python_text<'py>(value: &Object<'py>) -> Bound<'py, PyString> {
     match value.cast_exact::<PyString>() {
-        Ok(text) if text.to_str().is_ok_and(|text| text.len() <= LONGEST) => text.clone(),
+        Ok(text) if text.to_str().is_ok_and(|text| text.len() <= MAX_CHARS) => text.clone(),
         _ => PyString::new(value.py(), &as_text(value)),
     }
 }
@@ -128,11 +128,11 @@ impl Snapshot {
 /// Tests the contents of a list, set or dict, or else `value` itself. A large container fails.
 fn all_parts(value: &Object<'_>, mut test: impl FnMut(&Object<'_>) -> bool) -> bool {
     if let Ok(list) = value.cast_exact::<PyList>() {
-        list.len() <= LARGE && list.iter().all(|item| test(&item))
+        list.len() <= MAX_SCANNED && list.iter().all(|item| test(&item))
     } else if let Ok(set) = value.cast_exact::<PySet>() {
-        set.len() <= LARGE && set.iter().all(|item| test(&item))
+        set.len() <= MAX_SCANNED && set.iter().all(|item| test(&item))
     } else if let Ok(dict) = value.cast_exact::<PyDict>() {
-        dict.len() <= LARGE && dict.iter().all(|(key, item)| test(&key) && test(&item))
+        dict.len() <= MAX_SCANNED && dict.iter().all(|(key, item)| test(&key) && test(&item))
     } else {
         test(value)
     }
@@ -141,7 +141,7 @@ fn all_parts(value: &Object<'_>, mut test: impl FnMut(&Object<'_>) -> bool) -> b
 /// A short text that is `Copy`, as timers must be.
 #[derive(Clone, Copy)]
 pub(crate) struct Label {
-    bytes: [u8; LABEL],
+    bytes: [u8; MAX_LABEL_LEN],
     len: u8,
 }
 
@@ -149,7 +149,7 @@ impl Label {
     /// Returns the text of `value`, if it fits.
     pub(crate) fn of(value: &Bound<'_, PyAny>) -> Option<Self> {
         let text = as_text(value);
-        let mut bytes = [0; LABEL];
+        let mut bytes = [0; MAX_LABEL_LEN];
         bytes
             .get_mut(..text.len())?
             .copy_from_slice(text.as_bytes());
@@ -169,10 +169,10 @@ pub(crate) fn is_immutable(value: &Bound<'_, PyAny>) -> bool {
 
 fn is_immutable_within(value: &Object<'_>, budget: usize) -> bool {
     if let Ok(tuple) = value.cast::<PyTuple>() {
-        let each = share(budget, tuple.len());
+        let each = split_budget(budget, tuple.len());
         each.is_some_and(|each| tuple.iter().all(|item| is_immutable_within(&item, each)))
     } else if let Ok(set) = value.cast::<PyFrozenSet>() {
-        let each = share(budget, set.len());
+        let each = split_budget(budget, set.len());
         each.is_some_and(|each| set.iter().all(|item| is_immutable_within(&item, each)))
     } else {
         value.is_none()
@@ -222,7 +222,7 @@ fn flat(value: &Object<'_>) -> Option<Data> {
     Data::of(value, "").ok().filter(is_flat)
 }
 
-fn within(value: &Object<'_>, budget: usize) -> String {
+fn render(value: &Object<'_>, budget: usize) -> String {
     let text = match scalar(value) {
         Some(text) => Ok(text),
         None => compound(value, budget),
@@ -247,7 +247,7 @@ fn scalar(value: &Object<'_>) -> Option<String> {
         Some(format!("{:?}", real.value()))
     } else if let Ok(bytes) = value.cast::<PyBytes>() {
         let bytes = bytes.as_bytes();
-        repr(PyBytes::new(value.py(), &bytes[..bytes.len().min(LONGEST)]).as_any())
+        repr(PyBytes::new(value.py(), &bytes[..bytes.len().min(MAX_CHARS)]).as_any())
     } else {
         None
     }
@@ -256,9 +256,9 @@ fn scalar(value: &Object<'_>) -> Option<String> {
 /// Returns one character more than is shown, so that [`as_text`] marks the cut.
 fn start_of(text: &Bound<'_, PyString>) -> String {
     let text = text.to_string_lossy();
-    match text.len() <= LONGEST {
+    match text.len() <= MAX_CHARS {
         true => text.into_owned(),
-        false => text.chars().take(LONGEST + 1).collect(),
+        false => text.chars().take(MAX_CHARS + 1).collect(),
     }
 }
 
@@ -290,7 +290,7 @@ fn compound(value: &Object<'_>, budget: usize) -> PyResult<String> {
 }
 
 /// Returns the budget of each of `count` parts, unless it is zero.
-fn share(budget: usize, count: usize) -> Option<usize> {
+fn split_budget(budget: usize, count: usize) -> Option<usize> {
     Some(budget / count.max(2)).filter(|each| *each > 0)
 }
 
@@ -300,11 +300,11 @@ fn sequence<'py>(
     item: impl Fn(usize) -> PyResult<Object<'py>>,
     budget: usize,
 ) -> String {
-    let each = share(budget, len.min(ITEMS));
-    let first = each.map_or(len, |_| len.saturating_sub(ITEMS));
+    let each = split_budget(budget, len.min(MAX_ITEMS));
+    let first = each.map_or(len, |_| len.saturating_sub(MAX_ITEMS));
     let more = (first > 0).then(|| format!("… {first} more"));
     let items = (first..len).map_while(|index| item(index).ok());
-    let shown = items.map(|item| within(&item, each.unwrap_or_default()));
+    let shown = items.map(|item| render(&item, each.unwrap_or_default()));
     joined(more.into_iter().chain(shown))
 }
 
@@ -319,7 +319,7 @@ fn joined(parts: impl Iterator<Item = String>) -> String {
         }
         text.push_str(&part);
         characters += part.chars().count();
-        if characters > LONGEST {
+        if characters > MAX_CHARS {
             break;
         }
     }
@@ -332,19 +332,19 @@ fn sorted<'py>(
     entries: impl Iterator<Item = (Object<'py>, Option<Object<'py>>)>,
     budget: usize,
 ) -> String {
-    let Some(each) = share(budget, len).filter(|_| len <= LARGE) else {
+    let Some(each) = split_budget(budget, len).filter(|_| len <= MAX_SCANNED) else {
         return match len {
             0 => "{}".to_owned(),
             _ => format!("{{… {len} more}}"),
         };
     };
-    let keyed = entries.map(|(key, value)| (within(&key, each), value));
+    let keyed = entries.map(|(key, value)| (render(&key, each), value));
     let mut keyed: Vec<_> = keyed.collect();
     // Shorter first, so that p2 comes before p10; words are in alphabetical order.
     let rank = |key: &str| if key.starts_with('\'') { 0 } else { key.len() };
     keyed.sort_unstable_by(|(one, _), (other, _)| (rank(one), one).cmp(&(rank(other), other)));
     let entry = |(key, value): &(String, Option<Object<'py>>)| match value {
-        Some(value) => format!("{key}: {}", within(value, each)),
+        Some(value) => format!("{key}: {}", render(value, each)),
         None => key.clone(),
     };
     // Different keys can have the same text, and their order must not show either.
@@ -355,8 +355,8 @@ fn sorted<'py>(
             texts.sort_unstable();
             texts
         });
-    let more = (len > ITEMS).then(|| format!("… {} more", len - ITEMS));
-    format!("{{{}}}", joined(shown.take(ITEMS).chain(more)))
+    let more = (len > MAX_ITEMS).then(|| format!("… {} more", len - MAX_ITEMS));
+    format!("{{{}}}", joined(shown.take(MAX_ITEMS).chain(more)))
 }
 
 /// Shows an object by its class and attributes. Those of the standard library (locks, loggers,
@@ -388,10 +388,10 @@ fn instance(value: &Object<'_>, budget: usize) -> PyResult<String> {
         return Ok(number.to_string());
     }
     let attributes: Vec<_> = attributes_of(value, &slots_of(&class)).collect();
-    let Some(each) = share(budget, attributes.len()) else {
+    let Some(each) = split_budget(budget, attributes.len()) else {
         return Ok(format!("{name}(…)"));
     };
-    let shown = attributes.iter().take(ITEMS);
-    let parts = shown.map(|(name, value)| format!("{name}={}", within(value, each)));
+    let shown = attributes.iter().take(MAX_ITEMS);
+    let parts = shown.map(|(name, value)| format!("{name}={}", render(value, each)));
     Ok(format!("{name}({})", joined(parts)))
 }

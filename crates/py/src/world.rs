@@ -29,7 +29,7 @@ pub(crate) struct NetWorld {
     world: ThreadBound<World>,
     executor: Arc<WorldCalls>,
     /// The calls that `executor` has queued. `advance` moves them to `calls`.
-    called: UnboundedReceiver<BoxFuture<'static, ()>>,
+    queued: UnboundedReceiver<BoxFuture<'static, ()>>,
     calls: ThreadBound<Calls>,
 }
 
@@ -38,8 +38,8 @@ impl NetWorld {
     /// Creates a world. Each carrier (transport) has a name and a round-trip time in seconds.
     #[new]
     fn new(seed: u64, carriers: Vec<(String, f64)>, record: bool) -> PyResult<Self> {
-        let about = |(name, answer): (String, f64)| {
-            let typical = seconds(answer, "set the transport's round-trip time")?;
+        let about = |(name, round_trip): (String, f64)| {
+            let typical = seconds(round_trip, "set the transport's round-trip time")?;
             Ok(About {
                 typical,
                 ..About::new(&name, Tier::Direct)
@@ -51,12 +51,12 @@ impl NetWorld {
         } else {
             World::with(seed, carriers, Config::default(), Box::new(Off))
         };
-        let (queue, called) = unbounded_channel();
+        let (queue, queued) = unbounded_channel();
         let is_running = false.into();
         Ok(Self {
             world: ThreadBound::new(world),
             executor: Arc::new(WorldCalls { queue, is_running }),
-            called,
+            queued,
             calls: ThreadBound::new(Calls::default()),
         })
     }
@@ -159,7 +159,7 @@ impl NetWorld {
     /// Advances until a call completes, for at most `most` seconds.
     fn advance(&mut self, most: f64) -> PyResult<()> {
         let most = seconds(most, "advance the simulation")?;
-        while let Ok(call) = self.called.try_recv() {
+        while let Ok(call) = self.queued.try_recv() {
             self.calls.push(call);
         }
         if self.calls.is_empty() {

@@ -15,10 +15,10 @@ use peerglass_node::rate::Amount;
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::board::StatusPanel;
 use crate::failure::Failure;
 use crate::output::{Output, count, name};
 use crate::settings::SettingsArgs;
+use crate::status_panel::StatusPanel;
 use crate::{qr, signals};
 
 /// The interval between updates of the number of running uploads.

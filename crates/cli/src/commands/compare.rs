@@ -16,9 +16,9 @@ use crate::args::CompareArgs;
 use crate::commands::hunt::on_interrupt;
 use crate::destination::is_in;
 use crate::failure::{Code, Failure, While, of_run};
-use crate::guesses::Input;
 use crate::hint::{Hint, word};
 use crate::output::{self, Output, Units, count, name};
+use crate::suggestions::Input;
 
 /// Runs the command.
 pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {

@@ -54,12 +54,12 @@ pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> 
         WholeFile::new(out).blaming_input(|| format!("write the case to {}", name(out)))?;
     }
     // The limits on the random faults of each run.
-    let drawing = Drawing {
+    let fault_limits = Drawing {
         most: args.faults.into(),
         byzantine: args.byzantine,
     };
     let invariants = invariant_names(&scenario, &args.check, true);
-    let mut hunt = Hunt::new(scenario, args.check.clone(), drawing)
+    let mut hunt = Hunt::new(scenario, args.check.clone(), fault_limits)
         .blaming_input(|| format!("use the scenario {}", args.scenario.display()))?;
     if let Some(kinds) = &args.kinds {
         hunt = hunt.with_kinds(kinds);
@@ -76,13 +76,13 @@ pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> 
     match outcome.found.first() {
         Some(first) => {
             let bar = output.bar("shrinking", Units::Runs, args.shrink.into());
-            let watch = Watch {
+            let stop = StopCondition {
                 interrupted: &interrupted,
                 deadline: None,
                 bar: &bar,
                 total: args.shrink.into(),
             };
-            let shrunk = hunt.shrink(first, args.shrink as usize, &watch);
+            let shrunk = hunt.shrink(first, args.shrink as usize, &stop);
             drop(bar);
             write_case(args, report, &outcome, &shrunk.map_err(failure)?, output)
         }
@@ -154,13 +154,13 @@ fn search(
         "trying random faults {extent} on {}",
         count(threads as u64, "thread")
     ));
-    let watch = Watch {
+    let stop = StopCondition {
         interrupted,
         deadline: (args.seconds).map(|it| Instant::now() + Duration::from_secs(it.into())),
         bar: &output.bar("hunting", Units::Runs, total),
         total,
     };
-    (hunt.run(seeds, threads, args.keep_going, &watch)).map_err(failure)
+    (hunt.run(seeds, threads, args.keep_going, &stop)).map_err(failure)
 }
 
 fn failure(error: HuntError) -> Failure {
@@ -172,7 +172,7 @@ fn failure(error: HuntError) -> Failure {
 }
 
 /// A progress bar, a time limit, and a flag that Ctrl-C sets.
-struct Watch<'a> {
+struct StopCondition<'a> {
     interrupted: &'a AtomicBool,
     deadline: Option<Instant>,
     bar: &'a Bar,
@@ -180,7 +180,7 @@ struct Watch<'a> {
     total: u64,
 }
 
-impl Watcher for Watch<'_> {
+impl Watcher for StopCondition<'_> {
     fn ran(&self, runs: u64) {
         self.bar.set(runs, self.total);
     }
@@ -240,7 +240,7 @@ fn write_case(
         .iter()
         .map(|found| Broken {
             violation: found.violation.clone(),
-            replay: original(args, found),
+            replay: reproduce_command(args, found),
         })
         .collect();
     let shrunk_case = ShrunkCase {
@@ -265,7 +265,7 @@ fn write_case(
 }
 
 /// Returns the command that reproduces a violation before shrinking: a hunt of its seed alone.
-fn original(args: &HuntArgs, found: &Found) -> String {
+fn reproduce_command(args: &HuntArgs, found: &Found) -> String {
     let seed = found.violation.seed;
     let mut hunt = Hint::new("hunt")
         .arg(&args.scenario)

@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_arrive_in_a_service_as_they_were_typed() {
+    fn arguments_are_escaped_in_the_service_unit() {
         for (word, expected) in [
             (
                 "--relay=/ip4/192.0.2.1/tcp/1",

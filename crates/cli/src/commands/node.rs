@@ -123,7 +123,7 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
     let every = Duration::from_secs(args.check_every.saturating_mul(3600));
     let server = files.serve(Purpose::Daemon(every)).await?;
     let node = server.node();
-    let first = async {
+    let setup = async {
         let info = node
             .info()
             .await
@@ -179,5 +179,5 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
         warn_of_problems(node.store().clone(), roots, output).await;
         Ok(())
     };
-    serve(&server, first, std::future::pending(), output).await
+    serve(&server, setup, std::future::pending(), output).await
 }

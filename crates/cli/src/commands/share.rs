@@ -26,13 +26,13 @@ use self::receivers::Receivers;
 pub(crate) use self::receivers::describe;
 use self::screen::Screen;
 use crate::args::ShareArgs;
-use crate::board::StatusPanel;
 use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
 use crate::hint::Hint;
 use crate::left_out::check_none_left_out;
 use crate::output::Output;
 use crate::running::{Nodes, serve};
+use crate::status_panel::StatusPanel;
 use crate::{args, limits, settings, signals};
 
 /// The timeout for writing the last lines to a slow reader.
@@ -87,7 +87,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     let mut screen = Screen::new(args, &nodes, &panel, paths.len(), false);
     let issued = SetOnce::new();
     let mut protected = 0;
-    let first = async {
+    let setup = async {
         let on_step = &mut |step: Step<'_>| {
             screen.show(&step)?;
             match step {
@@ -113,7 +113,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         Ok(())
     };
     let receivers = Receivers::new(output, panel.clone(), args.people);
-    let served = serve_receivers(&server, first, &issued, receivers, args.once, output).await;
+    let served = serve_receivers(&server, setup, &issued, receivers, args.once, output).await;
     if served.is_ok() && args.parity.is_some() && protected < paths.len() {
         output.warn("the parity was not finished: the same command makes it");
     }
@@ -132,7 +132,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
 /// are done. Returns the last snapshot.
 async fn serve_receivers(
     server: &Server,
-    first: impl Future<Output = Result<(), Failure>>,
+    setup: impl Future<Output = Result<(), Failure>>,
     issued: &SetOnce<Watch>,
     receivers: Receivers,
     once: bool,
@@ -143,7 +143,7 @@ async fn serve_receivers(
         let watch = issued.wait().await;
         receivers.follow(watch, is_last).await.map(drop)
     };
-    serve(server, first, following, output).await?;
+    serve(server, setup, following, output).await?;
     let Some(watch) = issued.get() else {
         return Ok(None);
     };

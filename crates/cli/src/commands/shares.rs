@@ -34,7 +34,7 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
         } else if is_any_served && !entry.served {
             text.push_str("\n  nobody gets it now: share it again");
         }
-        for (who, says) in [
+        for (visibility, description) in [
             (
                 Visibility::Network,
                 "everybody on this network sees it (--listed)",
@@ -48,9 +48,9 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
                 "strangers find it by its name (--findable)",
             ),
         ] {
-            if entry.shown_to.contains(&who) {
+            if entry.shown_to.contains(&visibility) {
                 text.push_str("\n  ");
-                text.push_str(says);
+                text.push_str(description);
             }
         }
         if let Some(problem) = &entry.problem {

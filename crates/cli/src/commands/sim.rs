@@ -11,9 +11,9 @@ use peerglass_runs::{Options, Outcome, Window};
 
 use crate::args::{Contents, SimArgs};
 use crate::failure::{Code, Failure, While, of_run};
-use crate::guesses::Input;
 use crate::output::{Output, Units, count, name};
 use crate::panics;
+use crate::suggestions::Input;
 
 /// Runs the command.
 pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {

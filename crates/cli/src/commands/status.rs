@@ -18,7 +18,7 @@ use crate::output::{Output, count};
 /// The maximum number of shares, and of peers, that the text names.
 const MAX_NAMED: usize = 5;
 /// The maximum number of receivers that the text names.
-const RECEIVERS: usize = 20;
+const MAX_RECEIVERS: usize = 20;
 
 /// Runs `peerglass status`.
 pub(crate) fn status(args: &DataArgs, output: Output) -> Result<(), Failure> {
@@ -48,7 +48,7 @@ fn text(status: &Value) -> String {
     let addresses: String = texts(&status["addresses"])
         .map(|address| format!("\n  {}{id}", address.trim_end_matches(&id)))
         .collect();
-    let checked = check_line(&status["checked"]);
+    let checked = scrub_line(&status["checked"]);
     let checked = checked.unwrap_or("not checked yet whether all that is kept is whole".into());
     // The number of connected peers by connection type: direct, hole-punched or relayed.
     let ways = status["ways"].as_object().into_iter().flatten();
@@ -139,8 +139,8 @@ fn receiver_lines(status: &Value) -> String {
         _ => 1,
     });
     let mut lines: Vec<String> = transfers.iter().map(describe).collect();
-    if lines.len() > RECEIVERS {
-        let more = lines.split_off(RECEIVERS).len();
+    if lines.len() > MAX_RECEIVERS {
+        let more = lines.split_off(MAX_RECEIVERS).len();
         lines.push(format!("and {more} more: --json names all"));
     }
     lines.iter().map(|line| format!("\n  {line}")).collect()
@@ -161,7 +161,7 @@ fn peer_line(stats: &PeerStats) -> String {
 }
 
 /// Describes the last scrub, which reads all stored data to detect corruption.
-fn check_line(last: &Value) -> Option<String> {
+fn scrub_line(last: &Value) -> Option<String> {
     let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let ago = Duration::from_secs(now.saturating_sub(last["when"].as_u64()?));
     let ago = HumanDuration(ago);

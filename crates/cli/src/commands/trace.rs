@@ -16,7 +16,7 @@ use crate::output::{Output, count, name};
 use crate::recording::{self, filter};
 
 /// The maximum number of operations in the text listing.
-const LISTED: usize = 50;
+const MAX_LISTED: usize = 50;
 
 #[derive(Serialize)]
 struct Listed {
@@ -88,8 +88,8 @@ fn list(recorded: &Recorded, mut found: Vec<OperationAt>, output: Output) -> Res
     let terms = Terms::of(recorded, &found)?;
     let all = found.len();
     if !output.json {
-        terms.arrange(&mut found, LISTED);
-        found.truncate(LISTED);
+        terms.arrange(&mut found, MAX_LISTED);
+        found.truncate(MAX_LISTED);
     }
     let more = all - found.len();
     let outlines = recorded.outlines(&found)?;

@@ -12,11 +12,11 @@ use indicatif::style::ProgressTracker;
 use indicatif::{HumanBytes, HumanDuration, ProgressState, ProgressStyle};
 
 /// Bytes reported this soon after the first one may have been on disk already.
-const START: Duration = Duration::from_secs(1);
-/// The rate is the mean of this many steps of progress, if they span at least [`START`].
-const STEPS: usize = 64;
+const WARM_UP: Duration = Duration::from_secs(1);
+/// The rate is the mean of this many steps of progress, if they span at least [`WARM_UP`].
+const MAX_SAMPLES: usize = 64;
 /// The least time between two steps.
-const STEP: Duration = Duration::from_millis(200);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 /// No rate is shown after this long without progress, or after three usual steps if that is longer.
 const STALL: Duration = Duration::from_secs(5);
 
@@ -32,35 +32,35 @@ struct Pace {
     /// The time at which progress was first reported.
     began: Option<Instant>,
     /// The latest positions, each with the time at which it was reached.
-    steps: VecDeque<(Instant, u64)>,
+    samples: VecDeque<(Instant, u64)>,
 }
 
 impl Pace {
-    fn note(&mut self, done: u64, now: Instant) {
-        let last = self.steps.back().copied();
+    fn add_sample(&mut self, done: u64, now: Instant) {
+        let last = self.samples.back().copied();
         if done <= last.map_or(0, |(_, before)| before) {
             return;
         }
-        if now < *self.began.get_or_insert(now) + START {
-            self.steps.clear();
-        } else if last.is_some_and(|(at, _)| now < at + STEP) {
+        if now < *self.began.get_or_insert(now) + WARM_UP {
+            self.samples.clear();
+        } else if last.is_some_and(|(at, _)| now < at + SAMPLE_INTERVAL) {
             return;
-        } else if self.steps.len() == STEPS {
-            self.steps.pop_front();
+        } else if self.samples.len() == MAX_SAMPLES {
+            self.samples.pop_front();
         }
-        self.steps.push_back((now, done));
+        self.samples.push_back((now, done));
     }
 
     fn text(&self, total: u64, now: Instant) -> String {
-        let (Some(first), Some(last)) = (self.steps.front(), self.steps.back()) else {
+        let (Some(first), Some(last)) = (self.samples.front(), self.samples.back()) else {
             return String::new();
         };
         let span = last.0 - first.0;
         let idle = now.saturating_duration_since(last.0);
-        if idle > STALL.max(3 * span / self.steps.len() as u32) {
+        if idle > STALL.max(3 * span / self.samples.len() as u32) {
             return format!("no new block for {} s", idle.as_secs());
         }
-        if span < START {
+        if span < WARM_UP {
             return String::new();
         }
         let rate = (last.1 - first.1) as f64 / span.as_secs_f64();
@@ -77,7 +77,7 @@ impl ProgressTracker for Pace {
     }
 
     fn tick(&mut self, state: &ProgressState, now: Instant) {
-        self.note(state.pos(), now);
+        self.add_sample(state.pos(), now);
     }
 
     fn reset(&mut self, _: &ProgressState, _: Instant) {
@@ -99,7 +99,7 @@ mod tests {
         let began = Instant::now();
         let mut after = |millis: u64, done: u64| {
             let now = began + Duration::from_millis(millis);
-            pace.note(done, now);
+            pace.add_sample(done, now);
             pace.text(20 << 20, now)
         };
         assert_eq!(after(100, 409), "");

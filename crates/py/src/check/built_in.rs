@@ -3,7 +3,7 @@
 //! A *case* is a scenario that reproduces what a search found. That of a model check lists its
 //! events (*turns*) in `[[order]]` tables. `Drawing` limits the random faults of a hunt.
 //!
-//! In the returned dicts, `story` is the counterexample as text, and `misfit` is the error from
+//! In the returned dicts, `report` is the counterexample as text, and `replay_error` is the error from
 //! replaying a case that has an impossible event.
 
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::OUT_OF_TIME;
-use super::external::with_judge;
+use super::external::with_invariants;
 use super::request::Request;
 use crate::class::{Class, Setup};
 use crate::error::raise;
@@ -43,21 +43,21 @@ pub(crate) fn search_built_in(
     judge: Option<Py<PyAny>>,
 ) -> PyResult<Bound<'_, PyDict>> {
     let scenario = read(text, &file, None)?.0;
-    let answer = PyDict::new(py);
+    let result = PyDict::new(py);
     let names = invariant_names(&scenario, &Laws::all(), request.seed.is_some());
-    answer.set_item("invariants", names)?;
+    result.set_item("invariants", names)?;
     let scenario = scenario.with_model(request.model());
     let case = match request.seed {
-        Some(seed) => hunt(scenario, &request, seed, &answer)?,
-        None => with_judge(scenario, judge, |it| check(it, &request, reach, &answer))?,
+        Some(seed) => hunt(scenario, &request, seed, &result)?,
+        None => with_invariants(scenario, judge, |it| check(it, &request, reach, &result))?,
     };
     let text = case.map(|case| case.to_toml()).transpose();
-    answer.set_item("case", text.map_err(|why| raise("write the case", &why))?)?;
-    Ok(answer)
+    result.set_item("case", text.map_err(|why| raise("write the case", &why))?)?;
+    Ok(result)
 }
 
 /// Runs the `[[order]]` of a scenario. Returns the names of the protocol's own invariants, with a
-/// violation under `says`, or under `misfit` the reason why an event is impossible. For each event,
+/// violation under `says`, or under `replay_error` the reason why an event is impossible. For each event,
 /// `described` holds whether its replay diverged in `check`, and the messages that it sent there.
 #[pyfunction]
 pub(crate) fn follow_order(
@@ -67,26 +67,27 @@ pub(crate) fn follow_order(
     judge: Option<Py<PyAny>>,
 ) -> PyResult<Bound<'_, PyDict>> {
     let scenario = read(text, &file, None)?.0;
-    let answer = PyDict::new(py);
+    let result = PyDict::new(py);
     let laws = Laws::all();
-    answer.set_item("invariants", invariant_names(&scenario, &laws, false))?;
+    result.set_item("invariants", invariant_names(&scenario, &laws, false))?;
     let order = scenario.order().iter();
     let described = order.map(|turn| (has_diverged(turn), described_sends(turn)));
-    answer.set_item("described", Vec::from_iter(described))?;
-    with_judge(scenario, judge, |scenario| {
+    result.set_item("described", Vec::from_iter(described))?;
+    with_invariants(scenario, judge, |scenario| {
         let seed = scenario.seed;
         match scenario.start(seed, Box::new(Off), Some(&laws)) {
             Ok(mut run) => match run.run(1, &mut |_| true) {
-                Some(violation) => answer.set_item("says", violation.to_string()),
+                Some(violation) => result.set_item("says", violation.to_string()),
                 None => Ok(()),
             },
-            Err(RunError::Order { number, why }) => {
-                answer.set_item("misfit", format!("event {number} is impossible: {why}"))
-            }
+            Err(RunError::Order { number, why }) => result.set_item(
+                "replay_error",
+                format!("event {number} is impossible: {why}"),
+            ),
             Err(why) => Err(raise("set up the scenario", &why)),
         }
     })?;
-    Ok(answer)
+    Ok(result)
 }
 
 /// Returns the text of a case with its relative paths rebased from the file `from` to `to`.
@@ -115,11 +116,11 @@ pub(crate) fn draw_faults(
 }
 
 fn prepare(scenario: Scenario, request: &Request) -> PyResult<Hunt> {
-    let drawing = Drawing {
+    let fault_limits = Drawing {
         most: request.max_faults as usize,
         byzantine: false,
     };
-    let hunt = Hunt::new(scenario, Laws::all(), drawing);
+    let hunt = Hunt::new(scenario, Laws::all(), fault_limits);
     let hunt = hunt.map_err(|why| raise("use the scenario", &why))?;
     Ok(hunt.with_kinds(&request.kinds()?))
 }
@@ -128,7 +129,7 @@ fn check(
     scenario: Scenario,
     request: &Request,
     reach: Option<String>,
-    answer: &Bound<'_, PyDict>,
+    result: &Bound<'_, PyDict>,
 ) -> PyResult<Option<Scenario>> {
     let (limits, model) = request.limits()?;
     let laws = Laws::all();
@@ -139,29 +140,29 @@ fn check(
     };
     let with_partitions = scenario.clone().with_model(model);
     let stop = StopCondition::new(Some(request));
-    let go_on = |states| {
+    let keep_searching = |states| {
         stop.ran(states as u64);
         !stop.is_over()
     };
-    let searched = answer
+    let searched = result
         .py()
-        .detach(|| with_partitions.search(&options, &mut { go_on }));
+        .detach(|| with_partitions.search(&options, &mut { keep_searching }));
     stop.finish()?;
     let searched = searched.map_err(|why| raise("check the scenario", &why))?;
-    answer.set_item("states", searched.states)?;
-    answer.set_item("complete", searched.is_complete)?;
-    answer.set_item("bounds", searched.bounds())?;
+    result.set_item("states", searched.states)?;
+    result.set_item("complete", searched.is_complete)?;
+    result.set_item("bounds", searched.bounds())?;
     // Ctrl-C has raised by now, so only the time limit can have interrupted the search.
     let interrupted = Gap::Interrupted.to_string();
     let gaps = searched.gaps();
     let gaps = gaps.map(|gap| if gap == interrupted { OUT_OF_TIME } else { gap });
-    answer.set_item("gaps", Vec::from_iter(gaps))?;
+    result.set_item("gaps", Vec::from_iter(gaps))?;
     let Some(found) = searched.found else {
         return Ok(None);
     };
-    answer.set_item("says", &found.says)?;
-    answer.set_item("reached", found.law.is_none())?;
-    answer.set_item("story", found.to_string())?;
+    result.set_item("says", &found.says)?;
+    result.set_item("reached", found.law.is_none())?;
+    result.set_item("report", found.to_string())?;
     Ok(Some(scenario.in_order(&found)))
 }
 
@@ -169,15 +170,15 @@ fn hunt(
     scenario: Scenario,
     request: &Request,
     seed: u64,
-    answer: &Bound<'_, PyDict>,
+    result: &Bound<'_, PyDict>,
 ) -> PyResult<Option<Scenario>> {
-    let py = answer.py();
+    let py = result.py();
     let hunt = prepare(scenario, request)?;
     let stop = StopCondition::new(Some(request));
     let outcome = py.detach(|| hunt.run(seed..u64::MAX, 1, false, &stop));
     stop.finish()?;
     let outcome = outcome.map_err(|why| raise("continue the hunt", &why))?;
-    answer.set_item("runs", outcome.tally.seeds)?;
+    result.set_item("runs", outcome.tally.seeds)?;
     let Some(found) = outcome.found.first() else {
         return Ok(None);
     };
@@ -185,7 +186,7 @@ fn hunt(
     let shrunk = py.detach(|| hunt.shrink(found, SHRINKING_RUNS, &stop));
     stop.finish()?;
     let shrunk = shrunk.map_err(|why| raise("shrink the case", &why))?;
-    answer.set_item("says", shrunk.violation.to_string())?;
+    result.set_item("says", shrunk.violation.to_string())?;
     Ok(Some(shrunk.scenario))
 }
 
@@ -218,8 +219,9 @@ impl<'r> StopCondition<'r> {
 
 impl Watcher for StopCondition<'_> {
     fn ran(&self, count: u64) {
-        let go_on = |request: &Request| Python::attach(|py| request.goes_on(py, count));
-        match self.request.map(go_on) {
+        let keep_searching =
+            |request: &Request| Python::attach(|py| request.should_continue(py, count));
+        match self.request.map(keep_searching) {
             None | Some(Ok(true)) => {}
             Some(ended) => self.stop(ended.map(drop)),
         }

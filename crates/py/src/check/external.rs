@@ -16,17 +16,17 @@ use crate::stepping::fields_to_python;
 
 /// A Python function that gets each peer's `up`, state records and events, and returns the
 /// description of a violation, or `None`.
-struct Judge {
+struct PythonInvariants {
     function: Py<PyAny>,
     /// An exception that has escaped the function, such as that of Ctrl-C.
     raised: Mutex<Option<PyErr>>,
 }
 
 /// Its only state is behind the mutex.
-impl RefUnwindSafe for Judge {}
+impl RefUnwindSafe for PythonInvariants {}
 
 /// Calls `work` with a scenario whose model check and `[[order]]` evaluate `function`, if given.
-pub(super) fn with_judge<T>(
+pub(super) fn with_invariants<T>(
     mut scenario: Scenario,
     function: Option<Py<PyAny>>,
     work: impl FnOnce(Scenario) -> PyResult<T>,
@@ -35,14 +35,14 @@ pub(super) fn with_judge<T>(
         return work(scenario);
     };
     let raised = Mutex::default();
-    let judge = Arc::new(Judge { function, raised });
-    set_external_laws(&mut scenario, Arc::<Judge>::clone(&judge));
+    let judge = Arc::new(PythonInvariants { function, raised });
+    set_external_laws(&mut scenario, Arc::<PythonInvariants>::clone(&judge));
     let result = work(scenario);
     let raised = judge.raised().take();
     raised.map_or(result, Err)
 }
 
-impl Judge {
+impl PythonInvariants {
     fn raised(&self) -> MutexGuard<'_, Option<PyErr>> {
         self.raised.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -59,7 +59,7 @@ impl Judge {
     }
 }
 
-impl ExternalLaws for Judge {
+impl ExternalLaws for PythonInvariants {
     fn judge(&self, peers: &[DescribedPeer]) -> Option<String> {
         if self.raised().is_none() {
             match Python::attach(|py| self.call(py, peers)) {

@@ -133,7 +133,7 @@ impl ClassSystem {
                 let attempt = || self.try_once(py, call, (plan.clone(), seed), reverses_sets);
                 self.global_rngs.during(py, seed, attempt)
             })?;
-            let (outcome, steps, among) = tried;
+            let (outcome, steps, option_counts) = tried;
             outcomes.push(outcome);
             call.gaps
                 .borrow_mut()
@@ -142,8 +142,11 @@ impl ClassSystem {
                 all.borrow_mut().push(steps);
             }
             // Advance the choices like an odometer: increment the last one that has another option.
-            plan.resize(among.len(), 0);
-            let Some(last) = (0..among.len()).rev().find(|at| plan[*at] + 1 < among[*at]) else {
+            plan.resize(option_counts.len(), 0);
+            let Some(last) = (0..option_counts.len())
+                .rev()
+                .find(|at| plan[*at] + 1 < option_counts[*at])
+            else {
                 return Ok(outcomes);
             };
             plan[last] += 1;
@@ -168,7 +171,7 @@ impl ClassSystem {
         let object = self.class.object(py, me, state)?;
         let randomness = Randomness::Enumerated {
             plan,
-            among: Vec::new(),
+            option_counts: Vec::new(),
             rest: Rng::new(seed),
             has_sampled: false,
         };
@@ -191,13 +194,15 @@ impl ClassSystem {
         };
         let (outcome, steps) = self.outcome(py, state, call, effects, copy_timer)?;
         let Randomness::Enumerated {
-            among, has_sampled, ..
+            option_counts,
+            has_sampled,
+            ..
         } = randomness
         else {
             return Ok((outcome, steps, Vec::new()));
         };
         (call.gaps.borrow_mut()).extend(has_sampled.then_some(Gap::Random));
-        Ok((outcome, steps, among))
+        Ok((outcome, steps, option_counts))
     }
 
     /// Calls a handler of `object`, and returns its effects and the final state of `randomness`. `timer`
@@ -221,7 +226,7 @@ impl ClassSystem {
             Some(timer) => object.call_method1("on_timer", (timer, &cx)).map(drop),
             None => self.invoke(object, call, &cx),
         };
-        invoked.map_err(|why| noted(py, why, call))?;
+        invoked.map_err(|why| with_note(py, why, call))?;
         let mut context = cx.borrow_mut();
         context.is_over = true;
         if context.has_read_clock {
@@ -276,7 +281,7 @@ impl ClassSystem {
         .map(drop)
     }
 
-    /// Returns the outcome of a call that has led to `state`, and its steps. `form_of_timer` turns
+    /// Returns the outcome of a call that has led to `state`, and its steps. `timer_to_data` turns
     /// the value of a timer into data.
     pub(super) fn outcome(
         &self,
@@ -284,7 +289,7 @@ impl ClassSystem {
         state: Data,
         call: &Call<'_>,
         effects: Vec<Effect>,
-        form_of_timer: &mut dyn FnMut(&Bound<'_, PyAny>) -> PyResult<Data>,
+        timer_to_data: &mut dyn FnMut(&Bound<'_, PyAny>) -> PyResult<Data>,
     ) -> PyResult<(Outcome<Self>, Vec<Step>)> {
         let mut outcome = Outcome {
             state,
@@ -305,10 +310,10 @@ impl ClassSystem {
                 Effect::Send(to, ..) => {
                     let last = self.asks.len() - 1;
                     let why = format!("cannot send to p{to}: the peers are p0 to p{last}");
-                    return Err(noted(py, PeerglassError::new_err(why), call));
+                    return Err(with_note(py, PeerglassError::new_err(why), call));
                 }
                 Effect::Wake(delay, timer) => {
-                    outcome.timers.push((delay, form_of_timer(timer.bind(py))?));
+                    outcome.timers.push((delay, timer_to_data(timer.bind(py))?));
                 }
                 Effect::Emit(name, fields) => outcome.told.push((name, fields)),
                 Effect::Done(ask, result) => {
@@ -323,7 +328,7 @@ impl ClassSystem {
 }
 
 /// Adds to an exception the call that raised it.
-fn noted(py: Python<'_>, why: PyErr, call: &Call<'_>) -> PyErr {
+fn with_note(py: Python<'_>, why: PyErr, call: &Call<'_>) -> PyErr {
     raised_in(py, why, &call_text(&call.input), call.peer)
 }
 
@@ -355,7 +360,7 @@ fn state_of(object: &Bound<'_, PyAny>, peer: usize) -> PyResult<Data> {
 
 /// Returns the RNG seed of a handler call: a hash of its peer, state and event.
 fn seed_of(call: &Call<'_>) -> u64 {
-    let mut hasher = Portable(DefaultHasher::new());
+    let mut hasher = PortableHasher(DefaultHasher::new());
     (call.peer, call.state).hash(&mut hasher);
     match &call.input {
         Input::Event(Event::Start) => {}
@@ -367,9 +372,9 @@ fn seed_of(call: &Call<'_>) -> u64 {
 }
 
 /// Hashes lengths and variants as 64 bits, also in a browser.
-struct Portable(DefaultHasher);
+struct PortableHasher(DefaultHasher);
 
-impl Hasher for Portable {
+impl Hasher for PortableHasher {
     fn finish(&self) -> u64 {
         self.0.finish()
     }

@@ -126,7 +126,7 @@ pub(super) fn is_interrupt(error: &PyErr) -> bool {
 /// Returns whether each of `some` is among `all`. The order in which messages were sent counts only
 /// on a stream or a FIFO link.
 fn covers(all: &[Outcome<ClassSystem>], some: &[Outcome<ClassSystem>], is_fifo: bool) -> bool {
-    fn place((to, message): &(usize, Sent), is_fifo: bool) -> (usize, Option<&Data>) {
+    fn sort_key((to, message): &(usize, Sent), is_fifo: bool) -> (usize, Option<&Data>) {
         (
             *to,
             (!is_fifo && !message.is_streamed).then_some(&message.data),
@@ -134,7 +134,7 @@ fn covers(all: &[Outcome<ClassSystem>], some: &[Outcome<ClassSystem>], is_fifo: 
     }
     let sent = |outcome: &Outcome<ClassSystem>| {
         let mut sent = outcome.sent.clone();
-        sent.sort_by(|one, other| place(one, is_fifo).cmp(&place(other, is_fifo)));
+        sent.sort_by(|one, other| sort_key(one, is_fifo).cmp(&sort_key(other, is_fifo)));
         sent
     };
     some.iter().all(|a| {

@@ -72,7 +72,7 @@ pub(super) enum Method {
 
 impl Request {
     /// Reports the number of states or runs so far to Python, and returns whether to continue.
-    pub(super) fn goes_on(&self, py: Python<'_>, count: u64) -> PyResult<bool> {
+    pub(super) fn should_continue(&self, py: Python<'_>, count: u64) -> PyResult<bool> {
         self.go_on.call1(py, (count,))?.is_truthy(py)
     }
 

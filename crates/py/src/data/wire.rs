@@ -20,7 +20,7 @@ use peerglass_core::codec::{SimulatedPeers, put_peer, take_peer};
 use peerglass_core::wire::{Directory, WireError, put_varint, take_bytes, take_varint, varint_len};
 
 use super::{DEPTH, Data};
-use crate::message::Known;
+use crate::message::MessageRegistry;
 
 impl Data {
     /// Appends the encoding. Integers are varints, which keeps most messages short. A peer is
@@ -109,14 +109,14 @@ impl Data {
     }
 
     /// Decodes the output of [`Data::saved`].
-    pub(crate) fn of_saved(bytes: &[u8], known: &Known) -> Result<Self, WireError> {
+    pub(crate) fn of_saved(bytes: &[u8], known: &MessageRegistry) -> Result<Self, WireError> {
         Self::decode(bytes, known, &mut SimulatedPeers::default())
     }
 
     /// Decodes a whole value from untrusted input.
     pub(crate) fn decode(
         mut bytes: &[u8],
-        known: &Known,
+        known: &MessageRegistry,
         peers: &mut dyn Directory,
     ) -> Result<Self, WireError> {
         let value = Self::take(&mut bytes, known, peers, DEPTH)?;
@@ -129,7 +129,7 @@ impl Data {
 
     fn take(
         bytes: &mut &[u8],
-        known: &Known,
+        known: &MessageRegistry,
         peers: &mut dyn Directory,
         depth: usize,
     ) -> Result<Self, WireError> {

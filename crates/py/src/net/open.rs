@@ -35,15 +35,15 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
 #[pyfunction]
 #[pyo3(signature = (custom, *, settings, keys))]
 fn net_is_anonymous(custom: Vec<String>, settings: Option<PathBuf>, keys: &str) -> PyResult<bool> {
-    let mut wanted = match settings {
+    let mut builder = match settings {
         Some(settings) => Settings::read(&settings).map_err(settings_error)?,
         None => Settings::new(PathBuf::new()),
     };
     for name in custom {
-        wanted = wanted.failed_carrier(name, String::new());
+        builder = builder.failed_carrier(name, String::new());
     }
-    wanted = wanted.environment().map_err(settings_error)?;
-    Ok(wanted
+    builder = builder.environment().map_err(settings_error)?;
+    Ok(builder
         .arguments(keys)
         .map_err(settings_error)?
         .is_anonymous())
@@ -69,7 +69,7 @@ fn open_net(
     failed: Vec<(String, String)>,
     track: Bound<'_, PyAny>,
 ) -> PyResult<NetPeer> {
-    let mut wanted = match (file, settings) {
+    let mut builder = match (file, settings) {
         (Some(file), None) => Settings::new(file),
         (None, Some(settings)) => Settings::read(&settings).map_err(settings_error)?,
         (Some(_), Some(_)) => {
@@ -84,25 +84,25 @@ fn open_net(
         }
     };
     for link in links.try_iter()? {
-        wanted = wanted.carrier(link?.cast::<NetLink>()?.get().carrier()?);
+        builder = builder.carrier(link?.cast::<NetLink>()?.get().carrier()?);
     }
     for (name, why) in failed {
-        wanted = wanted.failed_carrier(name, why);
+        builder = builder.failed_carrier(name, why);
     }
-    wanted = wanted.environment().map_err(settings_error)?;
-    wanted = wanted.arguments(keys).map_err(settings_error)?;
+    builder = builder.environment().map_err(settings_error)?;
+    builder = builder.arguments(keys).map_err(settings_error)?;
     for address in listen {
-        wanted = wanted.listen(&address).map_err(settings_error)?;
+        builder = builder.listen(&address).map_err(settings_error)?;
     }
     if let Some(log) = log {
-        wanted = wanted.log(log);
+        builder = builder.log(log);
     }
-    if let Some(warning) = wanted.warning() {
+    if let Some(warning) = builder.warning() {
         super::log(links.py(), "warning", &warning)?;
     }
-    fork::report(&wanted, &track)?;
+    fork::report(&builder, &track)?;
     links.py().detach(|| {
-        let started = runtime()?.block_on(wanted.start());
+        let started = runtime()?.block_on(builder.start());
         let net = started.map_err(|why| raise("start the peer", &why))?;
         runtime()?.spawn(super::failure::log(net.clone()));
         Ok(NetPeer::new(net, Executor::Runtime))

@@ -52,10 +52,10 @@ impl Recorder for Observer {
 
     fn record(&mut self, record: &Record) {
         self.observed.borrow_mut().observe(record);
-        let share = self.inner.wants();
-        if share == self.wants {
+        let inner_capture = self.inner.wants();
+        if inner_capture == self.wants {
             self.inner.record(record);
-        } else if let Some(record) = share.of(record) {
+        } else if let Some(record) = inner_capture.of(record) {
             self.inner.record(&record);
         }
     }
@@ -86,7 +86,7 @@ pub(super) struct Observed {
     /// The index in `kept` of the first record of the latest engine call that made any.
     latest: usize,
     /// The number of records in `kept` from before the current call.
-    settled: usize,
+    previous_len: usize,
 }
 
 #[derive(Default)]
@@ -134,13 +134,13 @@ impl Observed {
         self.now = runner.now();
         let peers = runner.stats().peers;
         self.peers.resize_with(peers, ObservedPeer::default);
-        if self.settled < self.kept.len() {
-            self.latest = self.settled;
+        if self.previous_len < self.kept.len() {
+            self.latest = self.previous_len;
         }
         if self.records > MAX_KEPT as u64 {
             self.kept.drain(..std::mem::take(&mut self.latest));
         }
-        self.settled = self.kept.len();
+        self.previous_len = self.kept.len();
     }
 
     /// Returns a hash of the records that were observed while `keeps_records` was set.

@@ -10,7 +10,7 @@ use crate::peer::Peer;
 
 /// The name of a call, its target, its value, and its size.
 #[derive(FromPyObject)]
-pub(super) struct Given(String, Target, Vec<u8>, Option<String>);
+pub(super) struct RequestArguments(String, Target, Vec<u8>, Option<String>);
 
 /// A key or a name, or for a lookup also the number of a peer.
 #[derive(FromPyObject)]
@@ -22,7 +22,7 @@ enum Target {
 /// A result, and the reason for a failure.
 pub(super) type Ended = (Py<PyAny>, Option<String>);
 
-impl Given {
+impl RequestArguments {
     pub(super) fn read(self) -> Result<Request, InjectError> {
         let Self(call, target, value, size) = self;
         let key = match target {

@@ -99,13 +99,13 @@ fn path_start(line: &str) -> Option<usize> {
 /// Returns the paths that begin with `typed`. Hidden files match only after their dot is typed.
 fn paths(typed: &str) -> Vec<String> {
     let separator = typed.rfind(std::path::is_separator);
-    let (folder, begun) = typed.split_at(separator.map_or(0, |slash| slash + 1));
+    let (folder, prefix) = typed.split_at(separator.map_or(0, |slash| slash + 1));
     let listed = fs::read_dir(path_of(if folder.is_empty() { "." } else { folder }));
     let entries = listed.into_iter().flatten().flatten();
     let matching = entries.filter_map(|entry| {
         let name = entry.file_name().into_string().ok()?;
-        let is_hidden = name.starts_with('.') && begun.is_empty();
-        (name.starts_with(begun) && !is_hidden).then(|| {
+        let is_hidden = name.starts_with('.') && prefix.is_empty();
+        (name.starts_with(prefix) && !is_hidden).then(|| {
             let end = if entry.path().is_dir() { '/' } else { ' ' };
             format!("{folder}{name}{end}")
         })

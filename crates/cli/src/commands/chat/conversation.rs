@@ -23,7 +23,7 @@ use super::recipient;
 use super::screen::{Keyboard, Screen};
 use super::status::Status;
 use super::transports::Transports;
-use super::typed::{self, Target, Typed};
+use super::typed::{self, ParsedLine, Target};
 use super::{DISCOVERY_TIME, MESH_DISCOVERY_TIME, paste, show};
 use crate::failure::{Code, Failure};
 use crate::output::count;
@@ -120,14 +120,14 @@ impl Conversation {
                 }
             };
             // A script's next line may end the chat, so it waits for the posts before it.
-            let is_held = self.messenger.holds_posts() && !stdin().is_terminal();
+            let is_input_paused = self.messenger.holds_posts() && !stdin().is_terminal();
             tokio::select! {
                 report = self.messenger.next() => match report? {
                     Report::Notice(notice) => self.show_notice(&notice)?,
                     Report::Read { entry, by } => show::show_read(entry, &by, &mut self.screen)?,
                 },
                 () = self.status.changed() => self.show_status()?,
-                line = line, if !is_held => match line {
+                line = line, if !is_input_paused => match line {
                     Some(line) => if !self.execute_input(&line).await? {
                         return Ok(());
                     },
@@ -205,10 +205,10 @@ impl Conversation {
     /// shown here.
     fn show_notice(&mut self, notice: &Notice) -> Result<(), Failure> {
         // The invitation changes with the addresses; a user sees it only on request.
-        let is_asked = std::mem::take(&mut self.awaits_invitation);
+        let is_requested = std::mem::take(&mut self.awaits_invitation);
         if !matches!(notice, Notice::Invitation(_)) {
-            self.awaits_invitation = is_asked;
-        } else if !is_asked && !self.screen.output.json {
+            self.awaits_invitation = is_requested;
+        } else if !is_requested && !self.screen.output.json {
             return Ok(());
         }
         self.show(notice)?;
@@ -242,11 +242,11 @@ impl Conversation {
                 to,
                 delivery,
             }) => {
-                let about = self.deliveries.about(*number);
+                let quotation = self.deliveries.quotation(*number);
                 let text = self.deliveries.update(*number, to, *delivery);
                 let holder = self.messenger.holder(*number, to);
                 if let Some(text) = holder.map(|by| deliveries::held(to, &by)).or(text) {
-                    self.screen.text(text + &about)?;
+                    self.screen.text(text + &quotation)?;
                 }
             }
             _ => {}
@@ -282,17 +282,17 @@ impl Conversation {
         Ok(true)
     }
 
-    async fn execute(&mut self, typed: Typed) -> Result<bool, Failure> {
+    async fn execute(&mut self, typed: ParsedLine) -> Result<bool, Failure> {
         let is_mesh = self.messenger.lan().is_none();
         match typed {
-            Typed::Submit(Command::Profile {
+            ParsedLine::Submit(Command::Profile {
                 name: Some(name), ..
             }) if redact::has_secret(&name) => {
                 self.refuse("this name contains a secret, and other users would see it")?;
             }
-            Typed::Submit(command) => self.submit(command)?,
-            Typed::Open(Target::Group(_)) if is_mesh => self.submit(Command::Groups)?,
-            Typed::Open(target) => {
+            ParsedLine::Submit(command) => self.submit(command)?,
+            ParsedLine::Open(Target::Group(_)) if is_mesh => self.submit(Command::Groups)?,
+            ParsedLine::Open(target) => {
                 self.target = Some(target);
                 let prompt = self.prompt();
                 self.say(format_args!(
@@ -300,29 +300,29 @@ impl Conversation {
                     prompt.trim_end_matches("> ")
                 ))?;
             }
-            Typed::Close => {
+            ParsedLine::Close => {
                 self.target = None;
                 self.say("the conversation is closed")?;
             }
-            Typed::Incomplete(question) => self.prompt_for(question)?,
-            Typed::Block(whom) => self.messenger.set_blocked(&whom, true)?,
-            Typed::Unblock(whom) => self.messenger.set_blocked(&whom, false)?,
-            Typed::SendFile { path, to } => self.send_file(&path, to)?,
-            Typed::Picture(path) => self.set_profile_picture(&path)?,
-            Typed::Me => self.submit(Command::Me)?,
-            Typed::Invite => self.invite().await?,
-            Typed::Meet(token) => match token.parse() {
+            ParsedLine::Incomplete(question) => self.prompt_for(question)?,
+            ParsedLine::Block(whom) => self.messenger.set_blocked(&whom, true)?,
+            ParsedLine::Unblock(whom) => self.messenger.set_blocked(&whom, false)?,
+            ParsedLine::SendFile { path, to } => self.send_file(&path, to)?,
+            ParsedLine::Picture(path) => self.set_profile_picture(&path)?,
+            ParsedLine::Me => self.submit(Command::Me)?,
+            ParsedLine::Invite => self.invite().await?,
+            ParsedLine::Meet(token) => match token.parse() {
                 Ok(friend) => self.meet(&friend).await?,
                 Err(why) => self.refuse(&why.to_string())?,
             },
-            Typed::Access(access) => self.access(&access)?,
-            Typed::Text(text) => self.send_text(&text)?,
-            Typed::Verbose => self.toggle_verbose()?,
-            Typed::Help if is_mesh => self.say(typed::MESH_HELP)?,
-            Typed::Help => self.say(typed::HELP)?,
-            Typed::Usage(how) => self.refuse(how)?,
-            Typed::Quit => return Ok(false),
-            Typed::Nothing => {}
+            ParsedLine::Access(access) => self.access(&access)?,
+            ParsedLine::Text(text) => self.send_text(&text)?,
+            ParsedLine::Verbose => self.toggle_verbose()?,
+            ParsedLine::Help if is_mesh => self.say(typed::MESH_HELP)?,
+            ParsedLine::Help => self.say(typed::HELP)?,
+            ParsedLine::Usage(how) => self.refuse(how)?,
+            ParsedLine::Quit => return Ok(false),
+            ParsedLine::Nothing => {}
         }
         Ok(true)
     }
@@ -454,11 +454,11 @@ fn may_change_names(notice: &Notice) -> bool {
 
 /// Reads a regular file of at most `limit` bytes into memory.
 fn read(path: &Path, limit: usize) -> Result<Arc<[u8]>, String> {
-    let about = fs::metadata(path).map_err(|error| error.to_string())?;
-    if !about.is_file() {
+    let metadata = fs::metadata(path).map_err(|error| error.to_string())?;
+    if !metadata.is_file() {
         Err("it is not a regular file".to_owned())
-    } else if about.len() > limit as u64 {
-        let length = about.len();
+    } else if metadata.len() > limit as u64 {
+        let length = metadata.len();
         Err(format!("it has {length} bytes, and the maximum is {limit}"))
     } else {
         let bytes = fs::read(path).map_err(|error| error.to_string())?;

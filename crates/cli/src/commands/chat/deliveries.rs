@@ -57,7 +57,7 @@ impl Deliveries {
 
     /// Returns the quotation that identifies a message in a notice. It is empty for the latest
     /// message, which is just above the notice.
-    pub(super) fn about(&self, number: u64) -> String {
+    pub(super) fn quotation(&self, number: u64) -> String {
         let earlier = self.messages.get(&number).filter(|_| number != self.latest);
         earlier.map_or_else(String::new, |it| format!(" (\"{}\")", one_line(&it.quote)))
     }
@@ -111,7 +111,7 @@ impl Deliveries {
                 late.push((*number, message.text()));
             }
         }
-        let named = |(number, text): (u64, String)| text + &self.about(number);
+        let named = |(number, text): (u64, String)| text + &self.quotation(number);
         late.into_iter().map(named).collect()
     }
 }

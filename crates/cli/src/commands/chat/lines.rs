@@ -7,7 +7,7 @@ use peerglass_chat::{Entry, What};
 use peerglass_core::plain::one_line;
 
 /// Formats an entry that has just arrived. A delayed one also shows its age.
-pub(super) fn dated<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
+pub(super) fn format_new<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
     let age = now.timestamp().unsigned_abs().saturating_sub(entry.at);
     let age = match age {
         0..60 => String::new(),
@@ -19,7 +19,10 @@ pub(super) fn dated<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<
 }
 
 /// Formats an entry for `HISTORY`, with its delivery state.
-pub(super) fn past<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
+pub(super) fn format_history<Z: TimeZone<Offset: Display>>(
+    entry: &Entry,
+    now: &DateTime<Z>,
+) -> String {
     let mut states: Vec<&str> = entry.to.values().map(|state| state.word()).collect();
     states.dedup();
     let states = if states.is_empty() {
@@ -90,8 +93,8 @@ mod tests {
             (3 * 86_400, "2026-03-02 00:30", "  (written 3 d ago)"),
         ] {
             let line = format!("{time} sam (not signed): hi");
-            assert_eq!(dated(&written(ago), &now), format!("{line}{age}"));
-            assert_eq!(past(&written(ago), &now), line);
+            assert_eq!(format_new(&written(ago), &now), format!("{line}{age}"));
+            assert_eq!(format_history(&written(ago), &now), line);
         }
     }
 }

@@ -247,7 +247,7 @@ mod tests {
     use super::file_name;
 
     #[test]
-    fn no_two_people_have_one_folder() {
+    fn each_user_name_has_its_own_folder() {
         let names = ["a/b", "a_b", "a%2fb", "Zoë"].map(file_name);
         assert_eq!(names, ["@a%2fb", "@a_b", "@a%252fb", "@Zoë"]);
     }

@@ -8,7 +8,7 @@
 use peerglass_chat::Command;
 use peerglass_core::{pasted, redact};
 
-use super::typed::{self, Typed};
+use super::typed::{self, ParsedLine};
 
 const MIXED: &str = "nothing was sent: the pasted lines mix commands and text. Paste the text \
                      after DM NAME, POST or GROUP ID";
@@ -20,26 +20,26 @@ pub(super) fn lines(input: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns what to do for one line or several.
-pub(super) fn read(input: &str, in_conversation: bool) -> Vec<Typed> {
+pub(super) fn read(input: &str, in_conversation: bool) -> Vec<ParsedLine> {
     let mut lines = lines(input);
     let first = typed::read(lines.next().unwrap_or_default(), in_conversation);
     let rest: Vec<&str> = lines.collect();
-    let later: Vec<Typed> = rest.iter().map(|line| typed::read(line, true)).collect();
-    let is_text = |typed: &Typed| matches!(typed, Typed::Text(_));
+    let later: Vec<ParsedLine> = rest.iter().map(|line| typed::read(line, true)).collect();
+    let is_text = |typed: &ParsedLine| matches!(typed, ParsedLine::Text(_));
     let is_redirected = later.iter().any(names_receiver);
     let all = match first {
         _ if rest.is_empty() => Vec::new(),
         // Mail programs and terminals wrap an invitation.
-        Typed::Meet(word) if later.iter().all(is_text) => {
-            return vec![Typed::Meet(word + &rest.concat())];
+        ParsedLine::Meet(word) if later.iter().all(is_text) => {
+            return vec![ParsedLine::Meet(word + &rest.concat())];
         }
         _ if is_text(&first) || in_conversation && !names_receiver(&first) && !is_redirected => {
-            return vec![Typed::Text(input.to_owned())];
+            return vec![ParsedLine::Text(input.to_owned())];
         }
         _ if names_receiver(&first) && !is_redirected => {
             rest.iter().map(|line| continued(&first, line)).collect()
         }
-        _ if later.iter().any(is_text) => return vec![Typed::Usage(MIXED)],
+        _ if later.iter().any(is_text) => return vec![ParsedLine::Usage(MIXED)],
         _ => later,
     };
     [first].into_iter().chain(all).collect()
@@ -58,21 +58,21 @@ pub(super) fn secret_in(text: &str) -> Option<&'static str> {
 }
 
 /// Returns whether the command selects a receiver: a user, a group or the audience of posts.
-fn names_receiver(typed: &Typed) -> bool {
+fn names_receiver(typed: &ParsedLine) -> bool {
     matches!(
         typed,
-        Typed::Open(_)
-            | Typed::Submit(Command::Dm { .. } | Command::Post { .. } | Command::Group { .. })
+        ParsedLine::Open(_)
+            | ParsedLine::Submit(Command::Dm { .. } | Command::Post { .. } | Command::Group { .. })
     )
 }
 
 /// Returns the command that sends `line` to the receiver of `first`.
-fn continued(first: &Typed, line: &str) -> Typed {
+fn continued(first: &ParsedLine, line: &str) -> ParsedLine {
     let mut next = match first {
-        Typed::Open(with) => Typed::Submit(with.say(String::new())),
+        ParsedLine::Open(with) => ParsedLine::Submit(with.say(String::new())),
         other => other.clone(),
     };
-    if let Typed::Submit(
+    if let ParsedLine::Submit(
         Command::Dm { text, .. } | Command::Post { text } | Command::Group { text, .. },
     ) = &mut next
     {
@@ -85,7 +85,7 @@ fn continued(first: &Typed, line: &str) -> Typed {
 mod tests {
     use super::*;
 
-    fn each(lines: &[&str]) -> Vec<Typed> {
+    fn each(lines: &[&str]) -> Vec<ParsedLine> {
         lines.iter().map(|line| typed::read(line, false)).collect()
     }
 
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn a_text_in_a_conversation_runs_no_command() {
         for text in ["eggs\nQUIT\nPOST it", "LIST\neggs", "dm\nmilk"] {
-            assert_eq!(read(text, true), [Typed::Text(text.to_owned())]);
+            assert_eq!(read(text, true), [ParsedLine::Text(text.to_owned())]);
         }
     }
 
@@ -116,7 +116,7 @@ mod tests {
             assert_eq!(read(&commands.join("\n"), in_conversation), each(&commands));
         }
         let mixed = read("POST hello\nDM carol a secret\nand more", false);
-        assert_eq!(mixed, [Typed::Usage(MIXED)]);
+        assert_eq!(mixed, [ParsedLine::Usage(MIXED)]);
     }
 
     #[test]

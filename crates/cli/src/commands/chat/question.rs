@@ -3,7 +3,7 @@
 use peerglass_chat::Command;
 
 use super::paste::lines;
-use super::typed::{Target, Typed};
+use super::typed::{ParsedLine, Target};
 
 /// The part of a command that the next input supplies.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,21 +24,23 @@ impl Question {
     }
 
     /// Returns what to do for an answer. It is never read as a command, and an empty one cancels.
-    pub(super) fn answer(&self, input: &str) -> Vec<Typed> {
+    pub(super) fn answer(&self, input: &str) -> Vec<ParsedLine> {
         let lines = lines(input).map(str::to_owned);
         match self {
             Question::Recipient if input.trim().is_empty() => Vec::new(),
             Question::Recipient => {
                 let to = input.trim().to_owned();
-                vec![Typed::Incomplete(Question::Message { to })]
+                vec![ParsedLine::Incomplete(Question::Message { to })]
             }
             Question::Message { to } => {
                 let with = Target::Person(to.clone());
-                lines.map(|text| Typed::Submit(with.say(text))).collect()
+                lines
+                    .map(|text| ParsedLine::Submit(with.say(text)))
+                    .collect()
             }
             Question::Post => {
                 let posts = lines.map(|text| Command::Post { text });
-                posts.map(Typed::Submit).collect()
+                posts.map(ParsedLine::Submit).collect()
             }
         }
     }

@@ -3,7 +3,7 @@
 use peerglass_chat::Command;
 
 use super::question::Question;
-use super::typed::{Target, Typed};
+use super::typed::{ParsedLine, Target};
 
 /// The maximum number of words in a display name that is matched.
 const MAX_WORDS: usize = 8;
@@ -13,10 +13,10 @@ const AMBIGUOUS: &str = "nothing was sent, because the first words name several 
 /// name a user. If they can name different users, it prompts for the recipient instead. The items
 /// after the first are the remaining lines of a paste.
 pub(super) fn complete(
-    mut all: Vec<Typed>,
+    mut all: Vec<ParsedLine>,
     identify: impl Fn(&str) -> Option<String>,
-) -> Vec<Typed> {
-    let Some(Typed::Submit(Command::Dm { to, text })) = all.first() else {
+) -> Vec<ParsedLine> {
+    let Some(ParsedLine::Submit(Command::Dm { to, text })) = all.first() else {
         return all;
     };
     let short = to.clone();
@@ -28,22 +28,22 @@ pub(super) fn complete(
     };
     if users.iter().any(|it| it.1 != *user) {
         return vec![
-            Typed::Usage(AMBIGUOUS),
-            Typed::Incomplete(Question::Recipient),
+            ParsedLine::Usage(AMBIGUOUS),
+            ParsedLine::Incomplete(Question::Recipient),
         ];
     }
     let with = Target::Person(line[..*end].to_owned());
     let text = line[*end..].trim();
     for typed in &mut all[1..] {
-        if let Typed::Submit(Command::Dm { to, .. }) = typed
+        if let ParsedLine::Submit(Command::Dm { to, .. }) = typed
             && *to == short
         {
             line[..*end].clone_into(to);
         }
     }
     all[0] = match text {
-        "" => Typed::Open(with),
-        text => Typed::Submit(with.say(text.to_owned())),
+        "" => ParsedLine::Open(with),
+        text => ParsedLine::Submit(with.say(text.to_owned())),
     };
     all
 }
@@ -52,11 +52,11 @@ pub(super) fn complete(
 mod tests {
     use super::*;
 
-    fn dm(to: &str, text: &str) -> Typed {
-        Typed::Submit(Target::Person(to.to_owned()).say(text.to_owned()))
+    fn dm(to: &str, text: &str) -> ParsedLine {
+        ParsedLine::Submit(Target::Person(to.to_owned()).say(text.to_owned()))
     }
 
-    fn completed(all: Vec<Typed>) -> Vec<Typed> {
+    fn completed(all: Vec<ParsedLine>) -> Vec<ParsedLine> {
         complete(all, |name| match name {
             "Ada" | "Ada L." => Some("ada".to_owned()),
             "Mary Ann" | "bob" | "bob lunch?" => Some(name.to_owned()),
@@ -79,15 +79,15 @@ mod tests {
             completed(pasted),
             [dm("Mary Ann", "one"), dm("Mary Ann", "Ann two")]
         );
-        let opened = Typed::Open(Target::Person("Mary Ann".to_owned()));
+        let opened = ParsedLine::Open(Target::Person("Mary Ann".to_owned()));
         assert_eq!(completed(vec![dm("Mary", "Ann")]), [opened]);
     }
 
     #[test]
     fn a_display_name_cannot_divert_a_message_for_another() {
         let asks = [
-            Typed::Usage(AMBIGUOUS),
-            Typed::Incomplete(Question::Recipient),
+            ParsedLine::Usage(AMBIGUOUS),
+            ParsedLine::Incomplete(Question::Recipient),
         ];
         assert_eq!(completed(vec![dm("bob", "lunch? at noon")]), asks);
     }

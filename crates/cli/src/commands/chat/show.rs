@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 
-use super::lines::{dated, past};
+use super::lines::{format_history, format_new};
 use super::messenger::Messenger;
 use super::question::Question;
 use super::screen::Screen;
@@ -276,9 +276,9 @@ pub(super) fn show_question(
     screen.item(&Shown::Question { asks }, text)
 }
 
-fn show_said(entry: &Entry, is_again: bool, screen: &mut Screen) -> Result<(), Failure> {
+fn show_entry(entry: &Entry, is_again: bool, screen: &mut Screen) -> Result<(), Failure> {
     let shown = Shown::Said(Said::of(entry, is_again));
-    let line = dated(entry, &Local::now());
+    let line = format_new(entry, &Local::now());
     match (&entry.from, entry.what) {
         (Some(_), What::Dm) => screen.alert(&shown, line),
         // The typed line is already on the screen, and its delivery is reported separately.
@@ -319,7 +319,7 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
             let line = format!("* {} has gone", one_line(&contact.label));
             screen.item(&Shown::Gone(person), line)
         }
-        Event::Said { entry, is_again } => show_said(entry, *is_again, screen),
+        Event::Said { entry, is_again } => show_entry(entry, *is_again, screen),
         Event::Delivery {
             number,
             to,
@@ -350,7 +350,10 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
         Event::Arrived(_) | Event::Picture { .. } => Ok(()),
         Event::History(all) => {
             let entries = all.iter().map(|entry| Said::of(entry, true)).collect();
-            let lines: Vec<String> = all.iter().map(|entry| past(entry, &Local::now())).collect();
+            let lines: Vec<String> = all
+                .iter()
+                .map(|entry| format_history(entry, &Local::now()))
+                .collect();
             let text = if lines.is_empty() {
                 "nothing".to_owned()
             } else {

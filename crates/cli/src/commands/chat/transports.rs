@@ -92,7 +92,7 @@ impl Transports {
 
     /// Records the settings file of this run. Returns a warning if only the previous run had one,
     /// because friends may know only the address that the file configured.
-    pub(super) fn note_settings(&self) -> Option<String> {
+    pub(super) fn remember_settings(&self) -> Option<String> {
         let note = self.folder.join("last-settings");
         if let Some(file) = &self.settings {
             // A failure costs only the warning.

@@ -28,7 +28,7 @@ impl Target {
 
 /// A parsed line of input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Typed {
+pub(super) enum ParsedLine {
     /// A command for the messenger.
     Submit(Command),
     /// Send plain text to this recipient from now on.
@@ -111,7 +111,7 @@ pub(super) const COMMANDS: &str = "ACCEPT ACCESS BLOCK DECLINE DM FOLLOW GROUP H
 
 /// Parses a line. Within a conversation, a line that only begins like a command (`post it to me`)
 /// is text: there, commands with arguments need capitals or a slash.
-pub(super) fn read(line: &str, in_conversation: bool) -> Typed {
+pub(super) fn read(line: &str, in_conversation: bool) -> ParsedLine {
     let line = line.trim();
     let (first, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let rest = rest.trim();
@@ -119,21 +119,21 @@ pub(super) fn read(line: &str, in_conversation: bool) -> Typed {
     let is_command =
         first.starts_with('/') || !word.contains(char::is_lowercase) || rest.is_empty();
     if line.is_empty() {
-        return Typed::Nothing;
+        return ParsedLine::Nothing;
     }
     // If `dm` were read as text, a message for one person would go to another.
     let is_command = is_command || word.eq_ignore_ascii_case("dm");
     let command =
         (is_command || !in_conversation).then(|| command(&word.to_ascii_uppercase(), rest));
     match command.flatten() {
-        Some(Typed::Incomplete(Question::Recipient)) if in_conversation => Typed::Close,
+        Some(ParsedLine::Incomplete(Question::Recipient)) if in_conversation => ParsedLine::Close,
         Some(typed) => typed,
-        None if first.starts_with('/') => Typed::Usage("no such command: HELP shows all"),
-        None => Typed::Text(line.to_owned()),
+        None if first.starts_with('/') => ParsedLine::Usage("no such command: HELP shows all"),
+        None => ParsedLine::Text(line.to_owned()),
     }
 }
 
-fn command(word: &str, rest: &str) -> Option<Typed> {
+fn command(word: &str, rest: &str) -> Option<ParsedLine> {
     let (name, text) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
     let name = name.to_owned();
     let text = text.trim().to_owned();
@@ -150,41 +150,41 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
         } else {
             (what, None)
         };
-        Typed::Submit(Command::History { with, word, most })
+        ParsedLine::Submit(Command::History { with, word, most })
     };
-    let follow = |whom, follows| Typed::Submit(Command::Follow { whom, follows });
-    let like = |which, likes| Typed::Submit(Command::Like { which, likes });
-    let accept = |which, is_wanted| Typed::Submit(Command::Accept { which, is_wanted });
+    let follow = |whom, follows| ParsedLine::Submit(Command::Follow { whom, follows });
+    let like = |which, likes| ParsedLine::Submit(Command::Like { which, likes });
+    let accept = |which, is_wanted| ParsedLine::Submit(Command::Accept { which, is_wanted });
     let all = rest.to_owned();
     Some(match word {
-        "DM" if rest.is_empty() => Typed::Incomplete(Question::Recipient),
-        "DM" if text.is_empty() => Typed::Open(Target::Person(name)),
-        "DM" => Typed::Submit(Command::Dm { to: name, text }),
-        "POST" if rest.is_empty() => Typed::Incomplete(Question::Post),
-        "POST" => Typed::Submit(Command::Post { text: all }),
-        "LIST" => Typed::Submit(Command::People),
-        "INVITE" => Typed::Invite,
+        "DM" if rest.is_empty() => ParsedLine::Incomplete(Question::Recipient),
+        "DM" if text.is_empty() => ParsedLine::Open(Target::Person(name)),
+        "DM" => ParsedLine::Submit(Command::Dm { to: name, text }),
+        "POST" if rest.is_empty() => ParsedLine::Incomplete(Question::Post),
+        "POST" => ParsedLine::Submit(Command::Post { text: all }),
+        "LIST" => ParsedLine::Submit(Command::People),
+        "INVITE" => ParsedLine::Invite,
         "MEET" if rest.is_empty() => {
-            Typed::Usage("MEET and the token that INVITE shows your friend")
+            ParsedLine::Usage("MEET and the token that INVITE shows your friend")
         }
-        "MEET" => Typed::Meet(all),
-        "ACCESS" if rest.is_empty() => Typed::Access(Access::List),
-        "ACCESS" => Typed::Access(Access::Issue(all)),
-        "REVOKE" if rest.is_empty() => Typed::Usage("REVOKE NAME; ACCESS lists the names"),
-        "REVOKE" => Typed::Access(Access::Revoke(all)),
-        "FOLLOW" | "UNFOLLOW" if rest.is_empty() => Typed::Usage("FOLLOW NAME, UNFOLLOW NAME"),
+        "MEET" => ParsedLine::Meet(all),
+        "ACCESS" if rest.is_empty() => ParsedLine::Access(Access::List),
+        "ACCESS" => ParsedLine::Access(Access::Issue(all)),
+        "REVOKE" if rest.is_empty() => ParsedLine::Usage("REVOKE NAME; ACCESS lists the names"),
+        "REVOKE" => ParsedLine::Access(Access::Revoke(all)),
+        "FOLLOW" | "UNFOLLOW" if rest.is_empty() => ParsedLine::Usage("FOLLOW NAME, UNFOLLOW NAME"),
         "FOLLOW" => follow(all, true),
         "UNFOLLOW" => follow(all, false),
-        "LIKE" | "UNLIKE" if rest.is_empty() => Typed::Usage("LIKE NUMBER, or LIKE NAME"),
+        "LIKE" | "UNLIKE" if rest.is_empty() => ParsedLine::Usage("LIKE NUMBER, or LIKE NAME"),
         "LIKE" => like(all, true),
         "UNLIKE" => like(all, false),
-        "TRUST" if rest.is_empty() => Typed::Usage("TRUST NAME#KEY, with the whole key"),
-        "TRUST" => Typed::Submit(Command::Trust {
+        "TRUST" if rest.is_empty() => ParsedLine::Usage("TRUST NAME#KEY, with the whole key"),
+        "TRUST" => ParsedLine::Submit(Command::Trust {
             whom: peerglass_core::pasted::trim(rest),
         }),
-        "BLOCK" | "UNBLOCK" if rest.is_empty() => Typed::Usage("BLOCK NAME, UNBLOCK NAME"),
-        "BLOCK" => Typed::Block(all),
-        "UNBLOCK" => Typed::Unblock(all),
+        "BLOCK" | "UNBLOCK" if rest.is_empty() => ParsedLine::Usage("BLOCK NAME, UNBLOCK NAME"),
+        "BLOCK" => ParsedLine::Block(all),
+        "UNBLOCK" => ParsedLine::Unblock(all),
         "GROUP" => group(&name, text),
         "SEND" => send(rest),
         "ACCEPT" => accept(all, true),
@@ -192,36 +192,36 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
         "PLAY" => play(name, &text),
         "PROFILE" => profile(&name, text),
         "HISTORY" => history(false),
-        "SEARCH" if rest.is_empty() => Typed::Usage("SEARCH WORD"),
+        "SEARCH" if rest.is_empty() => ParsedLine::Usage("SEARCH WORD"),
         "SEARCH" => history(true),
-        "VERBOSE" => Typed::Verbose,
-        "HELP" => Typed::Help,
-        "QUIT" | "EXIT" => Typed::Quit,
+        "VERBOSE" => ParsedLine::Verbose,
+        "HELP" => ParsedLine::Help,
+        "QUIT" | "EXIT" => ParsedLine::Quit,
         _ => return None,
     })
 }
 
-fn group(what: &str, rest: String) -> Typed {
+fn group(what: &str, rest: String) -> ParsedLine {
     let mut words = rest.split_whitespace().map(str::to_owned);
     let id = words.next();
     let names = words.collect::<Vec<_>>();
     match (&*what.to_ascii_uppercase(), id) {
-        ("", _) => Typed::Submit(Command::Groups),
+        ("", _) => ParsedLine::Submit(Command::Groups),
         ("CREATE" | "ADD", Some(group)) if !names.is_empty() => {
-            Typed::Submit(Command::Invite { group, names })
+            ParsedLine::Submit(Command::Invite { group, names })
         }
         ("REMOVE", Some(group)) if names.len() == 1 => {
             let name = names.into_iter().next();
-            Typed::Submit(Command::Expel { group, name })
+            ParsedLine::Submit(Command::Expel { group, name })
         }
         ("LEAVE", Some(group)) if names.is_empty() => {
-            Typed::Submit(Command::Expel { group, name: None })
+            ParsedLine::Submit(Command::Expel { group, name: None })
         }
         ("CREATE" | "ADD" | "REMOVE" | "LEAVE", _) => {
-            Typed::Usage("GROUP CREATE ID NAME…, GROUP REMOVE ID NAME, GROUP LEAVE ID")
+            ParsedLine::Usage("GROUP CREATE ID NAME…, GROUP REMOVE ID NAME, GROUP LEAVE ID")
         }
-        (_, None) => Typed::Open(Target::Group(what.to_owned())),
-        _ => Typed::Submit(Command::Group {
+        (_, None) => ParsedLine::Open(Target::Group(what.to_owned())),
+        _ => ParsedLine::Submit(Command::Group {
             group: what.to_owned(),
             text: rest,
         }),
@@ -229,16 +229,16 @@ fn group(what: &str, rest: String) -> Typed {
 }
 
 /// Parses `SEND FILE PATH NAME`. The path may contain spaces; the name may not.
-fn send(rest: &str) -> Typed {
+fn send(rest: &str) -> ParsedLine {
     let file = rest.split_once(char::is_whitespace);
     let file = file.filter(|(word, _)| word.eq_ignore_ascii_case("file"));
     let path = file.and_then(|(_, rest)| rest.trim().rsplit_once(char::is_whitespace));
     match path {
-        Some((path, to)) => Typed::SendFile {
+        Some((path, to)) => ParsedLine::SendFile {
             path: path_of(path),
             to: to.to_owned(),
         },
-        None => Typed::Usage("SEND FILE PATH NAME"),
+        None => ParsedLine::Usage("SEND FILE PATH NAME"),
     }
 }
 
@@ -254,39 +254,39 @@ pub(super) fn path_of(text: &str) -> PathBuf {
     crate::paths::with_home(text.trim().trim_matches(['"', '\'']).into())
 }
 
-fn play(with: String, place: &str) -> Typed {
+fn play(with: String, place: &str) -> ParsedLine {
     let at = place.parse().ok();
     if with.is_empty() {
-        Typed::Usage("PLAY NAME begins a game, PLAY NAME 4 plays in the middle")
+        ParsedLine::Usage("PLAY NAME begins a game, PLAY NAME 4 plays in the middle")
     } else if place.eq_ignore_ascii_case("stop") {
-        Typed::Submit(Command::Forfeit { with })
+        ParsedLine::Submit(Command::Forfeit { with })
     } else if place.is_empty() || at.is_some() {
-        Typed::Submit(Command::Play { with, at })
+        ParsedLine::Submit(Command::Play { with, at })
     } else {
-        Typed::Usage("places are 0 to 8; PLAY NAME STOP gives up")
+        ParsedLine::Usage("places are 0 to 8; PLAY NAME STOP gives up")
     }
 }
 
-fn profile(what: &str, text: String) -> Typed {
+fn profile(what: &str, text: String) -> ParsedLine {
     let (name, status) = match &*what.to_ascii_uppercase() {
-        "" => return Typed::Me,
+        "" => return ParsedLine::Me,
         "NAME" => (Some(text), None),
         "STATUS" => (None, Some(text)),
-        "PICTURE" => return Typed::Picture(path_of(&text)),
-        _ => return Typed::Usage("PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH"),
+        "PICTURE" => return ParsedLine::Picture(path_of(&text)),
+        _ => return ParsedLine::Usage("PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH"),
     };
     let user = None;
-    Typed::Submit(Command::Profile { user, name, status })
+    ParsedLine::Submit(Command::Profile { user, name, status })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn dm(to: &str, text: &str) -> Typed {
+    fn dm(to: &str, text: &str) -> ParsedLine {
         let to = to.to_owned();
         let text = text.to_owned();
-        Typed::Submit(Command::Dm { to, text })
+        ParsedLine::Submit(Command::Dm { to, text })
     }
 
     #[test]
@@ -297,14 +297,14 @@ mod tests {
         assert_eq!(read("/nothing", false), read("/nothing", true));
         assert_eq!(
             read("DM bob", false),
-            Typed::Open(Target::Person("bob".into()))
+            ParsedLine::Open(Target::Person("bob".into()))
         );
     }
 
     #[test]
     fn groups_files_and_games_are_understood() {
         let ask = |line: &str| match read(line, false) {
-            Typed::Submit(command) => command,
+            ParsedLine::Submit(command) => command,
             other => panic!("{line}: {other:?}"),
         };
         let group = "tea".to_owned();
@@ -319,9 +319,9 @@ mod tests {
         assert_eq!(ask("group tea is ready"), Command::Group { group, text });
         assert_eq!(
             read("group tea", false),
-            Typed::Open(Target::Group("tea".into()))
+            ParsedLine::Open(Target::Group("tea".into()))
         );
-        let sent = Typed::SendFile {
+        let sent = ParsedLine::SendFile {
             path: "my cat.jpg".into(),
             to: name.clone(),
         };
@@ -329,14 +329,14 @@ mod tests {
         let at = Some(4);
         assert_eq!(ask("PLAY bob 4"), Command::Play { with: name, at });
         for line in ["group create", "send cat.jpg", "play", "play bob x", "like"] {
-            assert!(matches!(read(line, false), Typed::Usage(_)), "{line}");
+            assert!(matches!(read(line, false), ParsedLine::Usage(_)), "{line}");
         }
     }
 
     #[test]
     fn a_tilde_is_the_home_directory_only_at_the_start_of_a_path() {
         let home = std::env::home_dir().unwrap();
-        let picture = Typed::Picture(home.join("my face.png"));
+        let picture = ParsedLine::Picture(home.join("my face.png"));
         assert_eq!(read("PROFILE PICTURE '~/my face.png'", false), picture);
         for other in ["~notes.txt", "a/~/b", "./~"] {
             assert_eq!(path_of(other), PathBuf::from(other));
@@ -356,13 +356,13 @@ mod tests {
 
     #[test]
     fn within_a_conversation_only_clear_commands_are_commands() {
-        let words = |line: &str| Typed::Text(line.to_owned());
+        let words = |line: &str| ParsedLine::Text(line.to_owned());
         assert_eq!(read("search me", true), words("search me"));
-        assert_eq!(read("quit", true), Typed::Quit);
+        assert_eq!(read("quit", true), ParsedLine::Quit);
         assert_eq!(read("DM carol hi", true), dm("carol", "hi"));
         assert_eq!(read("/dm carol hi", true), dm("carol", "hi"));
         assert_eq!(read("dm carol hi", true), dm("carol", "hi"));
-        assert_eq!(read("dm", true), Typed::Close);
+        assert_eq!(read("dm", true), ParsedLine::Close);
         assert_eq!(read("I do", true), words("I do"));
     }
 

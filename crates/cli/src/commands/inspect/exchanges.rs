@@ -83,12 +83,12 @@ impl ShownType {
             lost,
             unanswered,
             repeats,
-            round_trip_ns: spread(&of.round_trips),
+            round_trip_ns: percentiles_ns(&of.round_trips),
         }
     }
 }
 
-fn spread(times: &Quantiles) -> [Option<u64>; 3] {
+fn percentiles_ns(times: &Quantiles) -> [Option<u64>; 3] {
     [500, 950, 1000].map(|per_mille| {
         times
             .quantile(per_mille)

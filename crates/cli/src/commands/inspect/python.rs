@@ -14,29 +14,29 @@ const DEPTH: usize = 64;
 /// Returns the fields of a frame, if it is exactly one Python value whose name in the records is
 /// `name`.
 pub(super) fn fields(wire: &[u8], name: &str) -> Option<Vec<Field>> {
-    let mut walk = Walk {
+    let mut dissector = Dissector {
         wire,
         rest: wire,
         fields: Vec::new(),
     };
-    let length = walk.number()?;
-    let head = Field::new(wire, 0..walk.at(), 0, "length", length.to_string());
-    walk.fields.push(head);
+    let length = dissector.number()?;
+    let head = Field::new(wire, 0..dissector.at(), 0, "length", length.to_string());
+    dissector.fields.push(head);
     // A message is named after its class or its text, which a frame of another protocol that
     // happens to parse would not contain.
-    let mut windows = walk.rest.windows(name.len().max(1));
+    let mut windows = dissector.rest.windows(name.len().max(1));
     let is_named = name == "value" || windows.any(|window| window == name.as_bytes());
-    walk.value(0)?;
-    (is_named && walk.rest.is_empty()).then_some(walk.fields)
+    dissector.value(0)?;
+    (is_named && dissector.rest.is_empty()).then_some(dissector.fields)
 }
 
-struct Walk<'a> {
+struct Dissector<'a> {
     wire: &'a [u8],
     rest: &'a [u8],
     fields: Vec<Field>,
 }
 
-impl<'a> Walk<'a> {
+impl<'a> Dissector<'a> {
     /// Adds the next value, and the values inside it.
     fn value(&mut self, depth: usize) -> Option<()> {
         let start = self.at();

@@ -19,7 +19,7 @@ use crate::recording::Recorded;
 const DOING: &str = "build the replay";
 
 /// The time window of a frame in a run that is too large for one replay.
-const RECENT: Duration = Duration::from_millis(500);
+const FRAME_WINDOW: Duration = Duration::from_millis(500);
 
 /// Refuses the flags of replays with any other format.
 pub(super) fn check_unused(args: &InspectArgs, format: Option<Export>) -> Result<(), Failure> {
@@ -99,14 +99,14 @@ pub(super) fn export(
 
 /// Refuses a file name that promises a format which is never written.
 fn check_extension(args: &InspectArgs) -> Result<(), Failure> {
-    const FOREIGN: [&str; 7] = ["png", "jpg", "jpeg", "gif", "webp", "pdf", "mp4"];
-    let is_foreign = |path: &&PathBuf| {
+    const UNSUPPORTED: [&str; 7] = ["png", "jpg", "jpeg", "gif", "webp", "pdf", "mp4"];
+    let is_unsupported = |path: &&PathBuf| {
         let extension = path.extension().unwrap_or_default();
-        FOREIGN
+        UNSUPPORTED
             .iter()
             .any(|other| extension.eq_ignore_ascii_case(other))
     };
-    args.out.as_ref().filter(is_foreign).map_or(Ok(()), |path| {
+    args.out.as_ref().filter(is_unsupported).map_or(Ok(()), |path| {
         let why = "pictures are written as SVG: name the file .svg, and convert it with another \
                    program such as rsvg-convert";
         Err(Failure::new(
@@ -138,11 +138,11 @@ fn build(recorded: &Recorded, format: ReplayFormat, args: &InspectArgs) -> Resul
         recorded.check_time(Time::ZERO + at.0)?;
         let is_whole = start.or(end).is_none() && args.filter.is_none() && args.operation.is_none();
         if is_whole && stored.exceeds_replay() {
-            (start, end) = (Some(at.0.saturating_sub(RECENT)), Some(at.0));
+            (start, end) = (Some(at.0.saturating_sub(FRAME_WINDOW)), Some(at.0));
             output::warn(format_args!(
                 "the run is too large for one replay, so the frame looks back only {} s: choose \
                  another window with --start and --end",
-                RECENT.as_secs_f64()
+                FRAME_WINDOW.as_secs_f64()
             ));
         }
     }

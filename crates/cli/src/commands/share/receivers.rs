@@ -14,13 +14,13 @@ use peerglass_files::{Transfer, TransferState};
 use serde_json::json;
 
 use super::tally::tally;
-use crate::board::StatusPanel;
 use crate::failure::Failure;
 use crate::output::{Output, count, pace};
+use crate::status_panel::StatusPanel;
 
 /// The delay before a peer that reports no progress is shown as unconfirmed, and the idle time
 /// before the total sent to it is printed.
-const QUIET: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval between lines about one download where no bar is drawn: for scripts, and for logs.
 const JSON_INTERVAL: Duration = Duration::from_secs(1);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -119,10 +119,12 @@ impl Rows {
             true => Some(JSON_INTERVAL),
             false => bars.is_none().then_some(LOG_INTERVAL),
         };
-        let may_move = [TransferState::Fetching, TransferState::Unconfirmed];
-        let moving = transfers.iter().filter(|it| may_move.contains(&it.state));
+        let active_states = [TransferState::Fetching, TransferState::Unconfirmed];
+        let active = transfers
+            .iter()
+            .filter(|it| active_states.contains(&it.state));
         let status = tally(transfers, self.people);
-        let mut room = self.panel.set_status(status, moving.count());
+        let mut free_bars = self.panel.set_status(status, active.count());
         for transfer in transfers {
             let row = earlier.remove(&key(transfer));
             let mut row = row.unwrap_or_else(|| Row::new(transfer, now));
@@ -130,16 +132,16 @@ impl Rows {
                 row.progress = (transfer.done, now);
             }
             let is_unconfirmed = transfer.state == TransferState::Unconfirmed;
-            let is_moving = !is_last
+            let is_active = !is_last
                 && match is_unconfirmed {
-                    true => now - row.progress.1 < QUIET,
+                    true => now - row.progress.1 < IDLE_TIMEOUT,
                     false => transfer.state == TransferState::Fetching,
                 };
-            let is_held_back = is_moving && is_unconfirmed && now - row.first_seen < QUIET;
+            let is_held_back = is_active && is_unconfirmed && now - row.first_seen < IDLE_TIMEOUT;
             let is_due = match row.printed {
                 Some((state, done, at)) if state == transfer.state => {
                     let is_time = interval.is_some_and(|interval| now - at >= interval);
-                    done != transfer.done && (is_time || !is_moving)
+                    done != transfer.done && (is_time || !is_active)
                 }
                 _ => !is_held_back,
             };
@@ -147,8 +149,8 @@ impl Rows {
                 print(transfer, self.output)?;
                 row.printed = Some((transfer.state, transfer.done, now));
             }
-            let has_bar = is_moving && !is_held_back && room > 0;
-            room -= usize::from(has_bar);
+            let has_bar = is_active && !is_held_back && free_bars > 0;
+            free_bars -= usize::from(has_bar);
             row.draw(transfer, bars.filter(|_| has_bar));
             self.rows.insert(key(transfer), row);
         }

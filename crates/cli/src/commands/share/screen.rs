@@ -11,12 +11,12 @@ use peerglass_files::internal::Step;
 use peerglass_files::{LeftOut, Share, Suspect};
 
 use crate::args::ShareArgs;
-use crate::board::StatusPanel;
 use crate::commands::parity;
 use crate::failure::Failure;
 use crate::hint::{self, Hint, local_name};
 use crate::output::{MAX_NAMED, Output, count};
 use crate::running::Nodes;
+use crate::status_panel::StatusPanel;
 use crate::{qr, reach};
 
 pub(super) struct Screen<'a> {

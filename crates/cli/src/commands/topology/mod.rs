@@ -112,7 +112,7 @@ pub(crate) fn export(
     let mut writer = Destination::open(out, recorded)?;
     let key = keys_of(recorded).map(|keys| move |peer| keys.key(peer));
     let key = key.as_ref().map(|key| key as &dyn Fn(Peer) -> Key);
-    let betweenness = betweenness.as_ref().map(|between| &between.paths);
+    let betweenness = betweenness.as_ref().map(|centrality| &centrality.paths);
     let drawing = Drawing {
         topology: &topology,
         header: recorded.header(),
@@ -364,7 +364,7 @@ fn show(
     (topology, at): (&Topology, Option<Time>),
     others: &[Topology],
     recorded: &Recorded,
-    between: Option<(&Betweenness, usize)>,
+    centrality: Option<(&Betweenness, usize)>,
     output: Output,
 ) -> Result<(), Failure> {
     let known = || topology.peers().iter().filter(|node| node.known);
@@ -383,8 +383,8 @@ fn show(
         across: across(topology),
         connections: ShownGraph::of(Measured::new(Link::Connection, SOURCES), topology),
         transfers: ShownGraph::of(Measured::new(Link::Transfer, SOURCES), topology),
-        betweenness: between.map(|(between, count)| {
-            between
+        betweenness: centrality.map(|(centrality, count)| {
+            centrality
                 .highest(count)
                 .into_iter()
                 .map(|(peer, paths)| (peer.to_string(), paths))
@@ -415,7 +415,8 @@ fn show(
     } else {
         String::new()
     };
-    let between = between.map_or_else(String::new, |(between, count)| between.text(count));
+    let centrality =
+        centrality.map_or_else(String::new, |(centrality, count)| centrality.text(count));
     let partition = shown.across.map_or_else(String::new, |links| {
         format!("\na partition is in force, and {links} contacts lead across it")
     });
@@ -427,7 +428,7 @@ fn show(
     output.result(
         &shown,
         format_args!(
-            "{when}: {up} peers up, {} down{partition}{graphs}{none}{between}",
+            "{when}: {up} peers up, {} down{partition}{graphs}{none}{centrality}",
             shown.down
         ),
     )

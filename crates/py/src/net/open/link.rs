@@ -54,7 +54,7 @@ struct Shared {
     queues: Mutex<Queues>,
     on_signal: AtomicWaker,
     /// Woken when Python has finished frames, which lowers `unsent`.
-    on_room: AtomicWaker,
+    on_capacity: AtomicWaker,
     on_outgoing: AtomicWaker,
 }
 
@@ -98,7 +98,7 @@ impl NetLink {
             is_mesh,
             queues: Mutex::default(),
             on_signal: AtomicWaker::new(),
-            on_room: AtomicWaker::new(),
+            on_capacity: AtomicWaker::new(),
             on_outgoing: AtomicWaker::new(),
         })))
     }
@@ -123,14 +123,14 @@ impl NetLink {
         let mut queues = self.0.queues();
         queues.unsent = queues.unsent.saturating_sub(frames);
         drop(queues);
-        self.0.on_room.wake();
+        self.0.on_capacity.wake();
     }
 
     /// Waits until no frame is unsent. For use after the peer has stopped.
     fn flushed(&self, done: Done) -> PyResult<Call> {
         let shared = Arc::clone(&self.0);
         let flushed = poll_fn(move |cx| {
-            shared.on_room.register(cx.waker());
+            shared.on_capacity.register(cx.waker());
             match shared.queues().unsent {
                 0 => Poll::Ready(Ok(())),
                 _ => Poll::Pending,
@@ -231,7 +231,7 @@ impl Carrier for Adapter {
     }
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.0.on_room.register(cx.waker());
+        self.0.on_capacity.register(cx.waker());
         let is_slow = self.0.about.tier == Tier::Slow;
         let backlog = if is_slow { SLOW_BACKLOG } else { BACKLOG };
         if self.0.queues().unsent < backlog {

@@ -116,7 +116,7 @@ impl Conversation {
             let output = self.screen.output;
             tokio::spawn(async move { routers::report(&node, output).await });
         }
-        let warnings = [transports.warning.clone(), transports.note_settings()];
+        let warnings = [transports.warning.clone(), transports.remember_settings()];
         for warning in warnings.into_iter().flatten() {
             self.warn(warning)?;
         }
