@@ -134,7 +134,7 @@ impl InvariantFunctions {
         if !view.is_end() && within.is_none() {
             return Ok(None);
         }
-        // An obstacle, such as a peer that is down, makes the at-rest invariants inapplicable.
+        // The at-rest invariants do not apply while, for example, a peer is down.
         let unmet_precondition = unmet_precondition(view);
         let is_active = || view.is_end().then(|| activity(py, view)).flatten();
         let why_not_at_rest = unmet_precondition.clone().or_else(is_active);
@@ -166,8 +166,9 @@ impl InvariantFunctions {
         Ok(broken.filter(|_| !is_early))
     }
 
-    /// Returns the `World` of a simulation, which has a time and a timeline. If `is_durable_only` is set, a
-    /// peer that is down has only the attributes that survive a crash, as in the model checker.
+    /// Returns the `World` of a simulation, which has a time and a timeline. If `is_durable_only`
+    /// is set, a peer that is down has only the attributes that survive a crash, as in the model
+    /// checker.
     fn world<'py>(
         &mut self,
         py: Python<'py>,

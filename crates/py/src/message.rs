@@ -1,5 +1,5 @@
-//! [`Shape`]: a class whose instances are copied part by part, and [`MessageRegistry`]: the classes that
-//! names on the wire can refer to.
+//! [`Shape`]: a class whose instances are copied part by part, and [`MessageRegistry`]: the classes
+//! that names on the wire can refer to.
 //!
 //! A class made with `@message` is the common case and needs no call into the package. Enums,
 //! dataclasses, named tuples and containers bring a codec from `peerglass/_values.py`.

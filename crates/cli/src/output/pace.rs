@@ -13,11 +13,12 @@ use indicatif::{HumanBytes, HumanDuration, ProgressState, ProgressStyle};
 
 /// Bytes reported this soon after the first one may have been on disk already.
 const WARM_UP: Duration = Duration::from_secs(1);
-/// The rate is the mean of this many steps of progress, if they span at least [`WARM_UP`].
+/// The rate is the mean of this many samples of progress, if they span at least [`WARM_UP`].
 const MAX_SAMPLES: usize = 64;
-/// The least time between two steps.
+/// The least time between two samples.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
-/// No rate is shown after this long without progress, or after three usual steps if that is longer.
+/// No rate is shown after this long without progress, or after three mean intervals if that is
+/// longer.
 const STALL: Duration = Duration::from_secs(5);
 
 /// Returns the style for `template`, in which `{pace}` is the rate and the remaining time.

@@ -3,8 +3,8 @@
 //! A *case* is a scenario that reproduces what a search found. That of a model check lists its
 //! events (*turns*) in `[[order]]` tables. `Drawing` limits the random faults of a hunt.
 //!
-//! In the returned dicts, `report` is the counterexample as text, and `replay_error` is the error from
-//! replaying a case that has an impossible event.
+//! In the returned dicts, `report` is the counterexample as text, and `replay_error` is the error
+//! from replaying a case that has an impossible event.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -31,8 +31,8 @@ use crate::simulate::read;
 const SHRINKING_RUNS: usize = 500;
 
 /// Searches a scenario, and returns the dict from which `peerglass._search` builds a `Found`.
-/// `reach` names the event that a model check looks for, and `judge` evaluates its Python
-/// invariants.
+/// `reach` names the event that a model check looks for, and the callback `judge` evaluates its
+/// Python invariants.
 #[pyfunction]
 pub(crate) fn search_built_in(
     py: Python<'_>,
@@ -57,8 +57,9 @@ pub(crate) fn search_built_in(
 }
 
 /// Runs the `[[order]]` of a scenario. Returns the names of the protocol's own invariants, with a
-/// violation under `says`, or under `replay_error` the reason why an event is impossible. For each event,
-/// `described` holds whether its replay diverged in `check`, and the messages that it sent there.
+/// violation under `says`, or under `replay_error` the reason why an event is impossible. For each
+/// event, `described` holds whether its replay diverged in `check`, and the messages that it sent
+/// there.
 #[pyfunction]
 pub(crate) fn follow_order(
     py: Python<'_>,
