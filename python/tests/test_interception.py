@@ -82,6 +82,23 @@ def test_a_python_message_is_replaced_by_another_or_by_fields() -> None:
     assert [why for _, why, _ in faults(run)] == ["Ping n=7 to p1", "Pong n=1 to p0"]
 
 
+@pytest.mark.parametrize("size", [1_000, 100_000])
+def test_a_replacement_keeps_the_declared_size(size: int) -> None:
+    class Padded(pg.Protocol):
+        def on_command(self, command: Any, cx: pg.Context) -> None:
+            cx.send(command, Ping(1), size=size)
+
+        def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+            self.received = message
+
+    lab = pg.Scenario(Padded, peers=2, duration="9 s", asks=[pg.ask(0, pg.Peer(1))])
+    [original] = lab.simulate().rows("kind == received")
+    run = lab.simulate(intercept=lambda it: it.replace(n=2))
+    [forged] = run.rows("kind == received")
+    assert run.states[1].received == Ping(2)
+    assert forged["bytes"] == original["bytes"] > size
+
+
 def test_a_message_to_oneself_is_not_intercepted() -> None:
     run = PING.but(asks=[pg.ask(0, pg.Peer(0))]).simulate(intercept=lambda it: it.drop())
     assert run.states[0].waiting == {} and faults(run) == []

@@ -32,8 +32,8 @@ pub(crate) struct Packet {
 }
 
 enum Contents {
-    /// The value that a Python protocol sent.
-    Value(Arc<Data>),
+    /// The value that a Python protocol sent, and the `size` that it declared.
+    Value(Arc<Data>, u32),
     /// The bytes of a built-in protocol's message.
     Encoded(Encoded),
     /// A message of a protocol without a codec.
@@ -51,7 +51,7 @@ impl Packet {
     /// Whether a Python protocol sent it.
     #[getter]
     fn is_python(&self) -> bool {
-        matches!(self.contents, Contents::Value(_))
+        matches!(self.contents, Contents::Value(..))
     }
 
     /// Returns the fields as the records have them.
@@ -62,7 +62,7 @@ impl Packet {
     /// Returns a copy of a Python protocol's message, or the bytes of a built-in protocol's.
     fn message<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         match &self.contents {
-            Contents::Value(data) => data.to_python(py),
+            Contents::Value(data, _) => data.to_python(py),
             _ => Ok(PyBytes::new(py, &self.encoded()?.body).into_any()),
         }
     }
@@ -107,7 +107,9 @@ impl Packet {
             packet.message.downcast_ref::<ClassMessage>(),
             codec.cloned(),
         ) {
-            (Some(class_message), _) => Contents::Value(Arc::clone(&class_message.data)),
+            (Some(class_message), _) => {
+                Contents::Value(Arc::clone(&class_message.data), class_message.size)
+            }
             (None, Some(codec)) => {
                 let (body, format) = codec.bytes(packet);
                 Contents::Encoded(Encoded {
@@ -130,11 +132,10 @@ impl Packet {
 
     /// Returns the protocol's message for a Python value, or for a built-in protocol's bytes.
     pub(super) fn replacement(&self, value: &Bound<'_, PyAny>) -> PyResult<Box<dyn Any>> {
-        if self.is_python() {
-            return Ok(Box::new(ClassMessage::of(Data::of(
-                value,
-                "the replacement",
-            )?)));
+        if let Contents::Value(_, size) = self.contents {
+            let mut message = ClassMessage::of(Data::of(value, "the replacement")?);
+            message.size = size;
+            return Ok(Box::new(message));
         }
         let body = value.cast::<PyBytes>().map_err(|_| {
             PeerglassError::new_err(format!(
