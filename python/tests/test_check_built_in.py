@@ -76,6 +76,21 @@ def test_a_python_invariant_can_fail_and_its_counterexample_replays(protocol: st
     assert lab.recheck(found.save("case.toml")).broken == found.broken
 
 
+def test_sim_does_not_pass_the_counterexample_of_a_python_invariant() -> None:
+    def stays_up(world: Any) -> None:
+        assert world.peers[1].up
+
+    case = small("raft").but(invariants=[stays_up]).check(1, events=3).save("case.toml")
+    sim = ["-m", "peerglass", "sim", "case.toml"]
+    python(*sim)
+    done = python(*sim, "--check", code=2)
+    assert not done.stdout and "`peerglass recheck SCENARIO.py case.toml`" in done.stderr
+    text = case.read_text("utf-8").replace('["stays_up"]', "[]", 1)
+    for protocol, code in [("raft", 0), ("Discovery", 2)]:
+        case.write_text(text.replace("raft", protocol, 1), "utf-8")
+        python(*sim, "--check", code=code)
+
+
 def test_a_merchant_that_waits_for_no_confirmation_is_cheated() -> None:
     attack = "pow = {{ attack = 'double-spend', confirmations = {} }}"
     small("pow", attack.format(0))

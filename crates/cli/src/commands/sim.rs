@@ -1,5 +1,6 @@
 //! `peerglass sim`: run a scenario in the simulator.
 
+use std::fs::File;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -11,6 +12,7 @@ use peerglass_runs::{Options, Outcome, Window};
 
 use crate::args::{Contents, SimArgs};
 use crate::failure::{Code, Failure, While, of_run};
+use crate::hint::Hint;
 use crate::output::{Output, Units, count, name};
 use crate::panics;
 use crate::suggestions::Input;
@@ -40,6 +42,8 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     let outcome = simulate(scenario.clone(), &options, &window, output)?;
     if args.check.is_none() {
         warn_of_panics(&outcome, output);
+    } else if outcome.broken.is_none() {
+        refuse_python_case(&args.scenario)?;
     }
     let laws = args.check.as_ref().map_or_else(String::new, |laws| {
         format!(
@@ -82,6 +86,35 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     } else {
         ExitCode::SUCCESS
     })
+}
+
+/// Fails if `file` is a counterexample that was found with Python code. This command runs without
+/// that code, so the absence of a violation proves nothing.
+fn refuse_python_case(file: &Path) -> Result<(), Failure> {
+    // A pipe cannot be read a second time.
+    if !file.is_file() {
+        return Ok(());
+    }
+    let doing = || format!("check the scenario {}", name(file));
+    let text = File::open(file).and_then(peerglass_core::text::read);
+    let text = text.while_doing(doing)?;
+    // `python/peerglass/_case.py` writes this line.
+    let first_line = text.lines().next().unwrap_or_default();
+    let Some(header) = first_line.strip_prefix("# peerglass-case ") else {
+        return Ok(());
+    };
+    let header: serde_json::Value = serde_json::from_str(header).blaming_input(doing)?;
+    let code = match header["protocol"].as_str() {
+        Some("Kademlia" | "Discovery") => "a Python class",
+        _ if header["invariants"][0].is_string() => "Python invariants",
+        _ => return Ok(()),
+    };
+    let why = format!(
+        "it is a counterexample that was found with {code}, which `sim` cannot run: use `{}`, or \
+         leave out --check",
+        Hint::new("recheck").arg("SCENARIO.py").arg(file)
+    );
+    Err(Failure::new(Code::Usage, doing(), why))
 }
 
 /// Records the moments before a violation. A failure is only a warning: the verdict stands.
