@@ -31,6 +31,7 @@ class _Attribution:
         self._unstarted: defaultdict[int, deque[Row]] = defaultdict(deque)
         for lookup in lookups:
             self._unstarted[lookup["peer"]].append(lookup)
+        self._asks = {lookup.get("ask") for lookup in lookups} - {None}
         self._by_record: dict[int, Row | None] = {}
         self._by_operation: defaultdict[int, dict[str, Row]] = defaultdict(dict)
         self._input = ""
@@ -42,7 +43,7 @@ class _Attribution:
         if kind in ("up", "command", "received", "timer", "unreachable"):
             self._input = kind
         match kind:
-            case "command" if _is_lookup(record) and self._is_due(record):
+            case "command" if self._is_lookup(record) and self._is_due(record):
                 lookup = self._unstarted[peer].popleft()
                 lookup["bytes"] = 0
             case "sent" if lookup:
@@ -61,6 +62,12 @@ class _Attribution:
         if lookup:
             self._by_record[record["seq"]] = lookup
 
+    def _is_lookup(self, command: Row) -> bool:
+        # All workload commands of a `Discovery` have this one name.
+        if command["name"] == "ask":
+            return command["fields"].get("ask") in self._asks
+        return command["name"] in ("find", "find_node", "lookup")
+
     def _is_due(self, record: Row) -> bool:
         unstarted = self._unstarted[record["peer"]]
         return bool(unstarted) and unstarted[0]["start"] <= _seconds(record)
@@ -75,13 +82,6 @@ class _Attribution:
             operations[name] = inherited
         elif name in operations or (inherited and is_shared):
             self._by_record[step["cause"]] = operations.get(name)
-
-
-def _is_lookup(command: Row) -> bool:
-    if command["name"] != "ask":
-        return command["name"] in ("find", "find_node", "lookup")
-    # A `Discovery` gets the tuple `("find", item)`, which is recorded as its `repr`.
-    return str(command["fields"].get("command")).startswith("('find',")
 
 
 def _seconds(record: Row) -> float:

@@ -288,6 +288,18 @@ def test_the_bytes_of_finds_add_up_to_their_message_types(protocol: Any, types: 
     assert sum(it["bytes"] for it in run.lookups) == sum(it["bytes"] for it in sent) > 0
 
 
+def test_the_bytes_of_finds_do_not_depend_on_the_text_of_their_commands() -> None:
+    def reworded(selection: str) -> Any:
+        for row in run.rows(selection):
+            if row["kind"] == "command":
+                row["fields"]["command"] = "reworded"
+            yield row
+
+    run = pg.Scenario(Flooding, peers=12, duration=60, workload=FINDS).simulate(1)
+    sent = sum(it["bytes"] for it in run.rows("kind == sent && type in {Query, Hit}"))
+    assert sum(it["bytes"] for it in run._workload.lookups(reworded)) == sent > 0
+
+
 def test_a_find_that_names_a_wrong_holder_is_not_correct() -> None:
     class Guess(pg.Discovery):
         finding = ()

@@ -118,6 +118,8 @@ pub(crate) struct LookupRow {
     pub(crate) attempt: Attempt,
     #[serde(flatten)]
     pub(crate) route: Route,
+    /// The number of the workload command that started it. File sharing has none.
+    pub(crate) ask: Option<u64>,
 }
 
 /// The cost and the correctness of a lookup, as far as its protocol reports them.

@@ -253,7 +253,7 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
             .iter()
             .filter(|lookup| lookup.at >= self.from)
         {
-            let (LookupRow { attempt, route }, found) = self.lookup(lookup);
+            let (LookupRow { attempt, route, .. }, found) = self.lookup(lookup);
             absent += usize::from(attempt.result == Status::Absent);
             began += usize::from(attempt.result != Status::Absent);
             under_way += usize::from(attempt.result == Status::Running);
@@ -328,7 +328,12 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
             _ => Status::Failed,
         };
         let attempt = Attempt::new(peer, at, end, result, self.from);
-        (LookupRow { attempt, route }, found)
+        let row = LookupRow {
+            attempt,
+            route,
+            ask: None,
+        };
+        (row, found)
     }
 
     /// Returns the round-trip time between two peers, in seconds.

@@ -127,6 +127,7 @@ pub(super) fn lookups(
     let row = |(asked, attempt): &(Asked, Attempt)| LookupRow {
         attempt: *attempt,
         route: routes.get(&asked.number).copied().unwrap_or_default(),
+        ask: Some(asked.number),
     };
     attempts
         .iter()
