@@ -162,22 +162,19 @@ impl Disk {
         }
     }
 
-    /// Writes a block to the downloads that need it, or else to the store. Returns `false` if it
-    /// was discarded, because all those downloads have failed. This call blocks.
-    pub(crate) fn keep(&self, block: &Block) -> Result<bool, StorageError> {
+    /// Writes a block to the downloads that need it, or else to the store. This call blocks.
+    pub(crate) fn keep(&self, block: &Block) -> Result<(), StorageError> {
         self.served.add_block(block.cid());
         let active = self.active_for(block.cid());
         if active.is_empty() {
-            return self.store.put(block).map(|()| true);
+            return self.store.put(block);
         }
-        let mut is_kept = false;
         for active in active {
-            match active.accept(block) {
-                Ok(is_written) => is_kept |= is_written,
-                Err(error) => active.fail(error),
+            if let Err(error) = active.download.accept(block) {
+                active.fail(error);
             }
         }
-        Ok(is_kept)
+        Ok(())
     }
 
     /// Routes the blocks of `download` to it until the returned guard is dropped.
@@ -227,14 +224,6 @@ pub(crate) struct ActiveDownload {
 }
 
 impl ActiveDownload {
-    /// Passes a block to the download, and returns whether it is written. A download that has
-    /// failed on a block ignores further copies without an error.
-    fn accept(&self, block: &Block) -> Result<bool, DownloadError> {
-        self.download.accept(block)?;
-        // Unlike `has`, `local` waits for a thread that is copying the block to another position.
-        Ok(self.download.has(block.cid()) || self.download.local(block.cid())?.is_some())
-    }
-
     fn fail(&self, error: DownloadError) {
         self.failure
             .lock()

@@ -185,16 +185,20 @@ impl Node {
         sources: &[PeerInfo],
     ) -> Result<T, GetError> {
         let read = Arc::new(read);
-        let mut fetched = None;
+        // A block is fetched at most twice in a row. The first copy may have answered the want of a
+        // download that has just ended, and been discarded with it.
+        let mut last_fetched = [None; 2];
         loop {
             let store = self.store().clone();
             let read = Arc::clone(&read);
             let found = tokio::task::spawn_blocking(move || read(&store)).await;
             match found.map_err(|_| Stopped)? {
                 Ok(found) => return Ok(found),
-                Err(ExportError::Read(ReadError::NotFound(cid))) if fetched != Some(cid) => {
+                Err(ExportError::Read(ReadError::NotFound(cid)))
+                    if last_fetched != [Some(cid); 2] =>
+                {
                     self.fetch_block(cid, sources).await?;
-                    fetched = Some(cid);
+                    last_fetched = [last_fetched[1], Some(cid)];
                 }
                 Err(source) => {
                     return Err(GetError::Path {

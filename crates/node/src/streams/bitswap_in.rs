@@ -127,7 +127,7 @@ async fn store(frames: mpsc::Receiver<Queued>, link: &Link, disk: &Arc<Disk>) {
 /// The result of processing one frame's blocks.
 struct Processed {
     blocks: Vec<BlockRef>,
-    /// The blocks that were not stored: unsolicited ones, and those of failed downloads.
+    /// The blocks that were not stored because they were unsolicited.
     unstored: Vec<Cid>,
     /// Reports of blocks that could not be stored. The protocol is not notified of these blocks.
     failed: Vec<Input>,
@@ -180,24 +180,25 @@ fn process_blocks(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Proce
             })?;
         let cid = *verified.cid();
         let class = disk.wants().arrived(peer, &cid);
-        let stored = match class {
-            BlockClass::Wanted => disk.keep(&verified),
+        let store = match class {
+            BlockClass::Wanted => true,
             // Its want was cancelled or lost, so another peer may have sent it already.
-            BlockClass::Late if disk.has(&cid) => Ok(true),
-            BlockClass::Late => disk.keep(&verified),
+            BlockClass::Late => !disk.has(&cid),
             // It may have been requested before this node restarted.
             BlockClass::Leftover => continue,
             // The driver hides unstored blocks by their CID, which would also hide a stored copy in
             // the same frame.
             BlockClass::Unwanted if processed.blocks.iter().any(|it| it.cid == cid) => continue,
-            BlockClass::Unwanted => Ok(false),
-        };
-        match stored {
-            Ok(is_stored) => {
-                let size = block.data.len() as u32;
-                processed.blocks.push(BlockRef { cid, size });
-                processed.unstored.extend((!is_stored).then_some(cid));
+            BlockClass::Unwanted => {
+                processed.unstored.push(cid);
+                false
             }
+        };
+        match if store { disk.keep(&verified) } else { Ok(()) } {
+            Ok(()) => processed.blocks.push(BlockRef {
+                cid,
+                size: block.data.len() as u32,
+            }),
             Err(error) => processed.failed.push(Input::Unstorable {
                 cid,
                 why: error.to_string(),
@@ -205,53 +206,4 @@ fn process_blocks(peer: Peer, blocks: &[WireBlock], disk: &Disk) -> Result<Proce
         }
     }
     Ok(processed)
-}
-
-#[cfg(test)]
-mod tests {
-    use peerglass_store::{DiskStore, Download, HashKind, cid_of};
-    use peerglass_transfer::wire::Prefix;
-    use peerglass_transfer::{Want, WantKind};
-
-    use super::*;
-    use crate::offer::ServedBlocks;
-
-    #[test]
-    fn every_copy_that_a_failed_download_discards_is_reported_as_unstored() {
-        const DAG_PB: u64 = 0x70;
-        const EMPTY_DIRECTORY: &[u8] = &[0x0a, 2, 0x08, 1];
-        let cid = cid_of(DAG_PB, HashKind::Sha256, EMPTY_DIRECTORY);
-        let blocks = [WireBlock {
-            prefix: Prefix::of(&cid),
-            data: Bytes::from_static(EMPTY_DIRECTORY),
-        }];
-        let request = Message {
-            wants: vec![Want {
-                cid,
-                priority: 1,
-                kind: WantKind::Block,
-                cancel: false,
-                send_dont_have: true,
-            }],
-            ..Message::default()
-        };
-        for fails in [false, true] {
-            let data = tempfile::tempdir().unwrap();
-            let parent = tempfile::tempdir().unwrap();
-            let out = parent.path().join("out");
-            let store = DiskStore::open(data.path()).unwrap();
-            let download = Download::begin(&store, cid, &out, false, 0).unwrap();
-            let disk = Arc::new(Disk::new(store, None, ServedBlocks::default()));
-            let _guard = disk.begin(download);
-            if fails {
-                std::fs::write(&out, "a directory never replaces a file").unwrap();
-            }
-            for peer in [Peer(1), Peer(2)] {
-                disk.wants().sent(peer, &request, false);
-                let processed = process_blocks(peer, &blocks, &disk).unwrap();
-                assert_eq!(processed.blocks.len(), 1);
-                assert_eq!(processed.unstored.contains(&cid), fails, "{peer}");
-            }
-        }
-    }
 }
