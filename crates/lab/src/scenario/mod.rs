@@ -365,16 +365,7 @@ impl Scenario {
     /// records for the same version and seed.
     #[must_use]
     pub fn hash(&self) -> String {
-        let mut text = format!("{self:?}");
-        // File-sharing scenarios omit the `protocol` field, which was added later. This keeps their
-        // digest equal to the one stored in recorded runs.
-        if self.protocol.is_none() {
-            let end = format!(", protocol: None, origin: {:?} }}", self.origin);
-            if let Some(rest) = text.strip_suffix(&end) {
-                text = format!("{rest}, origin: {:?} }}", self.origin);
-            }
-        }
-        Key::of(text.as_bytes()).to_string()
+        Key::of(format!("{self:?}").as_bytes()).to_string()
     }
 
     /// Resolves `path` relative to the scenario file's directory.
