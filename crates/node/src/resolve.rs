@@ -185,20 +185,16 @@ impl Node {
         sources: &[PeerInfo],
     ) -> Result<T, GetError> {
         let read = Arc::new(read);
-        // A block is fetched at most twice in a row. The first copy may have answered the want of a
-        // download that has just ended, and been discarded with it.
-        let mut last_fetched = [None; 2];
+        let mut fetched = None;
         loop {
             let store = self.store().clone();
             let read = Arc::clone(&read);
             let found = tokio::task::spawn_blocking(move || read(&store)).await;
             match found.map_err(|_| Stopped)? {
                 Ok(found) => return Ok(found),
-                Err(ExportError::Read(ReadError::NotFound(cid)))
-                    if last_fetched != [Some(cid); 2] =>
-                {
+                Err(ExportError::Read(ReadError::NotFound(cid))) if fetched != Some(cid) => {
                     self.fetch_block(cid, sources).await?;
-                    last_fetched = [last_fetched[1], Some(cid)];
+                    fetched = Some(cid);
                 }
                 Err(source) => {
                     return Err(GetError::Path {
@@ -223,6 +219,19 @@ impl Node {
 
     /// Fetches one block into the store.
     async fn fetch_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Arrival, GetError> {
+        let arrival = self.request_block(cid, sources).await?;
+        let store = self.store().clone();
+        let is_stored = tokio::task::spawn_blocking(move || store.contains(&cid)).await;
+        match is_stored.map_err(|_| Stopped)? {
+            // It answered the want of a download that had just failed, and was discarded with it.
+            Ok(false) => self.request_block(cid, sources).await,
+            // The caller meets any error of the store when it reads the block.
+            _ => Ok(arrival),
+        }
+    }
+
+    /// Requests one block, and waits until it has arrived.
+    async fn request_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Arrival, GetError> {
         let mut operation = self
             .start_operation(OperationKind::FetchBlock(self.wanted(cid, sources)))
             .await?;
