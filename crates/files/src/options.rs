@@ -87,14 +87,14 @@ impl Options {
     #[must_use]
     pub fn settings(mut self, settings: &Settings) -> Self {
         self.from_file = Some(settings.values.clone());
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets the network to join. Default: [`Network::Lan`].
     #[must_use]
     pub fn network(mut self, network: Network) -> Self {
         self.explicit.network = Some(network);
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets whether the node's codes work from anywhere on the Internet. Default: no.
@@ -108,7 +108,7 @@ impl Options {
     #[must_use]
     pub fn anywhere(mut self, enabled: bool) -> Self {
         self.explicit.anywhere = Some(enabled);
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets whether the node tells the receivers of a share each other's addresses, so that they
@@ -147,7 +147,7 @@ impl Options {
     #[must_use]
     pub fn bootstrap(mut self, address: impl Into<String>) -> Self {
         add(&mut self.explicit.bootstrap, address.into());
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Adds a relay for NAT traversal. Relays and UPnP are not used on [`Network::Lan`]. `none`
@@ -159,14 +159,14 @@ impl Options {
     #[must_use]
     pub fn relay(mut self, address: impl Into<String>) -> Self {
         add(&mut self.explicit.relays, address.into());
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets whether to request a port mapping by UPnP. Default: no.
     #[must_use]
     pub fn upnp(mut self, enabled: bool) -> Self {
         self.explicit.upnp = Some(enabled);
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets whether to relay for other peers on [`Network::Private`]. Default: yes.
@@ -183,7 +183,7 @@ impl Options {
         let path = path.into();
         self.invitation = Some(std::path::absolute(&path).unwrap_or(path));
         self.explicit.anywhere.get_or_insert(false);
-        self.with_network()
+        self.recompute_network()
     }
 
     /// Sets whether to discover peers by mDNS. Default: only on [`Network::Lan`].
@@ -361,7 +361,7 @@ impl Options {
             .map(|invitation| hex(&invitation.group())))
     }
 
-    fn with_network(mut self) -> Self {
+    fn recompute_network(mut self) -> Self {
         self.network = self.connectivity().network;
         self
     }

@@ -109,9 +109,9 @@ impl<'h> Updates<'h> {
                 continue;
             }
             if update.is_append
-                && let Some(place) = last_position(seen, update.value, end)
+                && let Some(position) = last_position(seen, update.value, end)
             {
-                end = place;
+                end = position;
                 continue;
             }
             if !update.is_append && shows(update) {

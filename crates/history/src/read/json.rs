@@ -39,11 +39,11 @@ impl Rest<'_> {
             // the next one.
             let text = why.to_string();
             let cause = text.split(" at line ").next().unwrap_or_default();
-            let place = match why.line().saturating_sub(1) {
+            let position = match why.line().saturating_sub(1) {
                 0 => String::new(),
                 more => format!(" (noticed in line {})", self.line + more),
             };
-            self.error(&format!("invalid JSON: {cause}{place}"))
+            self.error(&format!("invalid JSON: {cause}{position}"))
         })?;
         self.advance(values.byte_offset());
         Ok(value.unwrap_or_default())

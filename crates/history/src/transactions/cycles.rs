@@ -34,13 +34,13 @@ const PATTERNS: [Pattern; 10] = [
     Pattern(Nonadjacent, ReadWrite, DEPENDENCIES),
     Pattern(WriteSkew, ReadWrite, DEPENDENCIES),
     Pattern(DirtyWrite, Precedes, &[WriteWrite, Precedes]),
-    Pattern(DirtyRead, Precedes, IN_ORDER),
-    Pattern(GSingle, ReadWrite, IN_ORDER),
+    Pattern(DirtyRead, Precedes, WITHOUT_ANTI_DEPENDENCIES),
+    Pattern(GSingle, ReadWrite, WITHOUT_ANTI_DEPENDENCIES),
     Pattern(Nonadjacent, ReadWrite, ALL),
     Pattern(WriteSkew, Precedes, ALL),
 ];
 const DEPENDENCIES: &[Kind] = &[WriteWrite, WriteRead, ReadWrite];
-const IN_ORDER: &[Kind] = &[WriteWrite, WriteRead, Precedes];
+const WITHOUT_ANTI_DEPENDENCIES: &[Kind] = &[WriteWrite, WriteRead, Precedes];
 const ALL: &[Kind] = &[WriteWrite, WriteRead, ReadWrite, Precedes];
 
 /// The number of edge visits for one pattern after which no further search begins.
@@ -54,10 +54,10 @@ pub(super) fn find(graph: &Graph<'_>, findings: &mut Findings<'_>) -> bool {
     let mut is_complete = true;
     let mut shortest: BTreeMap<_, Cycle<'_>> = BTreeMap::new();
     for pattern in PATTERNS.iter().filter(|it| it.is_needed(level)) {
-        let is_decisive = pattern.0 == GSingle && !level.forbids(Nonadjacent);
-        let steps = if is_decisive { graph.budget.0 } else { 0 };
+        let is_exhaustive = pattern.0 == GSingle && !level.forbids(Nonadjacent);
+        let steps = if is_exhaustive { graph.budget.0 } else { 0 };
         let cycles = Walk { graph, pattern }.cycles(steps);
-        is_complete &= cycles.is_some() || !is_decisive;
+        is_complete &= cycles.is_some() || !is_exhaustive;
         for cycle in cycles.into_iter().flatten() {
             let known = shortest.entry(classify(&cycle)).or_default();
             if known.is_empty() || cycle.len() < known.len() {
@@ -103,20 +103,23 @@ impl<'h> Walk<'_, 'h> {
             return Some(2 * edge.to + node % 2);
         }
         let Pattern(class, first, rest) = self.pattern;
-        let is_marked = matches!(class, GSingle | Nonadjacent) && edge.kind == ReadWrite;
+        let enters_second_node = matches!(class, GSingle | Nonadjacent) && edge.kind == ReadWrite;
         let is_allowed = edge.kind == *first || rest.contains(&edge.kind);
-        (is_allowed && !(is_marked && node % 2 == 1)).then(|| 2 * edge.to + usize::from(is_marked))
+        let is_at_second_node = node % 2 == 1;
+        (is_allowed && !(enters_second_node && is_at_second_node))
+            .then(|| 2 * edge.to + usize::from(enters_second_node))
     }
 
     /// Finds cycles of the pattern. Returns `None` if it gives up without one, after visiting at
     /// least `steps` edges.
     fn cycles(&self, steps: u64) -> Option<Vec<Cycle<'h>>> {
+        let Pattern(_, first, _) = self.pattern;
         let components = self.components();
         let mut cycles = Vec::new();
         let mut edge_visits = 0;
         for node in 0..components.len() {
             let edges = self.graph.edges[node / 2].iter();
-            for edge in edges.filter(|edge| edge.kind == self.pattern.1) {
+            for edge in edges.filter(|edge| edge.kind == *first) {
                 let next = self.follow(node, edge);
                 if let Some(next) = next.filter(|next| components[*next] == components[node]) {
                     let path = self.path(next, node, &components, &mut edge_visits);
@@ -140,14 +143,15 @@ impl<'h> Walk<'_, 'h> {
         components: &[usize],
         edge_visits: &mut usize,
     ) -> Option<Cycle<'h>> {
+        let Pattern(_, _, rest) = self.pattern;
         let mut queue = VecDeque::from([from]);
         let mut reached = HashMap::new();
         while !reached.contains_key(&to) {
             let node = queue.pop_front()?;
             let edges = &self.graph.edges[node / 2];
             *edge_visits += edges.len();
-            let returns = |it: &&Edge<'_>| it.kind == FromHub || self.pattern.2.contains(&it.kind);
-            for edge in edges.iter().filter(returns) {
+            let is_allowed = |it: &&Edge<'_>| it.kind == FromHub || rest.contains(&it.kind);
+            for edge in edges.iter().filter(is_allowed) {
                 let next = self.follow(node, edge);
                 if let Some(next) = next.filter(|next| components[*next] == components[to]) {
                     reached.entry(next).or_insert_with(|| {
@@ -182,12 +186,14 @@ impl<'h> Walk<'_, 'h> {
                     calls.push((node, stack.len(), 0));
                     stack.push(node);
                 }
-                let Some((node, place, tried)) = calls.last_mut() else {
+                let Some((node, stack_index, next_edge)) = calls.last_mut() else {
                     break;
                 };
-                let Some(edge) = self.graph.edges[*node / 2].get(*tried) else {
-                    if low[*node] == *place {
-                        stack.drain(*place..).for_each(|it| component[it] = *node);
+                let Some(edge) = self.graph.edges[*node / 2].get(*next_edge) else {
+                    if low[*node] == *stack_index {
+                        stack
+                            .drain(*stack_index..)
+                            .for_each(|it| component[it] = *node);
                     }
                     calls.pop();
                     continue;
@@ -197,9 +203,9 @@ impl<'h> Walk<'_, 'h> {
                     Some(next) if low[next] == NONE => entered = Some(next),
                     Some(next) if component[next] == NONE => {
                         low[*node] = low[*node].min(low[next]);
-                        *tried += 1;
+                        *next_edge += 1;
                     }
-                    _ => *tried += 1,
+                    _ => *next_edge += 1,
                 }
             }
         }

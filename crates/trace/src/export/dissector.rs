@@ -23,13 +23,13 @@ const END: &str = "-- end of formats\n";
 #[must_use]
 pub fn dissector(formats: &[(&str, &'static Format)]) -> String {
     let mut tables = Tables::default();
-    let whole: Vec<(&str, usize)> = formats
+    let root_messages: Vec<(&str, usize)> = formats
         .iter()
         .map(|(protocol, format)| (*protocol, tables.add(protocol, format)))
         .collect();
-    let mut text = tables.in_lua();
+    let mut text = tables.to_lua();
     text.push_str("local protocols = {");
-    for (protocol, message) in whole {
+    for (protocol, message) in root_messages {
         let _ = write!(text, " [\"{protocol}\"] = {message},");
     }
     text.push_str(" }\n");
@@ -65,8 +65,8 @@ impl Tables {
             let mut fields = BTreeMap::new();
             let mut inner = Vec::new();
             for field in format.0 {
-                let is_plain = parent.is_empty() || field.1 != "type";
-                let name = if is_plain && names.insert(field.1.to_owned()) {
+                let may_omit_prefix = parent.is_empty() || field.1 != "type";
+                let name = if may_omit_prefix && names.insert(field.1.to_owned()) {
                     field.1.to_owned()
                 } else {
                     format!("{parent}_{}", field.1)
@@ -85,9 +85,9 @@ impl Tables {
         }
         for at in first..self.messages.len() {
             for field in self.messages[at].format.0 {
-                let holds = self.holds(first, field.2);
+                let field_type = self.lua_type(first, field.2);
                 if let Some(entry) = self.messages[at].fields.get_mut(&field.0) {
-                    entry.1 = holds;
+                    entry.1 = field_type;
                 }
             }
         }
@@ -102,8 +102,8 @@ impl Tables {
     }
 
     /// Returns the Lua description of a field's type.
-    fn holds(&self, first: usize, holds: Holds) -> String {
-        match holds {
+    fn lua_type(&self, first: usize, field_type: Holds) -> String {
+        match field_type {
             Holds::Number | Holds::Flag => "\"number\"".to_owned(),
             Holds::Bytes(_) => "\"bytes\"".to_owned(),
             Holds::Message(format) => {
@@ -120,7 +120,7 @@ impl Tables {
         }
     }
 
-    fn in_lua(&self) -> String {
+    fn to_lua(&self) -> String {
         let mut text = String::from("local messages = {\n");
         for message in &self.messages {
             let _ = writeln!(
@@ -128,8 +128,8 @@ impl Tables {
                 "  {{ protocol = \"{}\", fields = {{",
                 message.protocol
             );
-            for (number, (name, holds)) in &message.fields {
-                let _ = writeln!(text, "    [{number}] = {{ \"{name}\", {holds} }},");
+            for (number, (name, field_type)) in &message.fields {
+                let _ = writeln!(text, "    [{number}] = {{ \"{name}\", {field_type} }},");
             }
             text.push_str("  } },\n");
         }

@@ -113,11 +113,11 @@ fn gather(steps: bool, max_characters: usize, rows: Rows<'_>) -> Result<[Entries
             forms[0].note(&timer);
         }
         let (evicted, seen) = messages.observe(marked);
-        let whole = match &seen {
+        let completed = match &seen {
             Seen::Message(message) => Some(&**message),
             _ => None,
         };
-        for message in evicted.iter().chain(whole) {
+        for message in evicted.iter().chain(completed) {
             forms.iter_mut().for_each(|form| form.message(message));
         }
         let Seen::Other(marked) = seen else {

@@ -45,7 +45,7 @@ pub(super) fn groups(
             .filter(|other| !other.is_disjoint(members));
         let rim = scene.radius + (scene.radius / 2.0).min(8.0) * (earlier.count() + 1) as f64;
         let colour = colours::strong(index);
-        let whole = hull(&places, rim);
+        let outline = hull(&places, rim);
         let pen = Pen::new(colour, 2.0).dashed(index % 2 == 1);
         // The name is placed where the outline is farthest from the other peers.
         let others = scene.peers.iter().filter(|(id, _)| !members.contains(id));
@@ -56,14 +56,14 @@ pub(super) fn groups(
                 .map(|other| distance(**at, *other) as u64)
                 .min()
         };
-        let Some(at) = whole.iter().max_by_key(room) else {
+        let Some(at) = outline.iter().max_by_key(room) else {
             continue;
         };
-        if others.iter().any(|other| encloses(&whole, *other)) {
+        if others.iter().any(|other| encloses(&outline, *other)) {
             sample(&places, MAX_MARKS).for_each(|at| svg.circle(*at, rim, "none", pen));
         } else {
-            svg.polygon(&whole, colour, Pen::NONE.faded(0.08));
-            svg.polygon(&whole, "none", pen);
+            svg.polygon(&outline, colour, Pen::NONE.faded(0.08));
+            svg.polygon(&outline, "none", pen);
         }
         labels.push((
             (*name).to_owned(),
