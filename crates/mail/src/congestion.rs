@@ -98,7 +98,7 @@ pub(crate) struct Congestion {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoundEnd {
     /// The envelope's number on the wire.
-    pub(crate) parcel: u64,
+    pub(crate) envelope_id: u64,
     pub(crate) unit: u32,
     /// The send time. `None` if the response may be to an earlier copy (Karn's rule).
     pub(crate) sent: Option<Time>,
@@ -203,7 +203,8 @@ impl Congestion {
 
     /// Records that the last frame sent elicits a response.
     pub(crate) fn mark(&mut self, frame: RoundEnd) {
-        self.suspect.take_if(|parcel| *parcel == frame.parcel);
+        self.suspect
+            .take_if(|envelope_id| *envelope_id == frame.envelope_id);
         if self.marks.len() == MAX_MARKS
             && let Some(oldest) = self.marks.pop_front()
         {
@@ -219,20 +220,25 @@ impl Congestion {
     }
 
     /// Returns whether a frame of this envelope has no answer yet.
-    pub(crate) fn awaits(&self, parcel: u64) -> bool {
-        self.marks.iter().any(|mark| mark.frame.parcel == parcel)
+    pub(crate) fn awaits(&self, envelope_id: u64) -> bool {
+        self.marks
+            .iter()
+            .any(|mark| mark.frame.envelope_id == envelope_id)
     }
 
     /// Counts the unanswered rounds of an envelope towards the rate. [`Self::forget`] must follow.
-    pub(crate) fn count_delivered(&mut self, parcel: u64) {
-        let marks = self.marks.iter().filter(|it| it.frame.parcel == parcel);
+    pub(crate) fn count_delivered(&mut self, envelope_id: u64) {
+        let marks = self
+            .marks
+            .iter()
+            .filter(|it| it.frame.envelope_id == envelope_id);
         self.delivered += marks.map(|it| it.bytes).sum::<u64>();
     }
 
     /// Removes the rounds of an envelope from the bytes in flight, without counting a loss.
-    pub(crate) fn forget(&mut self, parcel: u64) {
+    pub(crate) fn forget(&mut self, envelope_id: u64) {
         self.marks.retain(|mark| {
-            let is_kept = mark.frame.parcel != parcel;
+            let is_kept = mark.frame.envelope_id != envelope_id;
             self.in_flight -= if is_kept { 0 } else { mark.bytes };
             is_kept
         });
@@ -241,16 +247,16 @@ impl Congestion {
     /// Handles an acknowledgement. Returns the bytes delivered during its round trip, and the RTT.
     pub(crate) fn acknowledge(
         &mut self,
-        parcel: u64,
+        envelope_id: u64,
         has_arrived: impl Fn(u32) -> bool,
         now: Time,
     ) -> Option<(usize, Duration)> {
-        if self.suspect.take_if(|it| *it == parcel).is_some() {
+        if self.suspect.take_if(|it| *it == envelope_id).is_some() {
             self.is_reordering = true;
             self.losses = self.losses.saturating_sub(1);
             self.queue_limit = None;
         }
-        let is_answered = |it: &RoundEnd| it.parcel == parcel && has_arrived(it.unit);
+        let is_answered = |it: &RoundEnd| it.envelope_id == envelope_id && has_arrived(it.unit);
         let at = self.marks.iter().rposition(|it| is_answered(&it.frame))?;
         let mark @ Mark { frame, .. } = self.marks[at];
         // The units before these belong to an earlier mark.
@@ -287,15 +293,17 @@ impl Congestion {
                 continue;
             }
             has_loss = true;
-            if frame.is_delayed && frame.sent.is_some() && frame.parcel != last.parcel {
-                self.suspect = Some(frame.parcel);
+            if frame.is_delayed && frame.sent.is_some() && frame.envelope_id != last.envelope_id {
+                self.suspect = Some(frame.envelope_id);
             }
         }
         for mark in overtaken.into_iter().rev() {
             self.marks.push_front(mark);
         }
         // The answer to a later copy would not show that the first has arrived.
-        self.suspect = self.suspect.filter(|parcel| !self.awaits(*parcel));
+        self.suspect = self
+            .suspect
+            .filter(|envelope_id| !self.awaits(*envelope_id));
         has_loss
     }
 

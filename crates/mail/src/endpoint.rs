@@ -42,7 +42,7 @@ pub use crate::interface::Tag;
 use crate::layer::Layer;
 pub use crate::layer::collect;
 use crate::mail::Mail;
-use crate::mail::routed::Routed;
+use crate::mail::routed::RouteTable;
 use crate::paging::StartupState;
 use crate::paths::Path;
 pub use crate::sample::Sample;
@@ -350,7 +350,7 @@ impl Protocol for Endpoint {
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.mail.peers(&mut |peer| {
             // Skip virtual handles, which stand for routes through gateways, not for addresses.
-            if !Routed::is_route_handle(peer) {
+            if !RouteTable::is_route_handle(peer) {
                 visit(peer);
             }
         });

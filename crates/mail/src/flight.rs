@@ -67,7 +67,7 @@ pub(crate) struct Flight {
     pub(crate) is_private: bool,
     sealed: Bytes,
     /// The envelope's number on the wire.
-    pub(crate) parcel: u64,
+    pub(crate) envelope_id: u64,
     /// The unacknowledged units, in sending order. The first `outstanding` have been sent.
     missing: VecDeque<u32>,
     outstanding: usize,
@@ -78,7 +78,7 @@ pub(crate) struct Flight {
     is_answered: bool,
     /// The window's total of sent bytes after this flight's last round. The flight with the lowest
     /// value sends the next round.
-    pub(crate) turn: u64,
+    pub(crate) sent_total: u64,
     /// The time when the last round was sent.
     round_started: Time,
     /// The time when the round's last frame left the queue of its transport.
@@ -133,7 +133,7 @@ pub(crate) fn has_unit(units: &[u8], unit: u32) -> bool {
 }
 
 impl Flight {
-    pub(crate) fn new(content: Content, sealed: Vec<u8>, parcel: u64) -> Self {
+    pub(crate) fn new(content: Content, sealed: Vec<u8>, envelope_id: u64) -> Self {
         let units = sealed.len().div_ceil(UNIT) as u32;
         Self {
             content,
@@ -141,13 +141,13 @@ impl Flight {
             is_large: sealed.len() >= LARGE,
             is_private: false,
             sealed: sealed.into(),
-            parcel,
+            envelope_id,
             missing: (0..units).collect(),
             outstanding: 0,
             first_unsent: 0,
             path: None,
             is_answered: false,
-            turn: 0,
+            sent_total: 0,
             round_started: Time::ZERO,
             sent: Time::ZERO,
             queued: 0,
@@ -234,7 +234,7 @@ impl Flight {
             round.is_whole = bytes.len() == self.len();
             self.first_unsent = self.first_unsent.max(round.last + 1);
             round.frames.push(Frame::Part {
-                parcel: self.parcel,
+                parcel: self.envelope_id,
                 whole: self.len() as u32,
                 unit,
                 bytes,

@@ -42,17 +42,17 @@ pub const CALLS: &str = "calls";
 const ALLOWANCE_ROW: &str = "allowance";
 const ACCOUNT_ROW: &str = "account";
 
-/// The peer that is charged. `is_stranger` means untrusted.
+/// The peer that is charged. `is_untrusted` means untrusted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Payer {
     pub(crate) key: Public,
-    pub(crate) is_stranger: bool,
+    pub(crate) is_untrusted: bool,
 }
 
 impl Payer {
     /// Returns the owner of the bucket that it draws from.
     fn bucket(self) -> Option<Public> {
-        (!self.is_stranger).then_some(self.key)
+        (!self.is_untrusted).then_some(self.key)
     }
 }
 

@@ -49,7 +49,7 @@
 //! | `GOT` | the frame that selectively acknowledges units |
 //! | posted | of an envelope: sent once, without retransmission |
 //! | pipe | the congestion window and timers of one path to one contact |
-//! | pacer, `Share` | the frame queues of slow transports; a frame's scheduling class there |
+//! | pacer, `TrafficClass` | the frame queues of slow transports; a frame's scheduling class there |
 //! | slack | the extra time that an acknowledgement may take on a rate-limited link |
 //! | label | the topic that a frame declares to gateways, whose allow lists may exclude it |
 //! | `heard`, silent | the time of the last sign of life; unresponsive |
@@ -104,7 +104,7 @@
 //! | | [`card`], `keys`, `seal`, `group` | identities and encryption; the secret of a group |
 //! | | [`frame`], `envelope`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
 //! | | `outbox`, `paging`, `flight`, `reassembly` | outgoing messages; bodies that wait on disk; fragmentation and reassembly |
-//! | | `paths`, `congestion`, `pipe` | path selection; the window of a path, and what waits for it |
+//! | | `paths`, `congestion`, `send_window` | path selection; the window of a path, and what waits for it |
 //! | | `ledger`, `calendar` | token buckets; timestamps that survive clock corrections |
 
 #[doc(hidden)]
@@ -142,10 +142,10 @@ pub mod pacing;
 #[doc(hidden)]
 pub mod paging;
 mod paths;
-mod pipe;
 mod reassembly;
 mod sample;
 mod seal;
+mod send_window;
 #[doc(hidden)]
 pub mod services;
 #[doc(hidden)]

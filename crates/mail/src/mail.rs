@@ -52,7 +52,7 @@ use self::membership::Membership;
 use self::pacer::Pacer;
 use self::presence::Presence;
 use self::requests::Requests;
-use self::routed::Routed;
+use self::routed::RouteTable;
 use self::upcalls::Upcalls;
 use crate::calendar::Calendar;
 use crate::config::Config;
@@ -83,7 +83,7 @@ pub struct Mail {
     pub(crate) contacts: Contacts,
     pub(crate) presence: Presence,
     pub(crate) pacer: Pacer,
-    pub(crate) routed: Routed,
+    pub(crate) routed: RouteTable,
     pub(crate) ledger: Ledger,
     pub(crate) finished: Finished,
     pub(crate) upcalls: Upcalls,
@@ -116,7 +116,7 @@ impl Mail {
             contacts: Contacts::default(),
             presence: Presence::default(),
             pacer: Pacer::default(),
-            routed: Routed::default(),
+            routed: RouteTable::default(),
             ledger: Ledger::default(),
             finished: Finished::default(),
             upcalls: Upcalls::default(),
@@ -258,7 +258,7 @@ impl Mail {
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.reassembly.sweep(cx.now());
-        self.sweep_pipes(cx.now());
+        self.sweep_windows(cx.now());
         self.sweep_requests(cx.now());
         self.requests.watch_deadlines(cx);
         self.check_gaps(cx);
@@ -636,7 +636,7 @@ impl Protocol for Mail {
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.presence.places().for_each(&mut *visit);
+        self.presence.targets().for_each(&mut *visit);
         for contact in self.contacts.known.values() {
             contact
                 .paths
@@ -647,7 +647,7 @@ impl Protocol for Mail {
                 .path
                 .iter()
                 .for_each(|path| visit(path.peer));
-            contact.pipes.keys().for_each(|path| visit(path.peer));
+            contact.windows.keys().for_each(|path| visit(path.peer));
             let heads = contact.queues.iter().flat_map(|queue| &queue.head);
             heads.for_each(|head| visit(head.path.peer));
             let flights = contact.flights.values();

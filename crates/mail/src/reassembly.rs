@@ -67,24 +67,25 @@ pub(crate) struct Reassembly {
 
 impl Reassembly {
     /// Remembers the acknowledgements of a completed envelope.
-    pub(crate) fn finish(&mut self, from: Path, parcel: u64, peer: Public, acks: Acks) {
-        self.completed.push_back(((from, parcel), (peer, acks)));
+    pub(crate) fn finish(&mut self, from: Path, envelope_id: u64, peer: Public, acks: Acks) {
+        self.completed
+            .push_back(((from, envelope_id), (peer, acks)));
         if self.completed.len() > MAX_COMPLETED {
             self.completed.pop_front();
         }
     }
 
     /// Returns the acknowledgements of a completed envelope, to repeat if its sender retransmits.
-    pub(crate) fn finished(&self, from: Path, parcel: u64) -> Option<&Acknowledged> {
+    pub(crate) fn finished(&self, from: Path, envelope_id: u64) -> Option<&Acknowledged> {
         let mut completed = self.completed.iter();
-        completed.find_map(|(key, acks)| (*key == (from, parcel)).then_some(acks))
+        completed.find_map(|(key, acks)| (*key == (from, envelope_id)).then_some(acks))
     }
 
     /// Adds a fragment that starts at `unit`. `whole` is the envelope's length in bytes.
     pub(crate) fn add(
         &mut self,
         from: Path,
-        parcel: u64,
+        envelope_id: u64,
         whole: u32,
         unit: u32,
         bytes: Bytes,
@@ -97,11 +98,11 @@ impl Reassembly {
             return Assembled::Invalid;
         }
         if start == 0 && end == whole {
-            self.remove((from, parcel));
+            self.remove((from, envelope_id));
             return Assembled::Whole(bytes);
         }
         self.parts += 1;
-        let partial = self.envelopes.entry((from, parcel)).or_default();
+        let partial = self.envelopes.entry((from, envelope_id)).or_default();
         partial.touched = self.parts;
         for (at, start) in (unit..).zip((0..bytes.len()).step_by(UNIT)) {
             let bytes = bytes.slice(start..bytes.len().min(start + UNIT));
@@ -112,7 +113,7 @@ impl Reassembly {
             }
         }
         if partial.bytes >= whole {
-            return match self.remove((from, parcel)) {
+            return match self.remove((from, envelope_id)) {
                 Some(partial) => join(&partial, whole),
                 None => Assembled::Invalid,
             };
@@ -263,8 +264,8 @@ mod tests {
         let start = || Bytes::from(vec![0; 64 * UNIT]);
         let whole = 128 * UNIT as u32;
         reassembly.add(path(1), 1, whole, 0, start());
-        for parcel in 0..99 {
-            reassembly.add(path(2), parcel, whole, 0, start());
+        for envelope_id in 0..99 {
+            reassembly.add(path(2), envelope_id, whole, 0, start());
         }
         assert!(reassembly.bytes <= MAX_BYTES_PER_PATH + 64 * UNIT);
         assert!(matches!(

@@ -34,24 +34,24 @@
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
 //! | `jobs`, `slots`, `report` | the two ends of a work queue, and their control item |
-//! | `account`, `closing` | counting and logging what is dropped; `drain` and `close` |
+//! | `drops`, `closing` | counting and logging what is dropped; `drain` and `close` |
 //! | `transient`, `batch` | publications that are not stored, and their control item |
-//! | `outflow`, `streams` | the two ends of their streams |
+//! | `send_stream`, `streams` | the two ends of their streams |
 
-mod account;
 mod audience;
 mod batch;
 mod closing;
 mod commands;
+mod drops;
 mod error;
 mod exchange;
 mod index;
 mod jobs;
-mod outflow;
 mod own;
 mod pattern;
 mod publishing;
 mod report;
+mod send_stream;
 mod slots;
 mod streams;
 mod subscribing;
@@ -67,10 +67,10 @@ use std::sync::Arc;
 
 use peerglass_core::{Cx, Operation, Saved, Time};
 
-use self::account::{Account, DropReason};
 use self::batch::Batch;
 pub use self::batch::cost;
 pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
+use self::drops::{DropCounts, DropReason};
 pub use self::error::{TopicError, TopicErrorKind};
 pub(crate) use self::jobs::JOB_ROWS;
 use self::report::Report;
@@ -101,8 +101,8 @@ pub(crate) enum Timer {
 /// The state of this layer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Subscriptions {
-    own: own::Own,
-    links: exchange::Links,
+    own: own::OwnSubscriptions,
+    exchanges: exchange::Exchanges,
     index: index::Index,
     /// The calls that wait for an exchange of lists, with the times at which they were made.
     subscribing: Vec<(Tag, Time)>,
@@ -111,7 +111,7 @@ pub(crate) struct Subscriptions {
     /// Whether this peer has published since its start, other than privately.
     has_published: bool,
     turns: publishing::Turns,
-    account: Account,
+    drops: DropCounts,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
     /// The number of publications that have arrived for this peer's subscriptions.
@@ -126,8 +126,8 @@ impl Subscriptions {
     /// Restores all but the jobs, which [`Layer::restore_jobs`] adds.
     pub(crate) fn restore(saved: &Saved) -> Self {
         Self {
-            own: own::Own::restore(saved),
-            links: exchange::Links::restore(saved),
+            own: own::OwnSubscriptions::restore(saved),
+            exchanges: exchange::Exchanges::restore(saved),
             slots: slots::Slots::restore(saved),
             ..Self::default()
         }
@@ -164,7 +164,7 @@ impl Subscriptions {
             help,
             self.received as f64,
         ));
-        self.account.sample(samples);
+        self.drops.sample(samples);
     }
 
     /// Returns whether lists are exchanged with each new contact.
@@ -180,8 +180,8 @@ impl Subscriptions {
         count: usize,
         cx: &mut Cx<'_, P>,
     ) {
-        if record_dropped(cause, count, cx) && self.account.add(cause, false, topic, count as u64) {
-            cx.emit(P::notice(account::line(cause, topic, count as u64)));
+        if record_dropped(cause, count, cx) && self.drops.add(cause, false, topic, count as u64) {
+            cx.emit(P::notice(drops::line(cause, topic, count as u64)));
         }
     }
 
@@ -194,7 +194,7 @@ impl Subscriptions {
         cx: &mut Cx<'_, P>,
         text: impl FnOnce() -> String,
     ) {
-        if record_dropped(cause, count, cx) && self.account.add(cause, true, topic, count as u64) {
+        if record_dropped(cause, count, cx) && self.drops.add(cause, true, topic, count as u64) {
             let reason = cause.name();
             let text = format!("{} (reason={reason} count={count})", text());
             cx.emit(P::warning(text));
@@ -203,7 +203,7 @@ impl Subscriptions {
 
     /// Logs the counts that are not logged yet.
     fn log_dropped<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
-        for line in self.account.take_lines() {
+        for line in self.drops.take_lines() {
             cx.emit(P::notice(line));
         }
     }
@@ -249,7 +249,7 @@ impl<P: Host> Layer<'_, P> {
                 if let Err(why) = publishing::check(&publish, cx.config()) {
                     return reply(tag, Reply::Published(Err(why)), cx);
                 }
-                self.link_for_publishing(publish.draft.is_private, cx);
+                self.request_lists(publish.draft.is_private, cx);
                 let call = (tag, cx.now(), publish);
                 self.state.publishing.push_back(call);
             }
@@ -275,9 +275,9 @@ impl<P: Host> Layer<'_, P> {
     /// Does the periodic work, at the start and at each announcement.
     pub(crate) fn maintain(&mut self, cx: &mut Cx<'_, P>) {
         self.state.log_dropped(cx);
-        self.state.account.begin_period();
+        self.state.drops.begin_period();
         self.maintain_streams();
-        self.maintain_links(cx);
+        self.maintain_exchanges(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(peer, it)| (peer, it.id)));
         self.state.turns.retain(&members);
         self.probe_unacked_streams(transient::Trigger::Maintenance, cx);
@@ -345,7 +345,7 @@ impl<P: Host> Layer<'_, P> {
     /// Counts the copies that have failed, because no caller watches them.
     fn note_progress(&mut self, to: Public, state: State, cx: &mut Cx<'_, P>) {
         if state == State::Delivered {
-            self.state.links.heard(to, cx.now());
+            self.state.exchanges.heard(to, cx.now());
             self.recheck_workers_of(to);
         }
         for (topic, state) in self.mail.upcalls.take_failed_copies() {
@@ -372,12 +372,12 @@ impl<P: Host> Layer<'_, P> {
     fn resume_waiting(&mut self, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let layer = &mut *self.state;
-        let is_due = |it: &mut (Tag, Time)| !layer.links.delay_subscribing(it.1, now);
+        let is_due = |it: &mut (Tag, Time)| !layer.exchanges.delay_subscribing(it.1, now);
         for (tag, _) in Vec::from_iter(layer.subscribing.extract_if(.., is_due)) {
             self.start_reading(tag, cx);
         }
         while let Some((_, since, _)) = self.state.publishing.front()
-            && !self.state.links.delay_publishing(*since, now)
+            && !self.state.exchanges.delay_publishing(*since, now)
             && let Some((tag, _, publish)) = self.state.publishing.pop_front()
         {
             // This handler may have changed the audiences at which earlier calls wait.

@@ -3,9 +3,9 @@
 use super::*;
 use crate::headers::Priority;
 
-const fn end(parcel: u64, unit: u32, now: Time) -> RoundEnd {
+const fn end(envelope_id: u64, unit: u32, now: Time) -> RoundEnd {
     RoundEnd {
-        parcel,
+        envelope_id,
         unit,
         sent: Some(now),
         is_delayed: false,
@@ -32,32 +32,32 @@ fn saturate(rate: u64, queue: u64, delay: impl Fn(Time) -> Duration) -> Usage {
     let mut free = Time::ZERO;
     let mut usage = Usage::default();
     let mut answers = VecDeque::new();
-    let mut parcel = 0;
+    let mut envelope_id = 0;
     let mut timeout = Time::ZERO;
     while now < Time::from_secs(60) {
         while congestion.is_open(limits, now) || timeout <= now {
             let units = congestion.round(limits, now);
             congestion.send(units * UNIT, limits, now);
-            congestion.mark(end(parcel, units as u32 - 1, now));
+            congestion.mark(end(envelope_id, units as u32 - 1, now));
             usage.longest_wait = usage.longest_wait.max(free.since(now));
             let room = time_for(queue).saturating_sub(free.since(now));
             let taken = units.min(room.div_duration_f64(time_for(UNIT as u64)) as usize);
             free = free.max(now) + time_for((taken * UNIT) as u64);
             usage.used += (taken * UNIT) as f64 / (60 * rate) as f64;
             match taken == units {
-                true => answers.push_back((free + delay(now), parcel)),
+                true => answers.push_back((free + delay(now), envelope_id)),
                 false => usage.damaged += 1.0,
             }
-            (parcel, timeout) = (parcel + 1, now + Duration::from_secs(1));
+            (envelope_id, timeout) = (envelope_id + 1, now + Duration::from_secs(1));
         }
         let answer = answers.front().map(|(at, _)| *at);
         let events = answer.into_iter().chain(congestion.opens_at(limits, now));
         now = events.fold(timeout, Time::min);
-        if let Some((_, parcel)) = answers.pop_front_if(|(at, _)| *at <= now) {
-            congestion.acknowledge(parcel, |_| true, now);
+        if let Some((_, envelope_id)) = answers.pop_front_if(|(at, _)| *at <= now) {
+            congestion.acknowledge(envelope_id, |_| true, now);
         }
     }
-    usage.damaged /= parcel as f64;
+    usage.damaged /= envelope_id as f64;
     usage
 }
 
@@ -122,13 +122,13 @@ fn an_answer_accounts_only_for_what_its_frame_cannot_have_overtaken() {
         ([false, true], true, UNIT, 0),
     ] {
         let mut congestion = Congestion::default();
-        for (parcel, priority) in [(0, Priority::Bulk), (1, Priority::Urgent)] {
+        for (envelope_id, priority) in [(0, Priority::Bulk), (1, Priority::Urgent)] {
             congestion.send(UNIT, Limits::fast(1), Time::ZERO);
             congestion.mark(RoundEnd {
-                is_delayed: is_delayed[parcel as usize],
+                is_delayed: is_delayed[envelope_id as usize],
                 lane: (priority, false),
                 may_overtake,
-                ..end(parcel, 0, Time::ZERO)
+                ..end(envelope_id, 0, Time::ZERO)
             });
         }
         congestion.acknowledge(1, |_| true, Time::from_millis(1));
@@ -148,12 +148,12 @@ fn a_path_that_becomes_longer_is_filled_again() {
 #[test]
 fn a_forgotten_envelope_leaves_the_window_and_holds_up_no_other_lane() {
     let mut congestion = Congestion::default();
-    for (parcel, priority) in [(0, Priority::Bulk), (1, Priority::Normal)] {
+    for (envelope_id, priority) in [(0, Priority::Bulk), (1, Priority::Normal)] {
         congestion.send(UNIT, Limits::fast(1), Time::ZERO);
         congestion.mark(RoundEnd {
             lane: (priority, false),
             may_overtake: true,
-            ..end(parcel, 0, Time::ZERO)
+            ..end(envelope_id, 0, Time::ZERO)
         });
     }
     congestion.acknowledge(1, |_| true, Time::from_millis(1));

@@ -213,8 +213,8 @@ proptest! {
         let (mut host, contact) = Machine::pair();
         let peers = [contact.key(), fresh_key(0)];
         host.allow(FORWARDED, Allowance::new(1000).refill(7, SECOND));
-        for (kind, amount, is_stranger) in steps {
-            let peer = peers[usize::from(is_stranger)];
+        for (kind, amount, is_untrusted) in steps {
+            let peer = peers[usize::from(is_untrusted)];
             match kind {
                 0 => host.now += SECOND / 8 * amount as u32,
                 1 => drop(host.wait(SECOND)),

@@ -24,7 +24,7 @@ pub(crate) struct Stack<'a> {
 }
 
 /// Splits a [`Stack`] into one layer and the others, and joins them again.
-macro_rules! lend {
+macro_rules! impl_layer {
     ($field:ident: $state:ty; $($other:ident: $others:ty),*) => {
         impl<'a> Stack<'a> {
             pub(crate) fn $field(self) -> Layer<'a, $state, Endpoint> {
@@ -61,10 +61,10 @@ macro_rules! lend {
     };
 }
 
-lend!(services: Services; subscriptions: Subscriptions, gateways: Gateways, credits: Credits);
-lend!(subscriptions: Subscriptions; services: Services, gateways: Gateways, credits: Credits);
-lend!(gateways: Gateways; services: Services, subscriptions: Subscriptions, credits: Credits);
-lend!(credits: Credits; services: Services, subscriptions: Subscriptions, gateways: Gateways);
+impl_layer!(services: Services; subscriptions: Subscriptions, gateways: Gateways, credits: Credits);
+impl_layer!(subscriptions: Subscriptions; services: Services, gateways: Gateways, credits: Credits);
+impl_layer!(gateways: Gateways; services: Services, subscriptions: Subscriptions, credits: Credits);
+impl_layer!(credits: Credits; services: Services, subscriptions: Subscriptions, gateways: Gateways);
 
 /// The layers of a [`Stack`], as a layer outside it borrows them.
 pub(crate) type Layers<'a> = (

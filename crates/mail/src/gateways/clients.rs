@@ -93,15 +93,15 @@ impl<P: Host> Layer<'_, P> {
         };
         // Keys cost nothing, so unknown and automatically added peers must not keep the other
         // contacts out.
-        let is_stranger = |key| {
+        let is_untrusted = |key| {
             self.mail
                 .contacts
                 .get(key)
-                .is_none_or(|contact| contact.is_welcomed())
+                .is_none_or(|contact| contact.is_untrusted())
         };
         if gateway.clients.len() >= MAX_CLIENTS
-            && (hello.page == 0 && !gateway.clients.contains_key(&from) && !is_stranger(from))
-            && let Some(stranger) = gateway.clients.keys().copied().find(|it| is_stranger(*it))
+            && (hello.page == 0 && !gateway.clients.contains_key(&from) && !is_untrusted(from))
+            && let Some(stranger) = gateway.clients.keys().copied().find(|it| is_untrusted(*it))
         {
             gateway.clients.remove(&stranger);
             self.mail.note_overflow("gateway_client", cx);

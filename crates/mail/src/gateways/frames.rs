@@ -13,7 +13,7 @@ use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::ledger::FORWARDED;
-use crate::mail::pacer::Share;
+use crate::mail::pacer::TrafficClass;
 use crate::paths::{Path, is_route};
 
 impl<P: Host> Layer<'_, P> {
@@ -33,17 +33,17 @@ impl<P: Host> Layer<'_, P> {
             return;
         };
         let gateway = known.hops[0];
-        let (label, share) = self.mail.metadata(known, &message.frame);
+        let (label, traffic_class) = self.mail.metadata(known, &message.frame);
         // The frame would be dropped, or use up the credit that the refused one waits for.
-        if share.priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
+        if traffic_class.priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
             return;
         }
         let routed = RoutedFrame {
             behind: Vec::new(),
             ahead: known.hops[1..].to_vec(),
             label,
-            priority: share.priority,
-            is_transient: share.is_transient,
+            priority: traffic_class.priority,
+            is_transient: traffic_class.is_transient,
             frame: message.frame,
         };
         if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
@@ -100,7 +100,7 @@ impl<P: Host> Layer<'_, P> {
         {
             return Err("policy");
         }
-        if !self.mail.pacer.has_room(path, routed.share()) {
+        if !self.mail.pacer.has_room(path, routed.traffic_class()) {
             self.mail.note_overflow("frame", cx);
             return Err("queue_full");
         }
@@ -176,22 +176,22 @@ impl<P: Host> Layer<'_, P> {
         cx: &mut Cx<'_, P>,
     ) -> bool {
         // A busy link must not look dead.
-        let share = match packet {
-            Packet::RoutedFrame(routed) => routed.share(),
+        let traffic_class = match packet {
+            Packet::RoutedFrame(routed) => routed.traffic_class(),
             _ => Priority::Urgent.into(),
         };
         let body = packet.encode().into();
         self.with_mail(cx, |mail, cx| {
-            mail.send_control_on(to, Channel::Gateways, body, path, share, cx)
+            mail.send_control_on(to, Channel::Gateways, body, path, traffic_class, cx)
         })
     }
 }
 
 impl RoutedFrame {
-    fn share(&self) -> Share {
+    fn traffic_class(&self) -> TrafficClass {
         // This peer's own streams each have a share of the first link, as direct ones do.
         let destination = self.ahead.last().filter(|_| self.is_transient);
-        Share {
+        TrafficClass {
             is_transient: self.is_transient,
             priority: self.priority,
             sender: self.behind.first().or(destination).copied(),

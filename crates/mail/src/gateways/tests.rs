@@ -345,11 +345,11 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
 
 #[test]
 fn a_contact_displaces_a_stranger_from_a_full_gateway() {
-    for is_welcomed in [true, false] {
+    for is_untrusted in [true, false] {
         let mut star = Star::new(|_| None);
         let bob = star.key(BOB);
         let full = &mut star.peers[GATEWAY];
-        full.mail.contacts.set_welcomed(bob, is_welcomed);
+        full.mail.contacts.set_untrusted(bob, is_untrusted);
         let clients = &mut full.gateways.gateway.as_mut().unwrap().clients;
         let client = clients.remove(&bob).unwrap();
         for number in clients.len()..MAX_CLIENTS {
@@ -371,7 +371,7 @@ fn a_contact_displaces_a_stranger_from_a_full_gateway() {
             .unwrap()
             .clients;
         assert_eq!(clients.len(), MAX_CLIENTS);
-        assert_eq!(clients.contains_key(&bob), !is_welcomed);
+        assert_eq!(clients.contains_key(&bob), !is_untrusted);
         assert!(clients.contains_key(&star.key(ALICE)));
     }
 }

@@ -22,11 +22,11 @@ impl Mail {
     /// Returns the payer for a key. A peer that `Strangers::Welcome` has added still counts as
     /// untrusted, because keys cost nothing.
     pub(crate) fn payer(&self, key: Public) -> Payer {
-        let is_stranger = self
+        let is_untrusted = self
             .contacts
             .get(key)
-            .is_none_or(|contact| contact.is_welcomed());
-        Payer { key, is_stranger }
+            .is_none_or(|contact| contact.is_untrusted());
+        Payer { key, is_untrusted }
     }
 
     /// Charges `peer` for `amount` of a resource, if its balance covers that.
@@ -133,7 +133,7 @@ impl Mail {
     /// Rewards `peer` for work that an acknowledgement has proved. Untrusted peers earn nothing, so
     /// that many keys gain no more than one.
     pub(crate) fn reward(&mut self, peer: Public, resource: &str, amount: u64, now: Time) {
-        if !self.payer(peer).is_stranger {
+        if !self.payer(peer).is_untrusted {
             self.ledger.reward(peer, resource, amount, now);
         }
     }

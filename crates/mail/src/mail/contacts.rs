@@ -22,8 +22,8 @@ use crate::headers::Lane;
 use crate::keys::Public;
 use crate::outbox::QueueKey;
 use crate::paths::{Path, Paths, is_route};
-use crate::pipe::{BatchQueue, Pipe};
 use crate::seal::Sealer;
+use crate::send_window::{BatchQueue, SendWindow};
 
 /// The maximum number of unknown peers that are remembered, so that each is reported once.
 const MAX_STRANGERS: usize = 1_024;
@@ -45,7 +45,7 @@ pub(super) enum Provenance {
     /// Added by the application.
     Chosen,
     /// Added automatically under [`Strangers::Welcome`](crate::Strangers::Welcome).
-    Welcomed,
+    AutoAdded,
     /// Introduced by a gateway, which alone vouches for it.
     Introduced,
     /// A member of the group. It is trusted, but is evicted like a visitor.
@@ -106,7 +106,7 @@ pub(crate) struct ContactState {
     /// The requests and responses that wait to be sent.
     pub(super) calls: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
-    pub(super) pipes: BTreeMap<Path, Pipe>,
+    pub(super) windows: BTreeMap<Path, SendWindow>,
     /// The unsent transient publications: plain, then private.
     pub(super) queues: [BatchQueue; 2],
     pub(super) pending: PendingAcks,
@@ -148,7 +148,7 @@ impl ContactState {
             refused: Refused::default(),
             calls: VecDeque::new(),
             flights: BTreeMap::new(),
-            pipes: BTreeMap::new(),
+            windows: BTreeMap::new(),
             queues: Default::default(),
             pending: PendingAcks::default(),
             alarm: Alarm::default(),
@@ -159,7 +159,7 @@ impl ContactState {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
-        put_varint_field(&mut out, 3, self.is_welcomed().into());
+        put_varint_field(&mut out, 3, self.is_untrusted().into());
         put_varint_field(&mut out, 4, self.is_introduced().into());
         if let Some(card) = &self.other_card {
             put_bytes_field(&mut out, 5, card.bytes());
@@ -180,7 +180,7 @@ impl ContactState {
         let mut card = None;
         let mut is_friend = false;
         let mut fields = FieldReader::new(bytes);
-        let mut is_welcomed = false;
+        let mut is_untrusted = false;
         let mut is_introduced = false;
         let mut is_former = false;
         let mut other_card = None;
@@ -190,7 +190,7 @@ impl ContactState {
             match field {
                 1 => card = Card::read(value.bytes().ok()?).ok(),
                 2 => is_friend = value.varint().ok()? != 0,
-                3 => is_welcomed = value.varint().ok()? != 0,
+                3 => is_untrusted = value.varint().ok()? != 0,
                 4 => is_introduced = value.varint().ok()? != 0,
                 5 => other_card = Card::read(value.bytes().ok()?).ok(),
                 6 => is_private = value.varint().ok()? != 0,
@@ -199,9 +199,9 @@ impl ContactState {
                 _ => {}
             }
         }
-        let provenance = match (is_introduced, is_welcomed, is_member) {
+        let provenance = match (is_introduced, is_untrusted, is_member) {
             (true, ..) => Provenance::Introduced,
-            (_, true, _) => Provenance::Welcomed,
+            (_, true, _) => Provenance::AutoAdded,
             (.., true) => Provenance::Member,
             _ => Provenance::Chosen,
         };
@@ -215,10 +215,10 @@ impl ContactState {
     }
 
     /// Returns whether neither the application nor a group vouches for the contact.
-    pub(crate) const fn is_welcomed(&self) -> bool {
+    pub(crate) const fn is_untrusted(&self) -> bool {
         matches!(
             self.provenance,
-            Provenance::Welcomed | Provenance::Introduced
+            Provenance::AutoAdded | Provenance::Introduced
         )
     }
 
@@ -366,9 +366,9 @@ impl Contacts {
     }
 
     #[cfg(test)]
-    pub(crate) fn set_welcomed(&mut self, peer: Public, is_welcomed: bool) {
-        self.get_mut(peer).unwrap().provenance = match is_welcomed {
-            true => Provenance::Welcomed,
+    pub(crate) fn set_untrusted(&mut self, peer: Public, is_untrusted: bool) {
+        self.get_mut(peer).unwrap().provenance = match is_untrusted {
+            true => Provenance::AutoAdded,
             false => Provenance::Chosen,
         };
     }
@@ -394,9 +394,12 @@ impl Contacts {
     }
 
     /// Returns the receiver and the id of the flight with this envelope number.
-    pub(super) fn find_flight(&self, parcel: u64) -> Option<(Public, Id)> {
+    pub(super) fn find_flight(&self, envelope_id: u64) -> Option<(Public, Id)> {
         self.active().find_map(|(peer, contact)| {
-            let (id, _) = contact.flights.iter().find(|(_, it)| it.parcel == parcel)?;
+            let (id, _) = contact
+                .flights
+                .iter()
+                .find(|(_, it)| it.envelope_id == envelope_id)?;
             Some((peer, *id))
         })
     }
@@ -469,8 +472,11 @@ impl Contacts {
         }
     }
 
-    pub(super) fn flight_by_envelope(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
-        let (peer, id) = self.find_flight(parcel)?;
+    pub(super) fn flight_by_envelope(
+        &mut self,
+        envelope_id: u64,
+    ) -> Option<(Public, Id, &mut Flight)> {
+        let (peer, id) = self.find_flight(envelope_id)?;
         Some((peer, id, self.get_mut(peer)?.flights.get_mut(&id)?))
     }
 }

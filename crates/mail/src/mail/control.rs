@@ -7,7 +7,7 @@ use bytes::Bytes;
 use peerglass_core::Cx;
 
 use super::Mail;
-use super::pacer::Share;
+use super::pacer::TrafficClass;
 use crate::envelope::{Channel, Item};
 use crate::headers::Priority;
 use crate::keys::Public;
@@ -49,10 +49,10 @@ impl Mail {
         channel: Channel,
         body: Bytes,
         path: Path,
-        share: impl Into<Share>,
+        traffic_class: impl Into<TrafficClass>,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let items = vec![Item::Control { channel, body }];
-        self.send_unreliable_as(to, items, path, Some(share.into()), cx)
+        self.send_unreliable_as(to, items, path, Some(traffic_class.into()), cx)
     }
 }

@@ -40,7 +40,7 @@ use crate::sample::Sample;
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The class of transient publications.
-const TRANSIENT_CLASS: Class = Class::Data(Share::TRANSIENT.priority);
+const TRANSIENT_CLASS: Class = Class::Data(TrafficClass::TRANSIENT.priority);
 
 /// Fires when a queue may release its next frame, or has waited too long for room.
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +56,7 @@ pub(crate) enum Scope {
 
 /// The scheduling class of an envelope on a slow transport.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Share {
+pub(crate) struct TrafficClass {
     pub(crate) priority: Priority,
     pub(crate) sender: Sender,
     /// Whether it carries transient publications. Those are never retransmitted, and the subscriber
@@ -64,7 +64,7 @@ pub(crate) struct Share {
     pub(crate) is_transient: bool,
 }
 
-impl Share {
+impl TrafficClass {
     /// The scheduling class of transient publications.
     pub(crate) const TRANSIENT: Self = Self {
         priority: Priority::Normal,
@@ -73,7 +73,7 @@ impl Share {
     };
 }
 
-impl From<Priority> for Share {
+impl From<Priority> for TrafficClass {
     fn from(priority: Priority) -> Self {
         Self {
             priority,
@@ -91,7 +91,7 @@ pub(crate) struct Pacer {
     frame_sizes: BTreeMap<Peer, usize>,
     /// The scheduling classes of the current handler's envelopes that are never retransmitted, by
     /// envelope number.
-    labels: BTreeMap<u64, Share>,
+    classes: BTreeMap<u64, TrafficClass>,
     /// The batches of transient publications that the current handler has finished sending, by
     /// envelope number.
     contents: BTreeMap<u64, Contents>,
@@ -141,11 +141,11 @@ impl Pacer {
     }
 
     /// Returns whether an envelope that is sent only once fits into the queue of `path`.
-    pub(crate) fn has_room(&mut self, path: Path, share: Share) -> bool {
-        let class = Class::Data(share.priority);
-        let sender = share.sender;
+    pub(crate) fn has_room(&mut self, path: Path, traffic_class: TrafficClass) -> bool {
+        let class = Class::Data(traffic_class.priority);
+        let sender = traffic_class.sender;
         let has_room = (self.link(path))
-            .is_none_or(|link| link.has_room(sender, class, path.peer, share.is_transient));
+            .is_none_or(|link| link.has_room(sender, class, path.peer, traffic_class.is_transient));
         self.dropped += u64::from(!has_room);
         has_room
     }
@@ -175,24 +175,24 @@ impl Pacer {
     }
 
     /// Records the scheduling class of an envelope that [`Self::has_room`] has admitted.
-    pub(super) fn set_class(&mut self, path: Path, parcel: u64, share: Share) {
+    pub(super) fn set_class(&mut self, path: Path, envelope_id: u64, traffic_class: TrafficClass) {
         if self.has_queue(path) {
-            self.labels.insert(parcel, share);
+            self.classes.insert(envelope_id, traffic_class);
         }
     }
 
     /// Notes the transient publications that a round completes.
-    pub(super) fn note_contents(&mut self, path: Path, contents @ (_, parcel, _): Contents) {
+    pub(super) fn note_contents(&mut self, path: Path, contents @ (_, envelope_id, _): Contents) {
         if self.has_queue(path) {
-            self.contents.insert(parcel, contents);
+            self.contents.insert(envelope_id, contents);
         }
     }
 
     /// Returns the number of transient publications for a contact whose last frames have not left.
     pub(super) fn publications(&self, to: Public, now: Time) -> usize {
         let all = self.links.values().flat_map(|link| link.contents(now));
-        let envelopes =
-            all.filter_map(|(peer, parcel, count)| (peer == to).then_some((parcel, count)));
+        let envelopes = all
+            .filter_map(|(peer, envelope_id, count)| (peer == to).then_some((envelope_id, count)));
         BTreeMap::from_iter(envelopes).values().sum()
     }
 
@@ -261,7 +261,10 @@ impl Mail {
         let path = Path { carrier, peer };
         self.pacer.set_room(carrier, false);
         let flight = match message.frame {
-            Frame::Part { parcel, .. } => self.contacts.flight_by_envelope(parcel),
+            Frame::Part {
+                parcel: envelope_id,
+                ..
+            } => self.contacts.flight_by_envelope(envelope_id),
             _ => None,
         };
         // The scheduling class of an envelope that is sent only once is not known any more. It goes
@@ -273,7 +276,7 @@ impl Mail {
         let mut queued = Queued::new(path, message.frame);
         if let Some((peer_key, id, flight)) = flight {
             flight.pause();
-            queued.flight = Some((peer_key, id, flight.parcel));
+            queued.flight = Some((peer_key, id, flight.envelope_id));
         }
         link.queue.put_back(queued);
     }
@@ -294,27 +297,31 @@ impl Mail {
         let (class, subqueue, is_admitted) = match queued.frame {
             Frame::Got { .. } => (Class::Ack, Subqueue::Short, false),
             Frame::Here { .. } => (Class::Data(Priority::Normal), Subqueue::Short, false),
-            Frame::Part { parcel, whole, .. } => {
+            Frame::Part {
+                parcel: envelope_id,
+                whole,
+                ..
+            } => {
                 let whole = whole as usize;
                 let subqueue = if whole < LARGE {
                     Subqueue::Short
                 } else {
                     Subqueue::Large
                 };
-                if let Some(share) = self.pacer.labels.get(&parcel) {
-                    queued.sender = share.sender;
-                    queued.contents = self.pacer.contents.get(&parcel).copied();
-                    let subqueue = if share.is_transient {
+                if let Some(traffic_class) = self.pacer.classes.get(&envelope_id) {
+                    queued.sender = traffic_class.sender;
+                    queued.contents = self.pacer.contents.get(&envelope_id).copied();
+                    let subqueue = if traffic_class.is_transient {
                         Subqueue::Large
                     } else {
                         subqueue
                     };
-                    (Class::Data(share.priority), subqueue, true)
+                    (Class::Data(traffic_class.priority), subqueue, true)
                 } else if let Some((peer_key, id, flight)) =
-                    self.contacts.flight_by_envelope(parcel)
+                    self.contacts.flight_by_envelope(envelope_id)
                 {
                     flight.pause();
-                    queued.flight = Some((peer_key, id, parcel));
+                    queued.flight = Some((peer_key, id, envelope_id));
                     let is_repeat = subqueue == Subqueue::Short && !flight.is_first;
                     let subqueue = if is_repeat {
                         Subqueue::Repeated
@@ -344,7 +351,7 @@ impl Mail {
         let now = cx.now();
         let mut timers = Vec::new();
         let mut released = Vec::new();
-        self.pacer.labels.clear();
+        self.pacer.classes.clear();
         self.pacer.contents.clear();
         let mut links = core::mem::take(&mut self.pacer.links);
         for (scope, link) in &mut links {
@@ -364,8 +371,12 @@ impl Mail {
         for queued in released {
             if let Some((peer, id)) = self.resume_flight(&queued, cx) {
                 self.on_frame_sent(peer, id, cx);
-            } else if let Frame::Part { parcel, .. } = queued.frame {
-                self.on_batch_frame_sent(parcel, now);
+            } else if let Frame::Part {
+                parcel: envelope_id,
+                ..
+            } = queued.frame
+            {
+                self.on_batch_frame_sent(envelope_id, now);
             }
             send(queued.path, queued.frame, cx);
         }
@@ -374,14 +385,14 @@ impl Mail {
 
     /// Returns whether a frame is still worth sending.
     fn is_needed(&mut self, queued: &Queued, cx: &Cx<'_, Self>) -> bool {
-        let Some((peer, id, parcel)) = queued.flight else {
+        let Some((peer, id, envelope_id)) = queued.flight else {
             return true;
         };
         if let Some(contact) = self.contacts.get_mut(peer)
             && let Some(flight) = contact
                 .flights
                 .get_mut(&id)
-                .filter(|flight| flight.parcel == parcel)
+                .filter(|flight| flight.envelope_id == envelope_id)
         {
             if flight.content == Content::Call && !self.requests.is_open(id, cx.now()) {
                 contact.remove_flight(id);
@@ -399,12 +410,12 @@ impl Mail {
     /// Notes that a frame has left its queue, and returns its flight. The last frame of a round
     /// starts the flight's timers.
     fn resume_flight(&mut self, queued: &Queued, cx: &mut Cx<'_, Self>) -> Option<(Public, Id)> {
-        let (peer, id, parcel) = queued.flight?;
+        let (peer, id, envelope_id) = queued.flight?;
         let now = cx.now();
         let config = cx.config();
         let contact = self.contacts.get_mut(peer)?;
         let flight = contact.flights.get_mut(&id);
-        let flight = flight.filter(|flight| flight.parcel == parcel)?;
+        let flight = flight.filter(|flight| flight.envelope_id == envelope_id)?;
         let timeout = contact.paths.ack_timeout(queued.path, config);
         if flight.resume(now, timeout, contact.paths.hedge(queued.path, config)) {
             contact.unanswered.get_or_insert(now);

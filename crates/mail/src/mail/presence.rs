@@ -56,7 +56,7 @@ pub(crate) struct Presence {
     /// The recent card replies: path and time.
     card_replies: VecDeque<(Path, Time)>,
     /// The destinations of announcements, by transport.
-    places: BTreeMap<u8, Vec<Peer>>,
+    targets: BTreeMap<u8, Vec<Peer>>,
     /// The number of periodic announcements so far.
     announced: usize,
     /// The earliest time of the next broadcast that searches for a contact.
@@ -66,7 +66,7 @@ pub(crate) struct Presence {
 impl Presence {
     /// Sets a transport's destinations for announcements, and returns the previous ones.
     pub(super) fn replace_targets(&mut self, carrier: u8, at: Vec<Peer>) -> Vec<Peer> {
-        self.places.insert(carrier, at).unwrap_or_default()
+        self.targets.insert(carrier, at).unwrap_or_default()
     }
 
     /// Returns whether the first announcements are over, so that the peers nearby have answered.
@@ -75,8 +75,8 @@ impl Presence {
     }
 
     /// Returns the destinations of announcements on all transports.
-    pub(super) fn places(&self) -> impl Iterator<Item = Peer> {
-        self.places.values().flatten().copied()
+    pub(super) fn targets(&self) -> impl Iterator<Item = Peer> {
+        self.targets.values().flatten().copied()
     }
 
     /// Stops announcing at discovered addresses.
@@ -106,14 +106,18 @@ impl Mail {
 
     /// Announces this peer at the places of all transports, or only of the private ones.
     pub(crate) fn announce_on(&self, is_private: bool, asks: bool, cx: &mut Cx<'_, Self>) {
-        let places = self.presence.places.iter().flat_map(|(&carrier, places)| {
-            places
-                .iter()
-                .map(move |&peer| (Path { carrier, peer }, asks))
-        });
+        let targets = self
+            .presence
+            .targets
+            .iter()
+            .flat_map(|(&carrier, targets)| {
+                targets
+                    .iter()
+                    .map(move |&peer| (Path { carrier, peer }, asks))
+            });
         // A discovered peer does not know this one, so it announces itself only when asked.
         let discovered = self.presence.discovered.iter().map(|path| (*path, true));
-        for (path, asks) in places.chain(discovered) {
+        for (path, asks) in targets.chain(discovered) {
             if !is_private || cx.config().is_private(path) {
                 self.send_announcement(path, asks, cx);
             }
@@ -141,7 +145,7 @@ impl Mail {
         {
             card_replies.pop_front();
         }
-        let is_new = card_replies.iter().all(|(place, _)| *place != path);
+        let is_new = card_replies.iter().all(|(other, _)| *other != path);
         if is_new && card_replies.len() < MAX_CARD_REPLIES {
             card_replies.push_back((path, now));
             let announcement = Frame::Here {
@@ -155,8 +159,8 @@ impl Mail {
 
     /// Announces this peer at discovered addresses, now and with every later announcement.
     pub(crate) fn discover(&mut self, hints: &[Hint], cx: &mut Cx<'_, Self>) {
-        let places = &cx.config().places;
-        for path in hints.iter().filter_map(|hint| places.find(hint)) {
+        let resolver = &cx.config().places;
+        for path in hints.iter().filter_map(|hint| resolver.find(hint)) {
             let discovered = &mut self.presence.discovered;
             if discovered.contains(&path) {
                 continue;
@@ -213,11 +217,11 @@ impl Mail {
             if is_route(path.carrier) {
                 continue;
             }
-            let places = self.presence.places.get(&path.carrier);
-            let places = places.map_or(&[][..], Vec::as_slice);
+            let targets = self.presence.targets.get(&path.carrier);
+            let targets = targets.map_or(&[][..], Vec::as_slice);
             let is_heard = contact.is_heard_since(path.carrier, recent_since)
                 || self.presence.connected_by == Some(path.carrier);
-            if places.is_empty() || !is_heard && !places.contains(&path.peer) {
+            if targets.is_empty() || !is_heard && !targets.contains(&path.peer) {
                 self.send_announcement(path, asks || !is_heard, cx);
             }
         }

@@ -108,7 +108,7 @@ impl Mail {
             && !card.hints.is_empty()
             && (!config.is_private(path) && !is_route(path.carrier))
             && let Some(contact) = self.contacts.get_mut(peer)
-            && (!contact.is_welcomed() && contact.private_search.next_sharing <= now)
+            && (!contact.is_untrusted() && contact.private_search.next_sharing <= now)
             && !contact.paths.iter().any(|it| config.is_private(it.path))
         {
             let search = &mut contact.private_search;
@@ -159,7 +159,7 @@ impl ContactState {
     /// Returns the addresses on the contact's cards that may be dialled.
     pub(super) fn listed_paths(&self, config: &Config) -> Vec<Path> {
         let may_dial = |path: &Path| match config.is_private(*path) {
-            true => self.is_private || !self.is_welcomed() || !config.has_plain(),
+            true => self.is_private || !self.is_untrusted() || !config.has_plain(),
             false => !self.is_private,
         };
         let hints = self.cards().flat_map(|card| &card.hints);

@@ -17,7 +17,7 @@ use peerglass_core::Cx;
 use super::Mail;
 use super::control::Control;
 use super::inbox::{Ordinal, Stored};
-use super::pacer::Share;
+use super::pacer::TrafficClass;
 use super::presence::announcement;
 use super::routed::with_peer;
 use super::sending::{operation, send};
@@ -76,18 +76,25 @@ impl Mail {
                 unknown,
             } => self.on_announcement(path, *card, asks, unknown, cx),
             Frame::Part {
-                parcel,
+                parcel: envelope_id,
                 whole,
                 unit,
                 bytes,
                 asks,
             } => {
-                if let Some((peer, acks)) = self.reassembly.finished(path, parcel).cloned() {
+                if let Some((peer, acks)) = self.reassembly.finished(path, envelope_id).cloned() {
                     return self.acknowledge(peer, &acks, (true, Duration::ZERO), Some(path), cx);
                 }
-                match self.reassembly.add(path, parcel, whole, unit, bytes) {
-                    Assembled::Whole(sealed) => self.open(path, (parcel, asks), &sealed, cx),
-                    Assembled::Units(units) if asks => send(path, Frame::Got { parcel, units }, cx),
+                match self.reassembly.add(path, envelope_id, whole, unit, bytes) {
+                    Assembled::Whole(sealed) => self.open(path, (envelope_id, asks), &sealed, cx),
+                    Assembled::Units(units) if asks => send(
+                        path,
+                        Frame::Got {
+                            parcel: envelope_id,
+                            units,
+                        },
+                        cx,
+                    ),
                     Assembled::Units(_) => {}
                     Assembled::Invalid => record_drop(path, "it is no part of a parcel", cx),
                 }
@@ -95,7 +102,10 @@ impl Mail {
                     self.note_overflow("reassembly", cx);
                 }
             }
-            Frame::Got { parcel, units } => self.on_got(path, parcel, &units, cx),
+            Frame::Got {
+                parcel: envelope_id,
+                units,
+            } => self.on_got(path, envelope_id, &units, cx),
         }
     }
 
@@ -156,7 +166,7 @@ impl Mail {
     fn open(
         &mut self,
         path: Path,
-        (number, asks): (u64, bool),
+        (envelope_id, asks): (u64, bool),
         sealed: &[u8],
         cx: &mut Cx<'_, Self>,
     ) {
@@ -190,12 +200,18 @@ impl Mail {
         };
         if asks && acks.is_empty() {
             // Nothing else tells the congestion window of its sender that it has arrived.
-            let parcel = number;
             let units = vec![u8::MAX; sealed.len().div_ceil(8 * UNIT)];
-            send(path, Frame::Got { parcel, units }, cx);
+            send(
+                path,
+                Frame::Got {
+                    parcel: envelope_id,
+                    units,
+                },
+                cx,
+            );
         }
         if sealed.len() > UNIT {
-            self.reassembly.finish(path, number, opened.from, acks);
+            self.reassembly.finish(path, envelope_id, opened.from, acks);
         }
     }
 
@@ -525,7 +541,7 @@ impl Mail {
         &mut self,
         to: Public,
         item: Item,
-        share: impl Into<Share>,
+        traffic_class: impl Into<TrafficClass>,
         is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
@@ -536,21 +552,21 @@ impl Mail {
         };
         let path = self.path_to(to, constraints, cx);
         path.is_some_and(|path| {
-            self.send_unreliable_as(to, vec![item], path, Some(share.into()), cx)
+            self.send_unreliable_as(to, vec![item], path, Some(traffic_class.into()), cx)
         })
     }
 
-    /// Sends an envelope once. With a scheduling class (`share`), it queues in the pacer like a
+    /// Sends an envelope once. With a scheduling class (`traffic_class`), it queues in the pacer like a
     /// message. Returns false if the queue of a slow transport has no room.
     pub(super) fn send_unreliable_as(
         &mut self,
         peer: Public,
         items: Vec<Item>,
         path: Path,
-        share: Option<Share>,
+        traffic_class: Option<TrafficClass>,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        if share.is_some_and(|share| !self.pacer.has_room(path, share)) {
+        if traffic_class.is_some_and(|traffic_class| !self.pacer.has_room(path, traffic_class)) {
             self.note_overflow("frame", cx);
             return false;
         }
@@ -558,11 +574,14 @@ impl Mail {
         let Some(sealed) = self.seal(peer, items, Some(path), cx) else {
             return false;
         };
-        let parcel = self.transmit(sealed, path, cx);
-        let metadata = (label, share.unwrap_or_else(|| Priority::Urgent.into()));
-        self.routed.record_metadata(path, parcel, metadata);
-        if let Some(share) = share {
-            self.pacer.set_class(path, parcel, share);
+        let envelope_id = self.transmit(sealed, path, cx);
+        let metadata = (
+            label,
+            traffic_class.unwrap_or_else(|| Priority::Urgent.into()),
+        );
+        self.routed.record_metadata(path, envelope_id, metadata);
+        if let Some(traffic_class) = traffic_class {
+            self.pacer.set_class(path, envelope_id, traffic_class);
         }
         true
     }
@@ -588,7 +607,7 @@ impl Mail {
         for frame in flight.round(usize::MAX, limits, cx.now()).frames {
             send(path, frame, cx);
         }
-        flight.parcel
+        flight.envelope_id
     }
 }
 

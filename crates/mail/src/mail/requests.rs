@@ -512,9 +512,9 @@ impl Mail {
                 .any(is_answer)
                 || contact.queues.iter().any(|queue| !queue.batches.is_empty())
                 || contact
-                    .pipes
+                    .windows
                     .iter()
-                    .any(|(path, pipe)| pipe.is_busy() || self.pacer.backlog(*path) > 0)
+                    .any(|(path, window)| window.is_busy() || self.pacer.backlog(*path) > 0)
         })
     }
 

@@ -12,7 +12,7 @@ use peerglass_core::describe::Step;
 use peerglass_core::{Cx, Peer, Time};
 
 use super::Mail;
-use super::pacer::{Scope, Share};
+use super::pacer::{Scope, TrafficClass};
 use crate::envelope::{Envelope, Id, Item, Kind};
 use crate::flight::{Content, Flight};
 use crate::frame::Frame;
@@ -29,11 +29,11 @@ const MAX_RETURNS: usize = 1_024;
 /// The lifetime of an unused return route: as long as a request may wait for its answer.
 const RETURN_LIFE: Duration = Duration::from_secs(600);
 /// The maximum number of queued, never retransmitted envelopes whose metadata is remembered.
-const MAX_POSTED: usize = 1_024;
+const MAX_SENT_ONCE: usize = 1_024;
 
 /// The information that gateways get about a frame: its label (its declared topic), if the route
 /// has an allow list, and its scheduling class.
-type FrameMetadata = (Option<Label>, Share);
+type FrameMetadata = (Option<Label>, TrafficClass);
 
 /// Adds the peer of a path to a record, unless the path is a route and so has none.
 pub(super) fn with_peer(step: Step, path: Path) -> Step {
@@ -102,18 +102,18 @@ impl RouteEntry {
 
 /// The delivery layer's table of routes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Routed {
+pub(crate) struct RouteTable {
     known: BTreeMap<Peer, RouteEntry>,
     /// The virtual peer that stands for each route, by the route's hops.
     handles: BTreeMap<Vec<Public>, Peer>,
     next: u32,
     /// The metadata of *posted* envelopes, which are never retransmitted, by envelope number.
-    posted: VecDeque<(u64, FrameMetadata)>,
+    sent_once: VecDeque<(u64, FrameMetadata)>,
     /// The label of the frame that is being received.
     incoming: Option<Label>,
 }
 
-impl Routed {
+impl RouteTable {
     /// Returns whether a handle stands for a route rather than an address.
     pub(crate) const fn is_route_handle(peer: Peer) -> bool {
         peer.0 & VIRTUAL != 0
@@ -135,18 +135,23 @@ impl Routed {
     }
 
     /// Records the metadata of an envelope that is sent once.
-    pub(super) fn record_metadata(&mut self, path: Path, parcel: u64, metadata: FrameMetadata) {
+    pub(super) fn record_metadata(
+        &mut self,
+        path: Path,
+        envelope_id: u64,
+        metadata: FrameMetadata,
+    ) {
         if is_route(path.carrier) {
-            if self.posted.len() == MAX_POSTED {
-                self.posted.pop_front();
+            if self.sent_once.len() == MAX_SENT_ONCE {
+                self.sent_once.pop_front();
             }
-            self.posted.push_back((parcel, metadata));
+            self.sent_once.push_back((envelope_id, metadata));
         }
     }
 
     /// Clears the metadata of the envelopes that were sent once. No frame may be waiting.
     pub(super) fn clear_metadata(&mut self) {
-        self.posted.clear();
+        self.sent_once.clear();
     }
 
     pub(crate) const fn known(&self) -> &BTreeMap<Peer, RouteEntry> {
@@ -253,23 +258,26 @@ impl Mail {
 
     /// Returns the metadata of a frame on a route.
     pub(crate) fn metadata(&self, route: &RouteEntry, frame: &Frame) -> FrameMetadata {
-        let (label, share) = match *frame {
+        let (label, traffic_class) = match *frame {
             Frame::Here { .. } => (None, Priority::Normal.into()),
             Frame::Got { .. } => (None, Priority::Urgent.into()),
-            Frame::Part { parcel, .. } => {
+            Frame::Part {
+                parcel: envelope_id,
+                ..
+            } => {
                 let contact = self.contacts.get(route.destination());
                 let mut flights = contact.into_iter().flat_map(|it| &it.flights);
-                if let Some((id, flight)) = flights.find(|(_, it)| it.parcel == parcel) {
+                if let Some((id, flight)) = flights.find(|(_, it)| it.envelope_id == envelope_id) {
                     let label = route.is_labelled.then(|| self.label_of(*id, flight));
                     (label.flatten(), flight.priority.into())
                 } else {
-                    let posted = self.routed.posted.iter().rfind(|it| it.0 == parcel);
-                    posted.map(|it| it.1.clone()).unwrap_or_default()
+                    let sent_once = self.routed.sent_once.iter().rfind(|it| it.0 == envelope_id);
+                    sent_once.map(|it| it.1.clone()).unwrap_or_default()
                 }
             }
         };
         let label = route.is_labelled.then(|| label.unwrap_or(Label::Protocol));
-        (label, share)
+        (label, traffic_class)
     }
 
     /// Tries the routes through a gateway again, however long their backoff has become.

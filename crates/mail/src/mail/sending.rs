@@ -302,7 +302,7 @@ impl Mail {
             && let Some(flight) = contact.flights.get(&id)
         {
             contact.sending.insert(flight.lane(), path);
-            contact.pipes.entry(path).or_default().admitted = flight.turn;
+            contact.windows.entry(path).or_default().admitted = flight.sent_total;
         }
     }
 
@@ -320,16 +320,17 @@ impl Mail {
     pub(super) fn on_got(
         &mut self,
         from: Path,
-        parcel: u64,
+        envelope_id: u64,
         received: &[u8],
         cx: &mut Cx<'_, Self>,
     ) {
-        if self.on_batch_got(from, parcel, received, cx) {
+        if self.on_batch_got(from, envelope_id, received, cx) {
             return;
         }
         let now = cx.now();
         let config = cx.config();
-        let found = self.contacts.find_flight(parcel).and_then(|(peer, id)| {
+        let found = self.contacts.find_flight(envelope_id);
+        let found = found.and_then(|(peer, id)| {
             let contact = self.contacts.get_mut(peer)?;
             let flight = contact
                 .flights
@@ -341,7 +342,7 @@ impl Mail {
             }
             let sent_by = flight.path?;
             let limits = self.pacer.limits(sent_by, config);
-            let sample = contact.on_got(sent_by, (parcel, received), limits, now);
+            let sample = contact.on_got(sent_by, (envelope_id, received), limits, now);
             let rtt = contact.paths.rtt(sent_by).unwrap_or_default();
             let flight = contact.flights.get_mut(&id)?;
             if let Some(progress) = flight.on_got(from, received, rtt, now) {
@@ -355,7 +356,7 @@ impl Mail {
                 }
                 // A `GOT` is unauthenticated, but continuing costs nothing.
                 contact.unanswered = Some(now);
-                contact.pipes.entry(from).or_default();
+                contact.windows.entry(from).or_default();
             }
             Some(peer)
         });

@@ -24,7 +24,7 @@ pub(crate) struct Upcalls {
     /// has its own format for that.
     pub(crate) busy: Option<fn(&str, &Bytes) -> Option<String>>,
     /// Whether an *outlet*, a contact's send queue of transient publications, has got room.
-    pub(super) has_freed_outlet: bool,
+    pub(super) has_batch_room: bool,
     headers: Vec<Headers>,
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,

@@ -132,7 +132,7 @@ impl ContactState {
 
     /// Returns whether this is a visitor. Providers that gateways introduce have their own limit.
     const fn is_visitor(&self) -> bool {
-        matches!(self.provenance, Provenance::Welcomed | Provenance::Member)
+        matches!(self.provenance, Provenance::AutoAdded | Provenance::Member)
     }
 
     fn last_heard(&self) -> Option<Time> {

@@ -10,7 +10,7 @@ use crate::paging::{Body, StartupState};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bodies {
     /// The reference count of each body, by its row number.
-    users: BTreeMap<u64, usize>,
+    refs: BTreeMap<u64, usize>,
     /// The rows whose reference count has been zero. It rises again if a message is reinserted.
     maybe_unused: Vec<u64>,
     next: u64,
@@ -28,7 +28,7 @@ impl Bodies {
             contents.insert(row, body);
         });
         let bodies = Self {
-            users: BTreeMap::new(),
+            refs: BTreeMap::new(),
             maybe_unused: contents.keys().copied().collect(),
             next: contents.last_key_value().map_or(0, |it| it.0 + 1),
         };
@@ -42,14 +42,14 @@ impl Bodies {
     }
 
     pub(super) fn retain(&mut self, row: u64) {
-        *self.users.entry(row).or_default() += 1;
+        *self.refs.entry(row).or_default() += 1;
     }
 
     pub(super) fn release(&mut self, row: u64) {
-        match self.users.get_mut(&row) {
-            Some(users @ 2..) => *users -= 1,
+        match self.refs.get_mut(&row) {
+            Some(refs @ 2..) => *refs -= 1,
             _ => {
-                self.users.remove(&row);
+                self.refs.remove(&row);
                 self.maybe_unused.push(row);
             }
         }
@@ -57,8 +57,7 @@ impl Bodies {
 
     /// Returns the rows that can be deleted.
     pub(crate) fn take_unused(&mut self) -> Vec<u64> {
-        self.maybe_unused
-            .retain(|row| !self.users.contains_key(row));
+        self.maybe_unused.retain(|row| !self.refs.contains_key(row));
         core::mem::take(&mut self.maybe_unused)
     }
 }

@@ -147,7 +147,7 @@ impl Query {
             Trust::Contacts => mail
                 .contacts
                 .get(record.provider)
-                .is_some_and(|contact| !contact.is_welcomed()),
+                .is_some_and(|contact| !contact.is_untrusted()),
             Trust::Keys(keys) => keys.contains(&record.provider),
             Trust::Anyone => true,
         };

@@ -29,7 +29,7 @@ impl<P: Host> Layer<'_, P> {
         let me = self.mail.identity.key();
         let layer = &*self.state;
         let own = layer.own.interests().map(move |it| (me, it));
-        let others = layer.links.interests();
+        let others = layer.exchanges.interests();
         own.chain(others.filter(|(peer, _)| self.mail.contacts.has(*peer)))
     }
 
@@ -37,8 +37,9 @@ impl<P: Host> Layer<'_, P> {
         if peer == self.mail.identity.key() {
             return Some(&self.state.own.get(id)?.interest);
         }
-        let link = self.state.links.get(peer);
-        link.filter(|_| self.mail.contacts.is_current(peer))?
+        let exchange = self.state.exchanges.get(peer);
+        exchange
+            .filter(|_| self.mail.contacts.is_current(peer))?
             .interest(id)
     }
 
@@ -46,8 +47,8 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn refresh_index(&mut self) {
         let (added, contacts) = self.mail.contacts.revision();
         let own = self.state.own.changes;
-        let links = self.state.links.revision;
-        let revision = Some([own, links, added, contacts as u64]);
+        let exchanges = self.state.exchanges.revision;
+        let revision = Some([own, exchanges, added, contacts as u64]);
         if self.state.index.revision == revision {
             return;
         }
@@ -56,7 +57,8 @@ impl<P: Host> Layer<'_, P> {
         let start = self.mail.identity.card(false).number.to_be_bytes();
         let salt = Id::of(&[&start]).number() as u64;
         let all = (self.interests()).map(|(peer, it)| ((peer, it.id), it, self.access(peer)));
-        let lapsed = (self.state.links.lapsed()).filter(|(peer, _)| self.mail.contacts.has(*peer));
+        let lapsed =
+            (self.state.exchanges.lapsed()).filter(|(peer, _)| self.mail.contacts.has(*peer));
         let lapsed = lapsed.map(|(peer, interest)| {
             let is_visitor = self.is_visitor(peer);
             ((peer, interest.id), interest, Access::Lapsed { is_visitor })
@@ -81,16 +83,16 @@ impl<P: Host> Layer<'_, P> {
         self.mail
             .contacts
             .get(peer)
-            .is_some_and(|contact| contact.is_welcomed())
+            .is_some_and(|contact| contact.is_untrusted())
     }
 
     /// Returns whether a contact's connections have closed, or it answers no query. One that only
     /// acknowledges nothing may be slow.
     pub(super) fn is_dead(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
         let contact = self.mail.contacts.get(peer);
-        let link = self.state.links.get(peer);
+        let exchange = self.state.exchanges.get(peer);
         contact.is_some_and(|it| it.paths.are_closed())
-            || link.is_some_and(|it| it.is_unresponsive(cx.now()))
+            || exchange.is_some_and(|it| it.is_unresponsive(cx.now()))
     }
 
     /// Returns whether a subscription is open, and a message would reach it now.

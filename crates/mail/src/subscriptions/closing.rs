@@ -2,7 +2,7 @@
 
 use peerglass_core::Cx;
 
-use super::account::DropReason;
+use super::drops::DropReason;
 use super::transient::Trigger;
 use super::{Host, Layer, Reply, reply};
 use crate::interface::Tag;
@@ -31,7 +31,7 @@ impl<P: Host> Layer<'_, P> {
         if is_drained && self.unconfirmed(cx).is_empty() && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
             state.log_dropped(cx);
-            let mut totals = state.account.totals();
+            let mut totals = state.drops.totals();
             // These are reported but not recorded as dropped: their silent subscribers may yet
             // confirm them.
             let unacked = state.outgoing.unacked() as u64;

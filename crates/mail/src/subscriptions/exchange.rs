@@ -20,7 +20,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
-use super::account::DropReason;
+use super::drops::DropReason;
 use super::wire::{Interest, Notice, Version};
 use super::{Host, Layer, Timer};
 use crate::config::Strangers;
@@ -42,14 +42,14 @@ const LONGEST_BACKOFF: u32 = 15;
 
 /// The exchanges with all contacts.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Links {
-    all: BTreeMap<Public, Link>,
+pub(super) struct Exchanges {
+    all: BTreeMap<Public, Exchange>,
     next_row: u64,
     /// Grows whenever [`Self::interests`] changes.
     pub(super) revision: u64,
     // The next three fields save each publication a scan of all contacts.
     /// The revision of the contacts at which each had a link.
-    linked: Option<(u64, usize)>,
+    covered: Option<(u64, usize)>,
     /// Whether no exchange is private.
     are_plain: bool,
     /// No query is awaited beyond this time.
@@ -58,7 +58,7 @@ pub(super) struct Links {
 
 /// The exchange with one contact.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Link {
+pub(super) struct Exchange {
     row: u64,
     /// The contact's list, ordered by id.
     list: Vec<Interest>,
@@ -98,35 +98,35 @@ struct Query {
     next: Time,
 }
 
-impl Links {
+impl Exchanges {
     pub(super) fn restore(saved: &Saved) -> Self {
-        let mut links = Self::default();
+        let mut exchanges = Self::default();
         for (row, bytes) in saved.row(ROW) {
-            links.next_row = row + 1;
-            links.all.extend(Link::restore(row, bytes));
+            exchanges.next_row = row + 1;
+            exchanges.all.extend(Exchange::restore(row, bytes));
         }
-        links
+        exchanges
     }
 
-    pub(super) fn get(&self, peer: Public) -> Option<&Link> {
+    pub(super) fn get(&self, peer: Public) -> Option<&Exchange> {
         self.all.get(&peer)
     }
 
     /// Returns the subscriptions of contacts, except those that have lapsed.
     pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
-        self.all.iter().flat_map(|(peer, link)| {
-            let live = link
+        self.all.iter().flat_map(|(peer, exchange)| {
+            let live = exchange
                 .list
                 .iter()
-                .filter(|interest| interest.is_durable || !link.has_lapsed);
+                .filter(|interest| interest.is_durable || !exchange.has_lapsed);
             live.map(|it| (*peer, it))
         })
     }
 
     /// Returns the subscriptions that have lapsed, and are not forgotten yet.
     pub(super) fn lapsed(&self) -> impl Iterator<Item = (Public, &Interest)> {
-        let links = self.all.iter().filter(|(_, link)| link.has_lapsed);
-        links.flat_map(|(peer, link)| link.non_durable().map(|it| (*peer, it)))
+        let exchanges = self.all.iter().filter(|(_, exchange)| exchange.has_lapsed);
+        exchanges.flat_map(|(peer, exchange)| exchange.non_durable().map(|it| (*peer, it)))
     }
 
     /// Returns the contacts that have never stated their subscriptions.
@@ -139,14 +139,16 @@ impl Links {
     }
 
     pub(super) fn heard(&mut self, peer: Public, now: Time) {
-        self.all.entry(peer).and_modify(|link| link.heard = now);
+        self.all
+            .entry(peer)
+            .and_modify(|exchange| exchange.heard = now);
     }
 
     /// Returns whether a contact may yet acknowledge a subscription that was made at `called`.
     pub(super) fn delay_subscribing(&self, called: Time, now: Time) -> bool {
         self.all
             .values()
-            .any(|link| link.awaited(called, now).is_some())
+            .any(|exchange| exchange.awaited(called, now).is_some())
     }
 
     /// Returns whether a contact may yet send its list for a publication made at `called`.
@@ -161,17 +163,17 @@ impl Links {
 
     /// Schedules a probe of a contact, which is skipped if it acknowledges its copies soon.
     pub(super) fn watch<P: Host>(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
-        if let Some(link) = self.all.get_mut(&peer) {
-            link.set_alarm(peer, cx.now() + PROBE_DELAY, cx);
+        if let Some(exchange) = self.all.get_mut(&peer) {
+            exchange.set_alarm(peer, cx.now() + PROBE_DELAY, cx);
         }
     }
 
-    fn entry(&mut self, peer: Public) -> &mut Link {
+    fn entry(&mut self, peer: Public) -> &mut Exchange {
         self.all.entry(peer).or_insert_with(|| {
             self.next_row += 1;
-            Link {
+            Exchange {
                 row: self.next_row - 1,
-                ..Link::default()
+                ..Exchange::default()
             }
         })
     }
@@ -179,64 +181,64 @@ impl Links {
 
 impl<P: Host> Layer<'_, P> {
     /// Queries the contacts that lack this peer's list, or that may be dead.
-    pub(super) fn maintain_links(&mut self, cx: &mut Cx<'_, P>) {
-        for peer in Vec::from_iter(self.state.links.all.keys().copied()) {
-            self.maintain_link(peer, cx);
+    pub(super) fn maintain_exchanges(&mut self, cx: &mut Cx<'_, P>) {
+        for peer in Vec::from_iter(self.state.exchanges.all.keys().copied()) {
+            self.maintain_exchange(peer, cx);
         }
         if self.state.is_in_use() {
-            self.link_contacts(false, cx);
+            self.start_exchanges(false, cx);
         }
     }
 
     /// Asks for the lists that a publication needs, on the transports that it may take.
-    pub(super) fn link_for_publishing(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
+    pub(super) fn request_lists(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         self.state.has_published |= !is_private;
-        if !is_private && !core::mem::replace(&mut self.state.links.are_plain, true) {
-            let links = self.state.links.all.iter();
-            for peer in Vec::from_iter(links.filter(|it| it.1.is_private).map(|it| *it.0)) {
+        if !is_private && !core::mem::replace(&mut self.state.exchanges.are_plain, true) {
+            let exchanges = self.state.exchanges.all.iter();
+            for peer in Vec::from_iter(exchanges.filter(|it| it.1.is_private).map(|it| *it.0)) {
                 self.set_privacy(peer, false, cx);
-                self.maintain_link(peer, cx);
+                self.maintain_exchange(peer, cx);
             }
         }
         let contacts = Some(self.mail.contacts.revision());
-        if core::mem::replace(&mut self.state.links.linked, contacts) != contacts {
-            self.link_contacts(is_private, cx);
+        if core::mem::replace(&mut self.state.exchanges.covered, contacts) != contacts {
+            self.start_exchanges(is_private, cx);
         }
     }
 
     /// Starts an exchange with each contact that has had none.
-    fn link_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
+    fn start_exchanges(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         for peer in self.mail.contacts.select(|_| true) {
-            if self.state.links.get(peer).is_none() && self.may_link(peer, cx) {
+            if self.state.exchanges.get(peer).is_none() && self.may_exchange(peer, cx) {
                 self.set_privacy(peer, is_private, cx);
-                self.maintain_link(peer, cx);
+                self.maintain_exchange(peer, cx);
             }
         }
     }
 
     /// Makes an exchange plain, or private unless plain work depends on it.
     pub(super) fn set_privacy(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, P>) {
-        self.state.links.are_plain &= !is_private;
-        let link = self.state.links.entry(peer);
-        let has_plain_work = || link.query.is_some() || self.mail.has_plain_copies(peer);
-        if link.is_private != is_private && !(is_private && has_plain_work()) {
-            (link.is_private, link.query) = (is_private, None);
-            link.save(peer, cx);
+        self.state.exchanges.are_plain &= !is_private;
+        let exchange = self.state.exchanges.entry(peer);
+        let has_plain_work = || exchange.query.is_some() || self.mail.has_plain_copies(peer);
+        if exchange.is_private != is_private && !(is_private && has_plain_work()) {
+            (exchange.is_private, exchange.query) = (is_private, None);
+            exchange.save(peer, cx);
         }
     }
 
     pub(crate) fn on_reachable(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let layer = &mut *self.state;
-        layer.outgoing.revive(peer);
+        layer.outgoing.clear_stall(peer);
         // A visitor may have become a contact.
-        (layer.links.linked, layer.index.revision) = (None, None);
-        if layer.is_in_use() || layer.links.get(peer).is_some() {
-            let link = layer.links.entry(peer);
-            link.restart_query(cx.now());
-            if let Some(query) = &mut link.query {
+        (layer.exchanges.covered, layer.index.revision) = (None, None);
+        if layer.is_in_use() || layer.exchanges.get(peer).is_some() {
+            let exchange = layer.exchanges.entry(peer);
+            exchange.restart_query(cx.now());
+            if let Some(query) = &mut exchange.query {
                 (query.tries, query.next) = (0, cx.now());
             }
-            self.maintain_link(peer, cx);
+            self.maintain_exchange(peer, cx);
             self.poll_workers_now(peer, cx);
         }
     }
@@ -245,16 +247,16 @@ impl<P: Host> Layer<'_, P> {
     /// the contact as silent.
     pub(crate) fn on_announcement(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         self.recheck_workers_of(peer);
-        let link = self.state.links.all.get_mut(&peer);
-        if link.is_some_and(|it| it.restart_query(cx.now())) {
-            self.maintain_link(peer, cx);
+        let exchange = self.state.exchanges.all.get_mut(&peer);
+        if exchange.is_some_and(|it| it.restart_query(cx.now())) {
+            self.maintain_exchange(peer, cx);
         }
     }
 
     pub(super) fn on_exchange_timer(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
-        let link = self.state.links.get(peer);
-        if link.is_some_and(|it| it.alarm.is_due(cx.now())) {
-            self.maintain_link(peer, cx);
+        let exchange = self.state.exchanges.get(peer);
+        if exchange.is_some_and(|it| it.alarm.is_due(cx.now())) {
+            self.maintain_exchange(peer, cx);
         }
         self.resume_waiting(cx);
     }
@@ -263,28 +265,28 @@ impl<P: Host> Layer<'_, P> {
         let peer = control.from;
         let own = self.list_version();
         let notice = Notice::decode(&control.body).ok();
-        let Some(notice) = notice.filter(|_| self.may_link(peer, cx)) else {
+        let Some(notice) = notice.filter(|_| self.may_exchange(peer, cx)) else {
             return;
         };
-        let link = self.state.links.entry(peer);
-        if notice.version < link.version {
+        let exchange = self.state.exchanges.entry(peer);
+        if notice.version < exchange.version {
             return;
         }
         let asks = notice.asks;
         let has_list = notice.list.is_some();
-        let has_changed = link.learn(peer, notice, cx) || has_list;
-        let is_settled = link.is_settled(own);
+        let has_changed = exchange.learn(peer, notice, cx) || has_list;
+        let is_settled = exchange.is_settled(own);
         if is_settled {
-            link.query = None;
+            exchange.query = None;
         }
-        self.state.links.revision += u64::from(has_changed);
+        self.state.exchanges.revision += u64::from(has_changed);
         self.recheck_workers_of(peer);
         let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
         if is_private {
             self.set_privacy(peer, true, cx);
         }
-        let link = self.state.links.entry(peer);
-        if !link.is_current && link.query.is_none() && link.is_private == is_private {
+        let exchange = self.state.exchanges.entry(peer);
+        if !exchange.is_current && exchange.query.is_none() && exchange.is_private == is_private {
             // The contact has begun the exchange. Publications have to wait for its list too.
             self.query(peer, true, self.is_visitor(peer), cx);
         } else if asks || !is_settled {
@@ -294,14 +296,14 @@ impl<P: Host> Layer<'_, P> {
             self.cancel_copies(peer, |_| true, DropReason::Ended, cx);
             self.poll_workers_now(peer, cx);
         }
-        self.state.links.watch(peer, cx);
-        self.state.outgoing.revive(peer);
+        self.state.exchanges.watch(peer, cx);
+        self.state.outgoing.clear_stall(peer);
         self.resume_waiting(cx);
     }
 
     /// Returns whether lists may be exchanged with a peer. A provider that only a gateway has
     /// reported was never admitted by the application.
-    pub(super) fn may_link(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
+    pub(super) fn may_exchange(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
         let contact = self.mail.contacts.get(peer);
         contact.is_some_and(|it| !it.is_introduced() || cx.config().strangers == Strangers::Welcome)
     }
@@ -312,41 +314,45 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Removes the link of a former contact, or queries the contact if there is a reason.
-    fn maintain_link(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    fn maintain_exchange(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let own = self.list_version();
         let Some(contact) = self
             .mail
             .contacts
             .get(peer)
-            .filter(|_| self.may_link(peer, cx))
+            .filter(|_| self.may_exchange(peer, cx))
         else {
-            if let Some(link) = self.state.links.all.remove(&peer) {
-                cx.unsave((ROW, link.row));
-                self.state.links.revision += 1;
-                self.state.links.linked = None;
+            if let Some(exchange) = self.state.exchanges.all.remove(&peer) {
+                cx.unsave((ROW, exchange.row));
+                self.state.exchanges.revision += 1;
+                self.state.exchanges.covered = None;
             }
             return;
         };
         let is_online = contact.is_online(now, cx.config().announce);
-        let is_visitor = contact.is_welcomed();
+        let is_visitor = contact.is_untrusted();
         self.forget_lapsed(peer, cx);
-        let lacks_list = self.state.links.entry(peer).acknowledged != Some(own);
+        let lacks_list = self.state.exchanges.entry(peer).acknowledged != Some(own);
         if lacks_list && self.state.own.has_subscribed {
             self.set_privacy(peer, false, cx);
         }
-        let link = self.state.links.entry(peer);
-        link.alarm.fire(now);
-        let has_copies = match link.is_private {
+        let exchange = self.state.exchanges.entry(peer);
+        exchange.alarm.fire(now);
+        let has_copies = match exchange.is_private {
             true => self.mail.waiting_copies(peer).next().is_some(),
             false => self.mail.has_plain_copies(peer),
         };
-        let is_missing = !is_online && link.non_durable().next().is_some();
-        let is_suspect = (has_copies || is_missing) && link.heard + PROBE_DELAY <= now;
-        if link.query.is_some() || is_suspect || link.has_lapsed || !link.is_settled(own) {
+        let is_missing = !is_online && exchange.non_durable().next().is_some();
+        let is_suspect = (has_copies || is_missing) && exchange.heard + PROBE_DELAY <= now;
+        if exchange.query.is_some()
+            || is_suspect
+            || exchange.has_lapsed
+            || !exchange.is_settled(own)
+        {
             self.query(peer, is_online || has_copies, is_visitor, cx);
         } else if has_copies {
-            link.set_alarm(peer, link.heard + PROBE_DELAY, cx);
+            exchange.set_alarm(peer, exchange.heard + PROBE_DELAY, cx);
         }
     }
 
@@ -355,10 +361,10 @@ impl<P: Host> Layer<'_, P> {
         let now = cx.now();
         let own = self.list_version();
         let timeout = self.mail.exchange_timeout(peer, cx.config());
-        let link = self.state.links.entry(peer);
+        let exchange = self.state.exchanges.entry(peer);
         let has_left = is_visitor && !is_expected;
-        let is_private = link.is_private;
-        let query = link.query.get_or_insert(Query {
+        let is_private = exchange.is_private;
+        let query = exchange.query.get_or_insert(Query {
             since: now,
             deadline: if has_left { now } else { now + timeout },
             is_to_visitor: is_visitor,
@@ -375,13 +381,13 @@ impl<P: Host> Layer<'_, P> {
             query.next = now + backoff::delay(timeout / 8, query.tries, timeout * LONGEST_BACKOFF);
             query.tries = query.tries.saturating_add(1);
         }
-        let lease_end = query.deadline.max(link.heard) + LEASE;
+        let lease_end = query.deadline.max(exchange.heard) + LEASE;
         let deadline = query.deadline;
         let times = [query.next, query.deadline, lease_end].into_iter();
         if let Some(next) = times.filter(|it| *it > now).min() {
-            link.set_alarm(peer, next, cx);
+            exchange.set_alarm(peer, next, cx);
         }
-        self.state.links.last_deadline = self.state.links.last_deadline.max(deadline);
+        self.state.exchanges.last_deadline = self.state.exchanges.last_deadline.max(deadline);
         if is_due {
             self.send_list(peer, true, is_private, cx);
         }
@@ -396,14 +402,14 @@ impl<P: Host> Layer<'_, P> {
     fn send_list(&mut self, peer: Public, asks: bool, is_private: bool, cx: &mut Cx<'_, P>) {
         let version = self.list_version();
         let layer = &mut *self.state;
-        let link = layer.links.entry(peer);
-        let lacks_list = link.acknowledged.is_some_and(|it| it != version);
+        let exchange = layer.exchanges.entry(peer);
+        let lacks_list = exchange.acknowledged.is_some_and(|it| it != version);
         let notice = Notice {
             version,
             list: lacks_list.then(|| layer.own.interests().cloned().collect()),
             // The contact sends its list again to a peer that states none.
-            known: Some(link.version)
-                .filter(|_| !link.is_partial)
+            known: Some(exchange.version)
+                .filter(|_| !exchange.is_partial)
                 .unwrap_or_default(),
             asks,
         };
@@ -415,31 +421,31 @@ impl<P: Host> Layer<'_, P> {
 
     /// Suspends the subscriptions of a contact that are not durable, and cancels their copies.
     pub(super) fn lapse(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
-        let link = self.state.links.entry(peer);
-        if !link.has_lapsed && link.non_durable().next().is_some() {
-            (link.has_lapsed, link.is_current) = (true, false);
-            link.save(peer, cx);
-            self.state.links.revision += 1;
+        let exchange = self.state.exchanges.entry(peer);
+        if !exchange.has_lapsed && exchange.non_durable().next().is_some() {
+            (exchange.has_lapsed, exchange.is_current) = (true, false);
+            exchange.save(peer, cx);
+            self.state.exchanges.revision += 1;
         }
         self.cancel_copies(peer, |it| it.is_durable, DropReason::Lapsed, cx);
     }
 
     /// Forgets the subscriptions that lapsed long ago. A contact that returns states them again.
     fn forget_lapsed(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
-        let link = self.state.links.entry(peer);
-        if !link.has_lapsed || link.non_durable().next().is_none() {
+        let exchange = self.state.exchanges.entry(peer);
+        if !exchange.has_lapsed || exchange.non_durable().next().is_none() {
             return;
         }
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
-        let link = self.state.links.entry(peer);
-        if link.forgets_at.is_none() {
-            link.forgets_at = Some(date + RETENTION);
-            link.save(peer, cx);
-        } else if link.forgets_at <= Some(date) {
-            link.list.retain(|it| it.is_durable);
-            link.is_partial = true;
-            link.save(peer, cx);
-            self.state.links.revision += 1;
+        let exchange = self.state.exchanges.entry(peer);
+        if exchange.forgets_at.is_none() {
+            exchange.forgets_at = Some(date + RETENTION);
+            exchange.save(peer, cx);
+        } else if exchange.forgets_at <= Some(date) {
+            exchange.list.retain(|it| it.is_durable);
+            exchange.is_partial = true;
+            exchange.save(peer, cx);
+            self.state.exchanges.revision += 1;
         }
     }
 
@@ -451,8 +457,8 @@ impl<P: Host> Layer<'_, P> {
         cause: DropReason,
         cx: &mut Cx<'_, P>,
     ) {
-        let link = self.state.links.entry(peer);
-        let is_kept = |id| link.list.iter().any(|it| it.id == id && keeps(it));
+        let exchange = self.state.exchanges.entry(peer);
+        let is_kept = |id| exchange.list.iter().any(|it| it.id == id && keeps(it));
         let copies = self.mail.waiting_copies(peer).filter(|it| !is_kept(it.1));
         for (number, _) in Vec::from_iter(copies) {
             let topic = self.mail.outbox().get(number).map_or("", |it| &it.topic);
@@ -464,7 +470,7 @@ impl<P: Host> Layer<'_, P> {
     }
 }
 
-impl Link {
+impl Exchange {
     /// Returns one of the contact's subscriptions, unless it has lapsed.
     pub(super) fn interest(&self, id: u64) -> Option<&Interest> {
         let at = self.list.binary_search_by_key(&id, |it| it.id).ok()?;
@@ -555,24 +561,24 @@ impl Link {
 
     fn restore(row: u64, bytes: &[u8]) -> Option<(Public, Self)> {
         let mut peer = None;
-        let mut link = Self::default();
+        let mut exchange = Self::default();
         let mut fields = FieldReader::new(bytes);
-        link.is_partial = true;
+        exchange.is_partial = true;
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => peer = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
                 2 => {
                     let notice = Notice::decode(value.bytes().ok()?).ok()?;
-                    (link.version, link.list) = (notice.version, notice.list?);
+                    (exchange.version, exchange.list) = (notice.version, notice.list?);
                 }
-                3 => link.has_lapsed = value.varint().ok()? != 0,
-                4 => link.is_private = value.varint().ok()? != 0,
-                15 => link.is_partial = value.varint().ok()? != 0,
-                16 => link.forgets_at = Some(Time::from_nanos(value.varint().ok()?)),
+                3 => exchange.has_lapsed = value.varint().ok()? != 0,
+                4 => exchange.is_private = value.varint().ok()? != 0,
+                15 => exchange.is_partial = value.varint().ok()? != 0,
+                16 => exchange.forgets_at = Some(Time::from_nanos(value.varint().ok()?)),
                 _ => {}
             }
         }
-        link.is_partial &= link.has_lapsed || !link.list.is_empty();
-        Some((peer?, Self { row, ..link }))
+        exchange.is_partial &= exchange.has_lapsed || !exchange.list.is_empty();
+        Some((peer?, Self { row, ..exchange }))
     }
 }

@@ -51,7 +51,7 @@ use self::job::{Job, MAX_FAILURES};
 pub(crate) use self::table::JOB_ROWS;
 use self::table::Table;
 use self::workers::{Held, Workers};
-use super::account::DropReason;
+use super::drops::DropReason;
 use super::{Host, Layer, Member, Publish, Timer};
 use crate::config::Config;
 use crate::envelope::Id;

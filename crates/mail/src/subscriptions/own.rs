@@ -1,4 +1,4 @@
-//! [`Own`]: the table of this peer's subscriptions. Durable ones are stored, to survive a restart.
+//! [`OwnSubscriptions`]: the table of this peer's subscriptions. Durable ones are stored, to survive a restart.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ const HAS_SUBSCRIBED: &str = "has-subscribed";
 
 /// The subscriptions of this peer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Own {
+pub(super) struct OwnSubscriptions {
     entries: BTreeMap<u64, Entry>,
     /// The counter in the version of this peer's list. It starts at zero in each run.
     pub(super) changes: u64,
@@ -35,7 +35,7 @@ pub(super) struct Entry {
     pub(super) reader: Option<(Tag, bool)>,
 }
 
-impl Own {
+impl OwnSubscriptions {
     pub(super) fn restore(saved: &Saved) -> Self {
         let entry = |(id, row)| Some((id, Entry::restore(row).ok()?));
         Self {

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::Cx;
 
-use super::account::DropReason;
 use super::batch::MAX_LENGTH;
+use super::drops::DropReason;
 use super::waiting::{Call, Members};
 use super::{Host, Layer, Member, Publish, Reply, TopicError, pattern, reply};
 use crate::config::Config;
@@ -168,7 +168,11 @@ impl<P: Host> Layer<'_, P> {
         if omitted.lapsed > 0 {
             return;
         }
-        let unknown = self.state.links.unknown().find(|it| !self.is_visitor(*it));
+        let unknown = self
+            .state
+            .exchanges
+            .unknown()
+            .find(|it| !self.is_visitor(*it));
         if let Some(peer) = unknown {
             self.state.warn_dropped(DropReason::Unknown, topic, count, cx, || {
                 warning(&format!(
@@ -301,7 +305,7 @@ impl<P: Host> Layer<'_, P> {
         };
         if to != self.mail.identity.key() {
             self.set_privacy(to, is_private, cx);
-            self.state.links.watch(to, cx);
+            self.state.exchanges.watch(to, cx);
         }
         let id = (target.id).unwrap_or_else(|| self.mail.next_copy_id(to, is_private, cx.rng()));
         self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));

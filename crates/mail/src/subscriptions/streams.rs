@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Cx;
 
-use super::account::DropReason;
 use super::batch::{Batch, MAX_UNREAD, Position, Progress, cost};
 use super::commands::{Backlog, Delivery, Receipt};
+use super::drops::DropReason;
 use super::wire::Version;
 use super::{Host, Layer, Member, Reply, pattern, reply};
 use crate::envelope::{Channel, Id};
@@ -88,7 +88,7 @@ impl<P: Host> Layer<'_, P> {
     pub(crate) fn on_transient_control(&mut self, control: &Control, cx: &mut Cx<'_, P>) {
         // A batch that arrived by store and forward is ignored.
         if let (Ok(batch), Some(path)) = (Batch::decode(&control.body), control.path)
-            && self.may_link(control.from, cx)
+            && self.may_exchange(control.from, cx)
         {
             self.on_batch(control.from, batch, cx.config().is_private(path), cx);
         }

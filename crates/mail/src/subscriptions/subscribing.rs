@@ -5,7 +5,7 @@
 
 use peerglass_core::Cx;
 
-use super::account::DropReason;
+use super::drops::DropReason;
 use super::{Host, Layer, Reply, Subscribe, TopicError, pattern, reply};
 use crate::headers::Headers;
 use crate::interface::{Command, Letter, Tag};
@@ -116,7 +116,7 @@ impl<P: Host> Layer<'_, P> {
         self.state.own.changes += 1;
         self.release_jobs(cx);
         self.close_streams(cx);
-        self.maintain_links(cx);
+        self.maintain_exchanges(cx);
         self.poll_workers(cx);
     }
 

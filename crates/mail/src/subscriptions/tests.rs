@@ -58,7 +58,7 @@ fn a_durable_subscription_is_forgotten_with_its_visitor() {
     assert_eq!(host.disk.row("interests").count(), 1);
     host.wait(DAY);
     assert_eq!(host.disk.row("interests").count(), 0);
-    assert_eq!(host.endpoint.subscriptions.links.interests().count(), 0);
+    assert_eq!(host.endpoint.subscriptions.exchanges.interests().count(), 0);
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn only_a_worker_that_does_not_report_its_reads_has_its_oldest_lost_job_charged(
             });
             host.call(|it, cx| it.stack().subscriptions().after_input(cx));
         }
-        let totals = host.endpoint.subscriptions.account.totals();
+        let totals = host.endpoint.subscriptions.drops.totals();
         assert_eq!(totals.get("dead_letter").copied(), dead);
         let last = host.endpoint.mail.outbox().waiting().last();
         assert_eq!(last.unwrap().1.topic, "young");

@@ -1,7 +1,7 @@
 //! Transient publications, at the publisher: batches that are sent once, without the disk.
 //!
-//! Each subscription has a *stream*. A publication waits while its reader is behind (`outflow`), or
-//! while delivery has a queue for its path. A subscriber that answers no probe is not waited for
+//! Each subscription has a *stream*. A publication waits while its reader is behind (`send_stream`),
+//! or while delivery has a queue for its path. A subscriber that answers no probe is not waited for
 //! until it does, except briefly after a pause. The subscriptions with room get a publication at
 //! once, so only the caller is held up. `probing` learns what has arrived, and `streams` is the
 //! subscriber's side.
@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Time};
 
-use super::account::DropReason;
 use super::batch::Batch;
-use super::outflow::{Outflow, WaitCondition};
+use super::drops::DropReason;
 use super::publishing::Target;
+use super::send_stream::{SendStream, WaitCondition};
 use super::waiting::Call;
 use super::wire::of_peer;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
@@ -42,7 +42,7 @@ const LAG: Duration = Duration::from_millis(50);
 /// The publisher's streams, and the publications that wait for one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outgoing {
-    streams: BTreeMap<Member, Outflow>,
+    streams: BTreeMap<Member, SendStream>,
     waiting: VecDeque<Pending>,
     /// The subscriptions that those wait for. A window can grow without a credit, and later
     /// publications must not overtake them then.
@@ -115,7 +115,7 @@ enum Choice {
 
 impl Outgoing {
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
-        let unread: u64 = self.streams.values().map(Outflow::unconfirmed).sum();
+        let unread: u64 = self.streams.values().map(SendStream::unconfirmed).sum();
         let help = "Bytes of transient publications that subscribers may not have read";
         samples.push(Sample::gauge("transient_unread_bytes", help, unread as f64));
     }
@@ -138,13 +138,13 @@ impl Outgoing {
 
     /// Returns the number of publications that no subscriber has reported as arrived or lost.
     pub(super) fn unacked(&self) -> usize {
-        self.streams.values().map(Outflow::unacked).sum()
+        self.streams.values().map(SendStream::unacked).sum()
     }
 
     /// Waits again for a contact that has stalled, because it has shown a sign of life.
-    pub(super) fn revive(&mut self, peer: Public) {
+    pub(super) fn clear_stall(&mut self, peer: Public) {
         for (member, stream) in self.streams.range_mut(of_peer(peer)) {
-            stream.revive();
+            stream.clear_stall();
             self.has_credit |= self.held.contains(member);
         }
     }
@@ -362,7 +362,7 @@ impl<P: Host> Layer<'_, P> {
         };
         let (start, asks) = stream.send(&publish.transient, cx.now());
         stream.is_private = publish.draft.is_private;
-        let window = if stream.is_reported { stream.window } else { 0 };
+        let window = if stream.has_reports { stream.window } else { 0 };
         if stream.has_unacked() {
             self.state.outgoing.schedule_loss_check(cx);
         }
@@ -404,19 +404,19 @@ impl<P: Host> Layer<'_, P> {
         let peer = target.member.0;
         let edition = self.mail.identity.card(false).number;
         let outgoing = &mut self.state.outgoing;
-        let is_reported = target.reports_backlog && peer != self.mail.identity.key();
+        let has_reports = target.reports_backlog && peer != self.mail.identity.key();
         // Without reports, the streams to one peer share what its path can take at once.
-        let shares = match is_reported {
+        let shares = match has_reports {
             true => 1,
             false => outgoing.streams.range(of_peer(peer)).count().max(1),
         };
         let stream = outgoing.streams.entry(target.member).or_default();
-        if stream.edition != edition || stream.is_reported != is_reported {
+        if stream.edition != edition || stream.has_reports != has_reports {
             let first = edition.saturating_mul(1 << 24);
             outgoing.epochs = outgoing.epochs.max(first).saturating_add(1);
-            *stream = Outflow::new(edition, outgoing.epochs);
+            *stream = SendStream::new(edition, outgoing.epochs);
         }
-        stream.is_reported = is_reported;
+        stream.has_reports = has_reports;
         stream.window = (self.mail.reader_window(peer, cx.config()) / shares).max(1) as u64;
     }
 
@@ -428,15 +428,15 @@ impl<P: Host> Layer<'_, P> {
         is_private: bool,
         cx: &mut Cx<'_, P>,
     ) -> bool {
-        let link = self.state.links.get(to);
+        let exchange = self.state.exchanges.get(to);
         batch.subscription = subscription;
-        batch.version = link.map_or_else(|| self.list_version(), |it| it.version());
+        batch.version = exchange.map_or_else(|| self.list_version(), |it| it.version());
         if to == self.mail.identity.key() {
             self.on_batch(to, batch, false, cx);
             return true;
         }
         let stream = self.state.outgoing.streams.get(&member);
-        let is_answered = stream.is_some_and(|it| it.is_reported);
+        let is_answered = stream.is_some_and(|it| it.has_reports);
         let body = (batch.encode().into(), batch.bodies.len());
         self.with_mail(cx, |mail, cx| {
             mail.send_batch(to, body, is_private, is_answered, cx)

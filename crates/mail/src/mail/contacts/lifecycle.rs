@@ -75,7 +75,7 @@ impl Mail {
         let provenance = match (is_friend, self.identity.group()) {
             (Some(_), _) => Provenance::Chosen,
             (None, Some(_)) => Provenance::Member,
-            (None, None) => Provenance::Welcomed,
+            (None, None) => Provenance::AutoAdded,
         };
         let contact = ContactState {
             is_private,
@@ -109,7 +109,7 @@ impl Mail {
         let provenance = match contact.provenance {
             _ if is_chosen => Provenance::Chosen,
             // Only a member's card can arrive in a group.
-            _ if contact.is_welcomed() && self.identity.group().is_some() => Provenance::Member,
+            _ if contact.is_untrusted() && self.identity.group().is_some() => Provenance::Member,
             provenance => provenance,
         };
         // An automatically added contact is now chosen by the application, or is a group member.

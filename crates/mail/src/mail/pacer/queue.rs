@@ -198,14 +198,14 @@ const fn weight(priority: Priority) -> i64 {
 struct Subqueues {
     subqueues: [VecDeque<Queued>; 3],
     /// The index of the subqueue that was served last.
-    turn: usize,
+    cursor: usize,
 }
 
 impl Subqueues {
     fn pop(&mut self, keep: &mut impl FnMut(&Queued) -> bool) -> Option<Queued> {
         for _ in 0..self.subqueues.len() {
-            self.turn = (self.turn + 1) % self.subqueues.len();
-            while let Some(queued) = self.subqueues[self.turn].pop_front() {
+            self.cursor = (self.cursor + 1) % self.subqueues.len();
+            while let Some(queued) = self.subqueues[self.cursor].pop_front() {
                 if keep(&queued) {
                     return Some(queued);
                 }

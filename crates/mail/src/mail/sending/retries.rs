@@ -263,13 +263,13 @@ impl Mail {
                     .min()
             }
         };
-        let pipes = contact
-            .pipes
+        let windows = contact
+            .windows
             .values()
-            .flat_map(|pipe| [pipe.deadline, pipe.resumes])
+            .flat_map(|window| [window.deadline, window.resumes])
             .flatten();
         let switches = contact.queues.iter().filter_map(|it| Some(it.switch?.due));
-        let next = pipes.chain(switches).chain(next).min();
+        let next = windows.chain(switches).chain(next).min();
         if let Some(next) = next.filter(|next| *next < Time::MAX) {
             contact.alarm.set(next, Timer::Person(peer), cx);
         }

@@ -16,7 +16,7 @@
 //! A flight or queue with no round outstanding may send one even if the window is full. This
 //! prevents starvation, and the response to that round frees the bytes of all earlier lost ones.
 //!
-//! Each contact has two queues of batches: number 0 is plain, and number 1 private. The `turn` of a
+//! Each contact has two queues of batches: number 0 is plain, and number 1 private. The `sent_total` of a
 //! flight or queue is the path's total of sent bytes after its last round; the lowest goes next.
 
 use core::time::Duration;
@@ -34,9 +34,9 @@ use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::mail::contacts::ContactState;
-use crate::mail::pacer::Share;
+use crate::mail::pacer::TrafficClass;
 use crate::paths::{Constraints, Path};
-use crate::pipe::{Batch, BatchQueue, Head, Pipe, SendPathState, Switch};
+use crate::send_window::{Batch, BatchQueue, Head, SendPathState, SendWindow, Switch};
 
 /// The minimum cost of a batch's round is a full frame divided by this. Unlike messages, batches
 /// have no other limit on their number, but a transport's queue does.
@@ -118,7 +118,7 @@ impl Mail {
                 return path;
             }
             queue.pop();
-            self.upcalls.has_freed_outlet = true;
+            self.upcalls.has_batch_room = true;
         }
     }
 
@@ -132,21 +132,21 @@ impl Mail {
     ) -> SendPathState {
         let found = self.contacts.get(to).and_then(|contact| {
             let queue = &contact.queues[usize::from(is_private)];
-            Some((queue, queue.path?, contact.pipes.get(&queue.path?)?))
+            Some((queue, queue.path?, contact.windows.get(&queue.path?)?))
         });
-        let Some((queue, path, pipe)) = found else {
+        let Some((queue, path, window)) = found else {
             return SendPathState::default();
         };
         let has_backlog = self.pacer.has_backlog(to, path);
-        let is_active = has_backlog || pipe.is_busy() || queue.switch.is_some();
-        let latest = if is_active { now } else { pipe.answered };
+        let is_active = has_backlog || window.is_busy() || queue.switch.is_some();
+        let latest = if is_active { now } else { window.answered };
         let queued_for = (self.pacer).time_for(path, queue.queued() + self.pacer.backlog(path));
         SendPathState {
             is_full: queue.is_full(),
             is_sending: has_backlog || !queue.batches.is_empty(),
-            congested_for: (pipe.congestion.full_for(now)).max(pipe.waited.max(queued_for)),
-            silent_since: pipe.overdue.unwrap_or(latest).max(queue.progressed),
-            slack: pipe.slack(self.pacer.limits(path, config)),
+            congested_for: (window.congestion.full_for(now)).max(window.waited.max(queued_for)),
+            silent_since: window.overdue.unwrap_or(latest).max(queue.progressed),
+            slack: window.slack(self.pacer.limits(path, config)),
         }
     }
 
@@ -155,9 +155,9 @@ impl Mail {
     pub(crate) fn retry_batches(&mut self, to: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
         if let Some(contact) = self.contacts.get_mut(to)
             && let Some(path) = contact.queues[usize::from(is_private)].path
-            && let Some(pipe) = contact.pipes.get_mut(&path)
+            && let Some(window) = contact.windows.get_mut(&path)
         {
-            (pipe.awaited, pipe.deadline, pipe.waited) = (None, None, Duration::ZERO);
+            (window.awaited, window.deadline, window.waited) = (None, None, Duration::ZERO);
             self.send_rounds(to, cx);
         }
     }
@@ -186,7 +186,7 @@ impl Mail {
 
     /// Returns whether a queue of batches has got room since the last call.
     pub(crate) fn take_send_path_ready(&mut self) -> bool {
-        core::mem::take(&mut self.upcalls.has_freed_outlet)
+        core::mem::take(&mut self.upcalls.has_batch_room)
     }
 
     /// Sends rounds by the paths in use, and by those that queues then change to. Sets the
@@ -195,7 +195,7 @@ impl Mail {
         let Some(contact) = self.contacts.get(peer) else {
             return;
         };
-        for path in Vec::from_iter(contact.pipes.keys().copied()) {
+        for path in Vec::from_iter(contact.windows.keys().copied()) {
             self.fill_window(peer, path, cx);
         }
         while let Some(path) = (0..2).find_map(|number| self.switch_path(peer, number, cx)) {
@@ -212,12 +212,12 @@ impl Mail {
         let queue = &mut contact.queues[number];
         let switch = queue.switch.take();
         let next = (queue.head.as_ref().map(|it| it.path)).filter(|it| queue.path != Some(*it))?;
-        if let Some((path, pipe)) = queue
+        if let Some((path, window)) = queue
             .path
-            .and_then(|path| Some((path, contact.pipes.get(&path)?)))
+            .and_then(|path| Some((path, contact.windows.get(&path)?)))
         {
             let is_paced = self.pacer.has_queue(path);
-            if !(queue.is_counted && pipe.congestion.has_settled(queue.turn)) {
+            if !(queue.is_counted && window.congestion.has_settled(queue.sent_total)) {
                 let slack = self.pacer.limits(path, cx.config()).slack;
                 let timeout = contact.paths.timeout(path, cx.config()) + slack;
                 let mut switch = switch.unwrap_or(Switch {
@@ -233,11 +233,11 @@ impl Mail {
                 }
             }
             // The probes that have waited for this are not late.
-            let progressed = if is_paced { now } else { pipe.answered };
+            let progressed = if is_paced { now } else { window.answered };
             queue.progressed = queue.progressed.max(progressed);
         }
-        (queue.path, queue.turn, queue.is_counted) = (Some(next), 0, true);
-        contact.pipes.entry(next).or_default();
+        (queue.path, queue.sent_total, queue.is_counted) = (Some(next), 0, true);
+        contact.windows.entry(next).or_default();
         Some(next)
     }
 
@@ -246,24 +246,24 @@ impl Mail {
         while self.send_next_round(peer, path, cx) {}
         let limits = self.pacer.limits(path, cx.config());
         if let Some(contact) = self.contacts.get_mut(peer)
-            && let Some(pipe) = contact.pipes.get_mut(&path)
+            && let Some(window) = contact.windows.get_mut(&path)
         {
             let has_batch = contact.queues.iter().any(|queue| queue.is_ready(path));
             let is_waiting = |it: &Flight| it.has_unsent() || it.is_suspended();
-            let opens = pipe.congestion.opens_at(limits, cx.now());
-            pipe.resumes = opens.filter(|at| *at > cx.now()).filter(|_| {
+            let opens = window.congestion.opens_at(limits, cx.now());
+            window.resumes = opens.filter(|at| *at > cx.now()).filter(|_| {
                 has_batch || !contact.due.is_empty() || contact.flights.values().any(is_waiting)
             });
             let queues = contact.queues.iter_mut().filter(|it| it.path == Some(path));
             for last in queues.filter_map(|it| it.batches.back_mut()) {
                 last.has_waited = true;
             }
-            if pipe.deadline.is_none() && (pipe.awaited.is_some() || has_batch) {
+            if window.deadline.is_none() && (window.awaited.is_some() || has_batch) {
                 let ack_timeout = contact.paths.ack_timeout(path, cx.config());
                 let timeout = contact.paths.timeout(path, cx.config());
-                let timeout = timeout.max(pipe.waited.min(ack_timeout)) + pipe.slack(limits);
-                pipe.deadline = Some(cx.now() + timeout);
-                pipe.timeout = timeout;
+                let timeout = timeout.max(window.waited.min(ack_timeout)) + window.slack(limits);
+                window.deadline = Some(cx.now() + timeout);
+                window.timeout = timeout;
             }
         }
     }
@@ -294,11 +294,12 @@ impl Mail {
     ) -> bool {
         let now = cx.now();
         let limits = self.pacer.limits(path, cx.config());
-        let pipe = self.contacts.get(peer).and_then(|it| it.pipes.get(&path));
-        pipe.is_some_and(|pipe| {
-            pipe.congestion.is_open(limits, now)
-                && (self.next_source(peer, path, limits, now))
-                    .is_none_or(|(other, turn, _)| (priority, pipe.admitted) < (other, turn))
+        let window = self.contacts.get(peer).and_then(|it| it.windows.get(&path));
+        window.is_some_and(|window| {
+            window.congestion.is_open(limits, now)
+                && (self.next_source(peer, path, limits, now)).is_none_or(
+                    |(other, sent_total, _)| (priority, window.admitted) < (other, sent_total),
+                )
         })
     }
 
@@ -312,21 +313,21 @@ impl Mail {
         let contact = self.contacts.get(peer)?;
         let has_work =
             !contact.flights.is_empty() || contact.queues.iter().any(|it| it.is_ready(path));
-        let pipe = contact.pipes.get(&path).filter(|_| has_work)?;
-        let is_open = pipe.congestion.is_open(limits, now);
+        let window = contact.windows.get(&path).filter(|_| has_work)?;
+        let is_open = window.congestion.is_open(limits, now);
         let flights = contact.flights.iter().filter(|(_, flight)| {
             let may_send = is_open || flight.is_idle();
             flight.has_unsent() && may_send && flight.path == Some(path) && !flight.is_suspended()
         });
         let flights =
-            flights.map(|(id, flight)| (flight.priority, flight.turn, Source::Flight(*id)));
+            flights.map(|(id, flight)| (flight.priority, flight.sent_total, Source::Flight(*id)));
         let queues = contact.queues.iter().enumerate().filter(|(_, queue)| {
             queue.is_ready(path)
-                && (is_open || pipe.awaited.is_none())
+                && (is_open || window.awaited.is_none())
                 && self.pacer.takes_batches(path)
         });
-        let queues =
-            queues.map(|(number, queue)| (Priority::Normal, queue.turn, Source::Queue(number)));
+        let queues = queues
+            .map(|(number, queue)| (Priority::Normal, queue.sent_total, Source::Queue(number)));
         flights.chain(queues).min()
     }
 
@@ -347,7 +348,7 @@ impl Mail {
         let Some(flight) = contact.flights.get_mut(&id) else {
             return;
         };
-        let congestion = &mut contact.pipes.entry(path).or_default().congestion;
+        let congestion = &mut contact.windows.entry(path).or_default().congestion;
         // In the pacer's queue, a flight needs enough frames to get the share of its priority.
         let is_paced = flight.is_idle() && self.pacer.has_queue(path);
         let units = (congestion.round(limits, now)).max(usize::from(is_paced) * limits.round);
@@ -357,9 +358,9 @@ impl Mail {
             let is_last = is_probe || is_alone || is_paced || !flight.has_unsent();
             round.request_got(if is_last { GOT_REQUESTS } else { 1 });
         }
-        flight.turn = congestion.send(round.cost, limits, now);
+        flight.sent_total = congestion.send(round.cost, limits, now);
         congestion.mark(RoundEnd {
-            parcel: flight.parcel,
+            envelope_id: flight.envelope_id,
             unit: round.last,
             sent: round.is_new.then_some(now),
             is_delayed: !flight.has_unsent(),
@@ -393,9 +394,9 @@ impl Mail {
         };
         let now = cx.now();
         let path = head.path;
-        let parcel = head.flight.parcel;
-        let pipe = contact.pipes.entry(path).or_default();
-        let congestion = &mut pipe.congestion;
+        let envelope_id = head.flight.envelope_id;
+        let window = contact.windows.entry(path).or_default();
+        let congestion = &mut window.congestion;
         let units = congestion.round(limits, now);
         let was_open = congestion.is_open(limits, now);
         let mut round = head.flight.round(units, limits, now);
@@ -403,7 +404,7 @@ impl Mail {
         (queue.left, queue.is_counted) = (now, batch.is_answered || !is_over);
         if queue.is_counted {
             let cost = round.cost.max(limits.frame * UNIT / MIN_COST_DIVISOR);
-            queue.turn = congestion.send(cost, limits, now);
+            queue.sent_total = congestion.send(cost, limits, now);
             // Shutdown waits for the `GOT` of the last batch in the queue.
             let is_last = is_over && batch.has_waited && queue.batches.len() == 1;
             // A probe always requests a `GOT`, which shows whether its path works.
@@ -411,27 +412,28 @@ impl Mail {
             if congestion.unmarked() >= units * UNIT || !was_open || is_last || is_probe {
                 round.request_got(if was_open { 1 } else { GOT_REQUESTS });
                 congestion.mark(RoundEnd {
-                    parcel,
+                    envelope_id,
                     unit: round.last,
                     sent: Some(now),
                     is_delayed: false,
-                    lane: (Share::TRANSIENT.priority, true),
+                    lane: (TrafficClass::TRANSIENT.priority, true),
                     may_overtake: self.pacer.is_busy(path),
                 });
-                pipe.awaited = Some(queue.turn);
-                self.batches.insert(parcel, (peer, path));
+                window.awaited = Some(queue.sent_total);
+                self.batches.insert(envelope_id, (peer, path));
             }
         }
         head.sent += round.bytes;
-        let metadata = (head.label.clone(), Share::TRANSIENT);
-        self.routed.record_metadata(path, parcel, metadata);
-        self.pacer.set_class(path, parcel, Share::TRANSIENT);
+        let metadata = (head.label.clone(), TrafficClass::TRANSIENT);
+        self.routed.record_metadata(path, envelope_id, metadata);
+        self.pacer
+            .set_class(path, envelope_id, TrafficClass::TRANSIENT);
         if is_over {
             self.pacer
-                .note_contents(path, (peer, parcel, batch.publications));
+                .note_contents(path, (peer, envelope_id, batch.publications));
             queue.pop();
         }
-        self.upcalls.has_freed_outlet |= was_full && !queue.is_full();
+        self.upcalls.has_batch_room |= was_full && !queue.is_full();
         for frame in round.frames {
             send(path, frame, cx);
         }
@@ -441,12 +443,13 @@ impl Mail {
     }
 
     /// Starts the timeout of a batch's round again, because a frame of it has left the pacer.
-    pub(in crate::mail) fn on_batch_frame_sent(&mut self, parcel: u64, now: Time) {
-        if let Some((peer, path)) = self.batches.get(&parcel)
-            && let Some(pipe) = (self.contacts.get_mut(*peer)).and_then(|it| it.pipes.get_mut(path))
-            && let Some(deadline) = &mut pipe.deadline
+    pub(in crate::mail) fn on_batch_frame_sent(&mut self, envelope_id: u64, now: Time) {
+        if let Some((peer, path)) = self.batches.get(&envelope_id)
+            && let Some(window) =
+                (self.contacts.get_mut(*peer)).and_then(|it| it.windows.get_mut(path))
+            && let Some(deadline) = &mut window.deadline
         {
-            *deadline = now + pipe.timeout;
+            *deadline = now + window.timeout;
         }
     }
 
@@ -454,11 +457,11 @@ impl Mail {
     pub(super) fn on_batch_got(
         &mut self,
         from: Path,
-        parcel: u64,
+        envelope_id: u64,
         received: &[u8],
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        let Some(&(peer, path)) = self.batches.get(&parcel) else {
+        let Some(&(peer, path)) = self.batches.get(&envelope_id) else {
             return false;
         };
         // An unauthenticated frame on a plain path must not steer what leaves on a private one.
@@ -466,11 +469,11 @@ impl Mail {
             && cx.config().is_private(from) == cx.config().is_private(path)
         {
             let limits = self.pacer.limits(path, cx.config());
-            contact.on_got(path, (parcel, received), limits, cx.now());
+            contact.on_got(path, (envelope_id, received), limits, cx.now());
             // The contact is not silent, even if its messages time out in a gateway's queue.
             contact.unanswered = contact.unanswered.map(|_| cx.now());
-            if !(contact.pipes.get(&path)).is_some_and(|it| it.congestion.awaits(parcel)) {
-                self.batches.remove(&parcel);
+            if !(contact.windows.get(&path)).is_some_and(|it| it.congestion.awaits(envelope_id)) {
+                self.batches.remove(&envelope_id);
             }
             self.use_window(peer, cx);
         }
@@ -484,17 +487,17 @@ impl Mail {
             return;
         };
         let mut unanswered = Vec::new();
-        for (path, pipe) in &mut contact.pipes {
-            let is_late = pipe.deadline.take_if(|at| *at <= cx.now()).is_some();
+        for (path, window) in &mut contact.windows {
+            let is_late = window.deadline.take_if(|at| *at <= cx.now()).is_some();
             // A round that waits in the pacer is not overdue.
             if is_late && !self.pacer.has_backlog(peer, *path) {
-                pipe.awaited = None;
-                pipe.waited += pipe.timeout;
-                pipe.overdue.get_or_insert(cx.now() - pipe.timeout);
+                window.awaited = None;
+                window.waited += window.timeout;
+                window.overdue.get_or_insert(cx.now() - window.timeout);
                 let limit = ABANDON_TIMEOUT.max(contact.paths.ack_timeout(*path, cx.config()) * 2);
-                let limit = limit + pipe.slack(self.pacer.limits(*path, cx.config())) * 2;
+                let limit = limit + window.slack(self.pacer.limits(*path, cx.config())) * 2;
                 let queues = (0..2).filter(|number| contact.queues[*number].is_ready(*path));
-                unanswered.extend(queues.map(|number| (number, *path, pipe.waited >= limit)));
+                unanswered.extend(queues.map(|number| (number, *path, window.waited >= limit)));
             }
         }
         for (number, path, is_abandoned) in unanswered {
@@ -503,32 +506,35 @@ impl Mail {
                 && let Some(queue) = self.queue_mut(peer, number)
             {
                 queue.clear();
-                self.upcalls.has_freed_outlet = true;
+                self.upcalls.has_batch_room = true;
             }
         }
     }
 
     /// Forgets the windows that are not in use, and the batches whose answers were lost.
-    pub(in crate::mail) fn sweep_pipes(&mut self, now: Time) {
+    pub(in crate::mail) fn sweep_windows(&mut self, now: Time) {
         for contact in self.contacts.known.values_mut() {
-            let is_used = |pipe: &Pipe| pipe.is_busy() || now < pipe.answered + ABANDON_TIMEOUT;
+            let is_used =
+                |window: &SendWindow| window.is_busy() || now < window.answered + ABANDON_TIMEOUT;
             let is_recent =
                 |queue: &BatchQueue| queue.head.is_some() || now < queue.left + ABANDON_TIMEOUT;
             // A silent contact's unanswered rounds would count as losses when it returns.
             let is_heard = !contact.is_silent();
-            contact.pipes.retain(|path, pipe| {
-                is_used(pipe)
+            contact.windows.retain(|path, window| {
+                is_used(window)
                     || self.pacer.backlog(*path) > 0
                     || is_heard && contact.flights.values().any(|it| it.path == Some(*path))
                     || (contact.queues.iter()).any(|it| it.path == Some(*path) && is_recent(it))
             });
             for queue in &mut contact.queues {
-                queue.path.take_if(|path| !contact.pipes.contains_key(path));
+                queue
+                    .path
+                    .take_if(|path| !contact.windows.contains_key(path));
             }
         }
-        self.batches.retain(|parcel, (peer, path)| {
-            let pipe = self.contacts.get(*peer).and_then(|it| it.pipes.get(path));
-            pipe.is_some_and(|pipe| pipe.congestion.awaits(*parcel))
+        self.batches.retain(|envelope_id, (peer, path)| {
+            let window = self.contacts.get(*peer).and_then(|it| it.windows.get(path));
+            window.is_some_and(|window| window.congestion.awaits(*envelope_id))
         });
     }
 }
@@ -538,12 +544,12 @@ impl ContactState {
     pub(super) fn on_got(
         &mut self,
         path: Path,
-        (parcel, received): (u64, &[u8]),
+        (envelope_id, received): (u64, &[u8]),
         limits: Limits,
         now: Time,
     ) -> Option<(usize, Duration)> {
-        let pipe = self.pipes.get_mut(&path)?;
-        let (bytes, rtt) = pipe.acknowledge(parcel, |unit| has_unit(received, unit), now)?;
+        let window = self.windows.get_mut(&path)?;
+        let (bytes, rtt) = window.acknowledge(envelope_id, |unit| has_unit(received, unit), now)?;
         // At a known rate, most of that is the wait in the pacer, which no timeout counts.
         if limits.slack.is_zero() {
             self.paths.measure(path, rtt);
@@ -554,8 +560,8 @@ impl ContactState {
     /// Removes a flight that is acknowledged, which also accounts for those before it.
     pub(super) fn finish_flight(&mut self, id: Id, now: Time) -> Option<Flight> {
         let flight = self.flights.get(&id)?;
-        if let Some(pipe) = flight.path.and_then(|path| self.pipes.get_mut(&path)) {
-            pipe.acknowledge(flight.parcel, |_| true, now);
+        if let Some(window) = flight.path.and_then(|path| self.windows.get_mut(&path)) {
+            window.acknowledge(flight.envelope_id, |_| true, now);
         }
         self.remove_flight(id)
     }
@@ -564,9 +570,9 @@ impl ContactState {
     /// flights, and includes the handler's time, so it shows neither a loss nor a round trip.
     pub(in crate::mail) fn finish_request(&mut self, id: Id) {
         if let Some(flight) = self.flights.get(&id)
-            && let Some(pipe) = flight.path.and_then(|path| self.pipes.get_mut(&path))
+            && let Some(window) = flight.path.and_then(|path| self.windows.get_mut(&path))
         {
-            pipe.congestion.count_delivered(flight.parcel);
+            window.congestion.count_delivered(flight.envelope_id);
         }
         self.remove_flight(id);
     }
@@ -574,8 +580,8 @@ impl ContactState {
     /// Removes a flight, and frees its part of every window without counting a loss.
     pub(in crate::mail) fn remove_flight(&mut self, id: Id) -> Option<Flight> {
         let flight = self.flights.remove(&id)?;
-        for pipe in self.pipes.values_mut() {
-            pipe.forget(flight.parcel);
+        for window in self.windows.values_mut() {
+            window.forget(flight.envelope_id);
         }
         Some(flight)
     }

@@ -14,7 +14,7 @@ use peerglass_core::{Cx, Time};
 
 use super::Jobs;
 use super::job::Job;
-use super::workers::{Held, Recalled};
+use super::workers::{Held, Revoked};
 use crate::envelope::{Id, Refusal};
 use crate::headers::Headers;
 use crate::interface::{Command, State};
@@ -50,7 +50,7 @@ impl<P: Host> Layer<'_, P> {
         self.reclaim(member, &revocable_leases, cx);
         let Jobs { workers, table, .. } = &mut self.state.jobs;
         if let Some(worker) = workers.get_mut(member) {
-            worker.recalled.retain(|it| table.was_leased(it.number));
+            worker.revoked.retain(|it| table.was_leased(it.number));
         }
     }
 
@@ -64,12 +64,12 @@ impl<P: Host> Layer<'_, P> {
                 held.is_begun |= outcome == Outcome::Running;
                 held.silent_at = None;
             }
-        } else if let Some(at) = worker.recalled.iter().position(|it| it.id == id) {
-            let recalled = worker.recalled.remove(at);
+        } else if let Some(at) = worker.revoked.iter().position(|it| it.id == id) {
+            let revoked = worker.revoked.remove(at);
             match outcome {
-                Outcome::Done => jobs.table.remove_unleased(recalled.number, cx),
-                Outcome::Failed if !recalled.is_blamed => {
-                    jobs.table.add_failure(recalled.number, cx);
+                Outcome::Done => jobs.table.remove_unleased(revoked.number, cx),
+                Outcome::Failed if !revoked.is_blamed => {
+                    jobs.table.add_failure(revoked.number, cx);
                 }
                 _ => {}
             }
@@ -165,9 +165,9 @@ impl<P: Host> Layer<'_, P> {
             self.cancel_copy(to, id, cx);
             let is_blamed = self.end_lease(member, id, Outcome::Lost, has_arrived, cx);
             if let Some(worker) = self.state.jobs.workers.get_mut(member)
-                && worker.recalled.len() < MAX_PREFETCH as usize
+                && worker.revoked.len() < MAX_PREFETCH as usize
             {
-                worker.recalled.push(Recalled {
+                worker.revoked.push(Revoked {
                     id,
                     number: held.number,
                     is_blamed,

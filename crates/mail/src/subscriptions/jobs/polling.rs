@@ -13,7 +13,7 @@ use peerglass_core::{Cx, Time};
 use super::Jobs;
 use super::workers::Silence;
 use crate::keys::Public;
-use crate::subscriptions::exchange::Link;
+use crate::subscriptions::exchange::Exchange;
 use crate::subscriptions::report::{MAX_PREFETCH, Outcome, Report};
 use crate::subscriptions::wire::Member;
 use crate::subscriptions::{Host, Layer, Timer};
@@ -68,7 +68,12 @@ impl<P: Host> Layer<'_, P> {
     /// Notes that this peer's own network works, if the contact that has just responded has a
     /// worker.
     fn note_witness(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
-        if !self.state.links.get(peer).is_some_and(Link::has_worker) {
+        if !self
+            .state
+            .exchanges
+            .get(peer)
+            .is_some_and(Exchange::has_worker)
+        {
             return;
         }
         let now = cx.now();
@@ -146,7 +151,7 @@ impl<P: Host> Layer<'_, P> {
         let is_absent = worker.silence.is_some() && !self.is_reachable(member, false, cx);
         let ignores_silence = is_absent || worker.is_private() && worker.is_silent(cx.now());
         let is_needed = worker.silence.is_some() && !ignores_silence
-            || !worker.recalled.is_empty()
+            || !worker.revoked.is_empty()
             || worker.is_busy && self.has_job_for(member, cx);
         let has_left = self.has_left(member);
         if is_needed && !has_left {
@@ -225,7 +230,7 @@ impl<P: Host> Layer<'_, P> {
             }
             // A private job must cause no frame on a plain transport.
             let may_poll = jobs.workers.get(*member).is_none_or(|worker| {
-                let is_idle = worker.leases.is_empty() && worker.recalled.is_empty();
+                let is_idle = worker.leases.is_empty() && worker.revoked.is_empty();
                 worker.silence.is_none() && (!is_private || is_idle || worker.is_private())
             });
             may_poll && self.is_reachable(*member, is_private, cx)
@@ -281,8 +286,8 @@ impl<P: Host> Layer<'_, P> {
             // A copy that is still in flight would be reported as lost.
             let leased = worker.leases.iter().map(|it| (it.id, it.is_private));
             let arrived = leased.filter(|(id, _)| !self.mail.outbox().is_open(to, *id));
-            let recalled = worker.recalled.iter().map(|it| (it.id, it.is_private));
-            let named = arrived.chain(recalled).filter(|it| it.1 == is_private);
+            let revoked = worker.revoked.iter().map(|it| (it.id, it.is_private));
+            let named = arrived.chain(revoked).filter(|it| it.1 == is_private);
             let named = named.take(MAX_PREFETCH as usize);
             let poll = Report {
                 subscription,

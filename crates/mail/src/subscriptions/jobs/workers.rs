@@ -20,7 +20,7 @@ pub(super) struct Workers {
     polls: BTreeSet<(Time, Member)>,
     /// Those with a free slot, by group and pattern, and where each of them is.
     free: BTreeMap<String, BTreeMap<String, BTreeSet<Rank>>>,
-    places: BTreeMap<Member, (String, String, Rank)>,
+    free_keys: BTreeMap<Member, (String, String, Rank)>,
     /// Those that have a free slot, and could not be reached when there was a job for them.
     pub(super) absent: BTreeSet<Member>,
 }
@@ -30,7 +30,7 @@ pub(super) struct Worker {
     /// The oldest first.
     pub(super) leases: Vec<Held>,
     /// The leases that its silence has ended, of which it may yet report an outcome.
-    pub(super) recalled: Vec<Recalled>,
+    pub(super) revoked: Vec<Revoked>,
     /// Whether it has reported that it has no free slot. Other publishers may have taken them.
     pub(super) is_busy: bool,
     /// Whether its last job was private, or the one for which it was last polled as a witness.
@@ -56,7 +56,7 @@ pub(super) struct Held {
 
 /// A job that was taken from a worker.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Recalled {
+pub(super) struct Revoked {
     pub(super) id: Id,
     pub(super) number: u64,
     /// Whether that has counted as a failed attempt.
@@ -82,7 +82,7 @@ impl Worker {
     pub(super) fn polls(&self) -> [bool; 2] {
         let leased = self.leases.iter().map(|it| it.is_private);
         let mut polls = [false; 2];
-        for is_private in leased.chain(self.recalled.iter().map(|it| it.is_private)) {
+        for is_private in leased.chain(self.revoked.iter().map(|it| it.is_private)) {
             polls[usize::from(is_private)] = true;
         }
         match polls {
@@ -160,13 +160,13 @@ impl Workers {
     pub(super) fn set_free(&mut self, group: String, pattern: String, rank: Rank) {
         let patterns = self.free.entry(group.clone()).or_default();
         patterns.entry(pattern.clone()).or_default().insert(rank);
-        self.places.insert(rank.2, (group, pattern, rank));
+        self.free_keys.insert(rank.2, (group, pattern, rank));
     }
 
     /// Makes a worker neither free nor absent.
     pub(super) fn unlist(&mut self, member: Member) {
         self.absent.remove(&member);
-        if let Some((group, pattern, rank)) = self.places.remove(&member)
+        if let Some((group, pattern, rank)) = self.free_keys.remove(&member)
             && let Some(ranks) = self
                 .free
                 .get_mut(&group)
@@ -178,7 +178,7 @@ impl Workers {
 
     pub(super) fn unlist_all(&mut self) {
         self.free.clear();
-        self.places.clear();
+        self.free_keys.clear();
         self.absent.clear();
     }
 }

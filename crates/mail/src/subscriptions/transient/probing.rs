@@ -9,10 +9,10 @@ use peerglass_core::{Cx, Time};
 
 use super::{GRACE, Outgoing, Trigger};
 use crate::keys::Public;
-use crate::pipe::SendPathState;
-use crate::subscriptions::account::DropReason;
+use crate::send_window::SendPathState;
 use crate::subscriptions::batch::Batch;
-use crate::subscriptions::outflow::{Outflow, WaitCondition};
+use crate::subscriptions::drops::DropReason;
+use crate::subscriptions::send_stream::{SendStream, WaitCondition};
 use crate::subscriptions::{Host, Layer, Member, Timer};
 
 /// The interval at which streams are checked for losses that no credit has reported.
@@ -59,7 +59,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn is_stalled(
         &self,
         peer: Public,
-        stream: &Outflow,
+        stream: &SendStream,
         send_path: SendPathState,
         cx: &Cx<'_, P>,
     ) -> bool {

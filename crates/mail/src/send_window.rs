@@ -1,4 +1,4 @@
-//! [`Pipe`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient publications.
+//! [`SendWindow`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient publications.
 //!
 //! A *batch* holds publications that are neither stored nor retransmitted. It is sent in *rounds*
 //! (bursts of frames), and an *answer* is the selective acknowledgement (`GOT`) of one. The
@@ -21,7 +21,7 @@ const MAX_QUEUED: usize = 16 << 10;
 
 /// The congestion window and timers of one path to one contact.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pipe {
+pub(crate) struct SendWindow {
     pub(crate) congestion: Congestion,
     /// The window's total of sent bytes after the latest message's first round. Within a priority,
     /// a new message goes before the flights and queues whose last rounds have a higher total.
@@ -55,7 +55,7 @@ pub(crate) struct BatchQueue {
     pub(crate) path: Option<Path>,
     /// The time of the last round, and the window's total after the last counted round.
     pub(crate) left: Time,
-    pub(crate) turn: u64,
+    pub(crate) sent_total: u64,
     /// Whether the last round was counted, so that an answer can show that it has arrived.
     pub(crate) is_counted: bool,
     pub(crate) switch: Option<Switch>,
@@ -140,7 +140,7 @@ pub(crate) struct SendPathState {
     pub(crate) slack: Duration,
 }
 
-impl Pipe {
+impl SendWindow {
     /// Returns whether a batch waits for the window, or for an answer. Short ones may ask for none.
     pub(crate) const fn is_busy(&self) -> bool {
         self.deadline.is_some()
@@ -158,11 +158,11 @@ impl Pipe {
     /// Passes an answer to the window, and returns its measurement.
     pub(crate) fn acknowledge(
         &mut self,
-        parcel: u64,
+        envelope_id: u64,
         has_arrived: impl Fn(u32) -> bool,
         now: Time,
     ) -> Option<(usize, Duration)> {
-        let sample = self.congestion.acknowledge(parcel, has_arrived, now);
+        let sample = self.congestion.acknowledge(envelope_id, has_arrived, now);
         self.awaited
             .take_if(|end| self.congestion.has_settled(*end));
         (self.answered, self.waited, self.deadline) = (now, Duration::ZERO, None);
@@ -172,8 +172,8 @@ impl Pipe {
     }
 
     /// Takes an envelope out of the window, because no answer to it is expected any more.
-    pub(crate) fn forget(&mut self, parcel: u64) {
-        self.congestion.forget(parcel);
+    pub(crate) fn forget(&mut self, envelope_id: u64) {
+        self.congestion.forget(envelope_id);
         let settled = self
             .awaited
             .take_if(|end| self.congestion.has_settled(*end));

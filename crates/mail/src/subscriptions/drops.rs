@@ -1,4 +1,4 @@
-//! [`Account`]: counters of the publications that were dropped, by cause.
+//! [`DropCounts`]: counters of the publications that were dropped, by cause.
 //!
 //! A publication is delivered, waits, or is counted here. Each count also reaches the application's
 //! log: the first of a cause and topic at once, and the others as a sum at the next announcement or
@@ -114,14 +114,14 @@ impl DropReason {
 
 /// The counts since the start, and those that are not logged yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Account {
+pub(super) struct DropCounts {
     totals: BTreeMap<DropReason, u64>,
     /// The topics that were logged since the last announcement, each with the count after its line.
     /// Warnings are tracked separately, so that no other line suppresses one.
     unlogged: BTreeMap<(DropReason, bool), BTreeMap<String, u64>>,
 }
 
-impl Account {
+impl DropCounts {
     /// Counts publications, and returns whether the caller has to log them now.
     pub(super) fn add(
         &mut self,
@@ -171,11 +171,11 @@ impl Account {
             Sample::counter(name, help, *count as f64).with("reason", cause.name())
         };
         let help = "Publications that were refused, or did not reach a subscription";
-        let released = self
+        let legacy = self
             .totals
             .iter()
             .filter(|(cause, _)| cause.is_legacy_reason());
-        samples.extend(released.map(|it| sample("publications_missed", help, it)));
+        samples.extend(legacy.map(|it| sample("publications_missed", help, it)));
         let help = "Publications that were dropped, for any reason";
         samples.extend((self.totals.iter()).map(|it| sample("publications_dropped", help, it)));
     }
@@ -203,15 +203,15 @@ mod tests {
         fn the_lines_are_few_and_add_up_to_the_total(
             drops in prop::collection::vec((0..40u8, 1..9u64), 0..300),
         ) {
-            let mut account = Account::default();
+            let mut counts = DropCounts::default();
             let mut lines = Vec::new();
             for (topic, count) in &drops {
                 let topic = topic.to_string();
-                if account.add(DropReason::Lost, false, &topic, *count) {
+                if counts.add(DropReason::Lost, false, &topic, *count) {
                     lines.push(line(DropReason::Lost, &topic, *count));
                 }
             }
-            lines.extend(account.take_lines());
+            lines.extend(counts.take_lines());
             prop_assert!(lines.len() <= 2 * (MAX_TOPICS + 1));
             let count = |line: &String| {
                 let (_, rest) = line.split_once("count=")?;
@@ -219,7 +219,7 @@ mod tests {
             };
             let total: u64 = drops.iter().map(|(_, count)| count).sum();
             prop_assert_eq!(lines.iter().filter_map(count).sum::<u64>(), total);
-            prop_assert_eq!(account.totals().values().sum::<u64>(), total);
+            prop_assert_eq!(counts.totals().values().sum::<u64>(), total);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! [`Outflow`]: the publisher's end of a stream of transient publications.
+//! [`SendStream`]: the publisher's end of a stream of transient publications.
 //!
 //! Delivery decides how much may be in flight. This decides only whether the *reader* has room. It
 //! has none while the subscriber reports it as behind, or when the subscriber could not hold more
@@ -29,7 +29,7 @@ pub(super) enum WaitCondition {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Outflow {
+pub(super) struct SendStream {
     /// The edition of this peer's card when the stream began.
     pub(super) edition: u64,
     /// The end of what is sent, and whether the last of it was private.
@@ -37,7 +37,7 @@ pub(super) struct Outflow {
     pub(super) is_private: bool,
     /// Whether the subscriber reports a reader that is behind. One up to 0.1.3 does not, so all
     /// that it has not confirmed counts as unread.
-    pub(super) is_reported: bool,
+    pub(super) has_reports: bool,
     /// The bytes that a reader may be behind.
     pub(super) window: u64,
     /// The contents of the latest credit, if there was one.
@@ -64,11 +64,11 @@ pub(super) struct Outflow {
     pub(super) is_slow: bool,
 }
 
-impl Outflow {
+impl SendStream {
     pub(super) fn new(edition: u64, epoch: u64) -> Self {
-        let mut outflow = Self::default();
-        (outflow.edition, outflow.sent.epoch) = (edition, epoch);
-        outflow
+        let mut stream = Self::default();
+        (stream.edition, stream.sent.epoch) = (edition, epoch);
+        stream
     }
 
     /// Returns the bytes that the application may not have read.
@@ -82,18 +82,18 @@ impl Outflow {
 
     /// Returns whether the subscriber may know of losses that it has not reported.
     pub(super) fn has_unacked(&self) -> bool {
-        self.is_reported && self.progress.unwrap_or_default().offset < self.sent.offset
+        self.has_reports && self.progress.unwrap_or_default().offset < self.sent.offset
     }
 
     /// Returns the number of publications that no credit has reported as arrived or lost.
     pub(super) fn unacked(&self) -> usize {
         let acked = self.progress.unwrap_or_default().count;
-        usize::from(self.is_reported) * self.sent.count.saturating_sub(acked) as usize
+        usize::from(self.has_reports) * self.sent.count.saturating_sub(acked) as usize
     }
 
     /// Returns whether the reader has caught up with what has arrived.
     pub(super) fn has_caught_up(&self) -> bool {
-        let arrived = match self.is_reported {
+        let arrived = match self.has_reports {
             true => self.progress.unwrap_or_default().offset,
             false => self.sent.offset,
         };
@@ -102,7 +102,7 @@ impl Outflow {
 
     /// The allowance grows with what is read, so a subscriber that never reads gets little.
     fn allowance(&self) -> u64 {
-        match self.is_reported {
+        match self.has_reports {
             true => (2 * (self.window + self.read)).min(MAX_UNCONFIRMED),
             false => self.window,
         }
@@ -116,7 +116,7 @@ impl Outflow {
         if asks {
             self.asked = self.sent.offset;
         }
-        if !self.is_reported && !self.has_room() {
+        if !self.has_reports && !self.has_room() {
             self.behind_since.get_or_insert(now);
         }
         (start, asks)
@@ -134,7 +134,7 @@ impl Outflow {
         let is_urgent =
             !self.has_room() || self.stalls_at.is_some() || condition == WaitCondition::Room;
         // The batches that ask may be lost, or the window has shrunk and none does.
-        let needs_credit = match self.is_reported {
+        let needs_credit = match self.has_reports {
             true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
             false => self.asked <= self.read,
         };
@@ -174,7 +174,7 @@ impl Outflow {
     }
 
     /// Waits again for a subscriber that has stalled.
-    pub(super) fn revive(&mut self) {
+    pub(super) fn clear_stall(&mut self) {
         (self.stalls_at, self.probed.0, self.probes) = (None, Time::ZERO, 0);
     }
 
@@ -202,7 +202,7 @@ impl Outflow {
             self.lost = 0;
         }
         self.read = self.read.max(read);
-        let is_behind = match self.is_reported {
+        let is_behind = match self.has_reports {
             true => new.is_behind,
             false => self.unconfirmed() >= self.window,
         };
