@@ -6,7 +6,7 @@
 //! | `PART` | a fragment of an encrypted envelope |
 //! | `GOT` | the fragments received so far, so that the others can be retransmitted |
 //!
-//! The field `parcel` is the number of an envelope, here and throughout the crate.
+//! The field `parcel` is the number of an envelope. Other modules call it `envelope_id`.
 //!
 //! Everything important is inside envelopes or signed. A forged or replayed frame can only cost
 //! time.

@@ -42,7 +42,7 @@ pub const CALLS: &str = "calls";
 const ALLOWANCE_ROW: &str = "allowance";
 const ACCOUNT_ROW: &str = "account";
 
-/// The peer that is charged. `is_untrusted` means untrusted.
+/// The peer that is charged.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Payer {
     pub(crate) key: Public,

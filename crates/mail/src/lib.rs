@@ -47,9 +47,8 @@
 //! | flight | an envelope that is being transmitted, with its retransmission state |
 //! | unit, round | 1,024 bytes of an envelope; a burst of frames |
 //! | `GOT` | the frame that selectively acknowledges units |
-//! | posted | of an envelope: sent once, without retransmission |
-//! | pipe | the congestion window and timers of one path to one contact |
-//! | pacer, `TrafficClass` | the frame queues of slow transports; a frame's scheduling class there |
+//! | send window | the congestion window and timers of one path to one contact |
+//! | pacer, `TrafficClass` | the frame queues of slow transports; a frame's class there |
 //! | slack | the extra time that an acknowledgement may take on a rate-limited link |
 //! | label | the topic that a frame declares to gateways, whose allow lists may exclude it |
 //! | `heard`, silent | the time of the last sign of life; unresponsive |

@@ -1,4 +1,5 @@
-//! [`SendWindow`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient publications.
+//! [`SendWindow`]: the send state of a path. [`BatchQueue`]: a contact's unsent transient
+//! publications.
 //!
 //! A *batch* holds publications that are neither stored nor retransmitted. It is sent in *rounds*
 //! (bursts of frames), and an *answer* is the selective acknowledgement (`GOT`) of one. The
@@ -50,7 +51,7 @@ pub(crate) struct BatchQueue {
     bytes: usize,
     /// The first batch, encrypted for the path that was best when it reached the front.
     pub(crate) head: Option<Head>,
-    /// The path in use, which has a pipe. A batch for another path waits until this one has
+    /// The path in use, which has a window. A batch for another path waits until this one has
     /// drained.
     pub(crate) path: Option<Path>,
     /// The time of the last round, and the window's total after the last counted round.

@@ -16,8 +16,8 @@
 //! queue group. A *reader* is the application's end of an open subscription. A *transient*
 //! publication is neither stored nor retransmitted.
 //!
-//! A peer's *list* is all of its interests, and a *link* is the state of the exchange of lists with
-//! one contact. A subscription that is not durable *lapses* (is suspended) while its peer does not
+//! A peer's *list* is all of its interests, and an *exchange* keeps the lists in sync with one
+//! contact. A subscription that is not durable *lapses* (is suspended) while its peer does not
 //! answer. A *pool* is a set of subscriptions that differ only in their peers. Members of a queue
 //! group take *turns*, round robin. A *worker* is a member with `prefetch` *slots*, each of which
 //! holds one job.

@@ -2,12 +2,12 @@
 //!
 //! | `HERE` goes to | when |
 //! |---|---|
-//! | every place of every transport: broadcast addresses, open links | each announcement |
+//! | every target of every transport: broadcast addresses, open links | each announcement |
 //! | the addresses that discovery has reported | when reported, and each announcement |
-//! | the addresses of contacts that no place covers, which dials them | each announcement |
+//! | the addresses of contacts that no target covers, which dials them | each announcement |
 //! | all addresses of a silent contact for whom something waits | after 1 s, 2 s … 5 min |
 //!
-//! A *place* is a destination for announcements. A search for private traffic skips the plain
+//! A *target* is a destination for announcements. A search for private traffic skips the plain
 //! transports.
 //!
 //! Contacts are dialled even if nothing waits for them here. A peer that cannot accept connections
@@ -92,7 +92,7 @@ impl Presence {
 }
 
 impl Mail {
-    /// Announces this peer at all places and to all contacts, and sets the timer again.
+    /// Announces this peer at all targets and to all contacts, and sets the timer again.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_, Self>) {
         let next = FIRST_INTERVALS.get(self.presence.announced).copied();
         cx.wake_in(next.unwrap_or(cx.config().announce), Timer::Announce);
@@ -104,7 +104,7 @@ impl Mail {
         }
     }
 
-    /// Announces this peer at the places of all transports, or only of the private ones.
+    /// Announces this peer at the targets of all transports, or only of the private ones.
     pub(crate) fn announce_on(&self, is_private: bool, asks: bool, cx: &mut Cx<'_, Self>) {
         let targets = self
             .presence
@@ -192,7 +192,7 @@ impl Mail {
         self.mark_alive(peer, path, true, cx);
     }
 
-    /// Announces this peer at those addresses of a contact that no place covers.
+    /// Announces this peer at those addresses of a contact that no target covers.
     pub(crate) fn announce_to(&self, peer: Public, asks: bool, cx: &mut Cx<'_, Self>) {
         self.announce_to_via(peer, false, asks, cx);
     }
@@ -227,7 +227,7 @@ impl Mail {
         }
     }
 
-    /// Replaces the places of a transport. New ones get an announcement at once.
+    /// Replaces the targets of a transport. New ones get an announcement at once.
     pub(super) fn set_announce_targets(
         &mut self,
         carrier: u8,
@@ -235,7 +235,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         let before = self.presence.replace_targets(carrier, at.clone());
-        // The links to the places that are gone have closed.
+        // The links to the targets that are gone have closed.
         let closed: Vec<_> = before.iter().filter(|peer| !at.contains(peer)).collect();
         if !closed.is_empty() {
             self.on_paths_lost(|it| it.carrier == carrier && closed.contains(&&it.peer), cx);

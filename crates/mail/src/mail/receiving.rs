@@ -556,8 +556,8 @@ impl Mail {
         })
     }
 
-    /// Sends an envelope once. With a scheduling class (`traffic_class`), it queues in the pacer like a
-    /// message. Returns false if the queue of a slow transport has no room.
+    /// Sends an envelope once. With a `traffic_class`, it queues in the pacer like a message.
+    /// Returns false if the queue of a slow transport has no room.
     pub(super) fn send_unreliable_as(
         &mut self,
         peer: Public,

@@ -107,7 +107,7 @@ pub(crate) struct RouteTable {
     /// The virtual peer that stands for each route, by the route's hops.
     handles: BTreeMap<Vec<Public>, Peer>,
     next: u32,
-    /// The metadata of *posted* envelopes, which are never retransmitted, by envelope number.
+    /// The metadata of the envelopes that are never retransmitted, by envelope number.
     sent_once: VecDeque<(u64, FrameMetadata)>,
     /// The label of the frame that is being received.
     incoming: Option<Label>,

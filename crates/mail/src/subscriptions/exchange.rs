@@ -48,7 +48,7 @@ pub(super) struct Exchanges {
     /// Grows whenever [`Self::interests`] changes.
     pub(super) revision: u64,
     // The next three fields save each publication a scan of all contacts.
-    /// The revision of the contacts at which each had a link.
+    /// The revision of the contacts at which each had an exchange.
     covered: Option<(u64, usize)>,
     /// Whether no exchange is private.
     are_plain: bool,
@@ -313,7 +313,7 @@ impl<P: Host> Layer<'_, P> {
         (edition, self.state.own.changes)
     }
 
-    /// Removes the link of a former contact, or queries the contact if there is a reason.
+    /// Removes the exchange with a former contact, or queries the contact if there is a reason.
     fn maintain_exchange(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let own = self.list_version();

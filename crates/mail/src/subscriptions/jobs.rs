@@ -19,7 +19,7 @@
 //! A *member*, or worker, is one subscription to a work queue: a (peer key, subscription id) pair.
 //! Its *interest* is the publisher's record of that subscription. A *group* is the queue group that
 //! shares the jobs, and a *pool* is a set of its workers with one topic pattern. A *lane* queues
-//! the jobs with the same priority and eligible workers. A lease is *recalled* if the publisher
+//! the jobs with the same priority and eligible workers. A lease is *revoked* if the publisher
 //! ended it without a report, as when the worker was silent; the worker may still report its
 //! outcome.
 //!

@@ -1,4 +1,4 @@
-//! [`OwnSubscriptions`]: the table of this peer's subscriptions. Durable ones are stored, to survive a restart.
+//! [`OwnSubscriptions`]: this peer's subscriptions. Durable ones are stored, to survive a restart.
 
 use std::collections::BTreeMap;
 

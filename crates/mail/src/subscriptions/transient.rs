@@ -1,6 +1,6 @@
 //! Transient publications, at the publisher: batches that are sent once, without the disk.
 //!
-//! Each subscription has a *stream*. A publication waits while its reader is behind (`send_stream`),
+//! Each subscription has a *stream*. A publication waits while its reader lags (`send_stream`),
 //! or while delivery has a queue for its path. A subscriber that answers no probe is not waited for
 //! until it does, except briefly after a pause. The subscriptions with room get a publication at
 //! once, so only the caller is held up. `probing` learns what has arrived, and `streams` is the

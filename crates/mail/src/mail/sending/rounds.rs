@@ -16,8 +16,9 @@
 //! A flight or queue with no round outstanding may send one even if the window is full. This
 //! prevents starvation, and the response to that round frees the bytes of all earlier lost ones.
 //!
-//! Each contact has two queues of batches: number 0 is plain, and number 1 private. The `sent_total` of a
-//! flight or queue is the path's total of sent bytes after its last round; the lowest goes next.
+//! Each contact has two queues of batches: number 0 is plain, and number 1 private. The
+//! `sent_total` of a flight or queue is the path's total of sent bytes after its last round; the
+//! lowest goes next.
 
 use core::time::Duration;
 

@@ -44,7 +44,7 @@ impl<P: Host> Layer<'_, P> {
         self.reclaim(member, &self.undeliverable_leases(member, cx), cx);
     }
 
-    /// Reclaims the jobs that a member loses, and forgets the recalled ones that are over.
+    /// Reclaims the jobs that a member loses, and forgets the revoked ones that are over.
     pub(super) fn revoke_leases(&mut self, member: Member, cx: &mut Cx<'_, P>) {
         let revocable_leases = self.revocable_leases(member, cx);
         self.reclaim(member, &revocable_leases, cx);
