@@ -110,7 +110,7 @@ pub(crate) struct Subscriptions {
     waiting: waiting::Waiting,
     /// Whether this peer has published since its start, other than privately.
     has_published: bool,
-    turns: publishing::Turns,
+    round_robin: publishing::RoundRobin,
     drops: DropCounts,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
@@ -279,7 +279,7 @@ impl<P: Host> Layer<'_, P> {
         self.maintain_streams();
         self.maintain_exchanges(cx);
         let members = BTreeSet::from_iter(self.interests().map(|(peer, it)| (peer, it.id)));
-        self.state.turns.retain(&members);
+        self.state.round_robin.retain(&members);
         self.probe_unacked_streams(transient::Trigger::Maintenance, cx);
         self.state.outgoing.retain(&members);
         self.maintain_jobs(cx);

@@ -154,7 +154,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         } = self.links(to);
         let key = packets.insert(queued);
         let is_ahead = |key| packets[key].packet.from == from && packets[key].packet.order < order;
-        let waits = backlogs[Direction::Down as usize].follow(key, &is_ahead);
+        let waits = backlogs[Direction::Down as usize].insert_after(key, &is_ahead);
         (!waits).then(|| packets.remove(key))
     }
 

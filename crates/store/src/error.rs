@@ -122,19 +122,20 @@ mod tests {
 
     #[test]
     fn a_full_disk_and_a_missing_permission_are_told_apart() {
-        let sort = |kind| StorageError::new("write", Path::new("/data/x"), io::Error::from(kind));
+        let classify =
+            |kind| StorageError::new("write", Path::new("/data/x"), io::Error::from(kind));
         for kind in [
             ErrorKind::StorageFull,
             ErrorKind::QuotaExceeded,
             ErrorKind::FileTooLarge,
         ] {
-            assert!(matches!(sort(kind), StorageError::Full { .. }));
+            assert!(matches!(classify(kind), StorageError::Full { .. }));
         }
         for kind in [ErrorKind::PermissionDenied, ErrorKind::ReadOnlyFilesystem] {
-            assert!(matches!(sort(kind), StorageError::Denied { .. }));
+            assert!(matches!(classify(kind), StorageError::Denied { .. }));
         }
         assert!(matches!(
-            sort(ErrorKind::BrokenPipe),
+            classify(ErrorKind::BrokenPipe),
             StorageError::Io { .. }
         ));
         assert!(matches!(
@@ -144,7 +145,11 @@ mod tests {
             ),
             StorageError::Full { .. }
         ));
-        assert!(sort(ErrorKind::StorageFull).to_string().contains("/data/x"));
+        assert!(
+            classify(ErrorKind::StorageFull)
+                .to_string()
+                .contains("/data/x")
+        );
     }
 
     #[cfg(unix)]

@@ -22,7 +22,7 @@ const DEFLATE: u64 = 8;
 const DESCRIPTOR: u64 = 1 << 3;
 const UTF8: u64 = 1 << 11;
 /// The versions of the format that a reader needs, and the mark of Unix permissions.
-const PLAIN: u64 = 20;
+const ZIP32: u64 = 20;
 const ZIP64: u64 = 45;
 const UNIX: u64 = 3 << 8;
 
@@ -136,9 +136,9 @@ impl<'a> Archive<'a> {
             None => (0o040_000, 0x10),
         };
         let mode = kind | u64::from(member.permissions);
-        let place = pack(&[(0, 6), (dos_attributes, 2), (mode, 2), (at, 4)]);
+        let attributes = pack(&[(0, 6), (dos_attributes, 2), (mode, 2), (at, 4)]);
         let creator = pack(&[(UNIX | ZIP64, 2)]);
-        let entry = [b"PK\x01\x02", &creator[..], &fields, &place, &name];
+        let entry = [b"PK\x01\x02", &creator[..], &fields, &attributes, &name];
         self.directory.extend(entry.concat());
         self.entries += 1;
     }
@@ -182,7 +182,7 @@ impl Member<'_> {
         let fields = pack(&[
             (
                 if zip64_values.is_empty() {
-                    PLAIN
+                    ZIP32
                 } else {
                     ZIP64
                 },

@@ -57,13 +57,17 @@ impl<P: Host> Layer<'_, P> {
         let start = self.mail.identity.card(false).number.to_be_bytes();
         let salt = Id::of(&[&start]).number() as u64;
         let all = (self.interests()).map(|(peer, it)| ((peer, it.id), it, self.access(peer)));
-        let lapsed =
-            (self.state.exchanges.lapsed()).filter(|(peer, _)| self.mail.contacts.has(*peer));
-        let lapsed = lapsed.map(|(peer, interest)| {
+        let suspended =
+            (self.state.exchanges.suspended()).filter(|(peer, _)| self.mail.contacts.has(*peer));
+        let suspended = suspended.map(|(peer, interest)| {
             let is_visitor = self.is_visitor(peer);
-            ((peer, interest.id), interest, Access::Lapsed { is_visitor })
+            (
+                (peer, interest.id),
+                interest,
+                Access::Suspended { is_visitor },
+            )
         });
-        let mut index = Index::new(all.chain(lapsed), salt);
+        let mut index = Index::new(all.chain(suspended), salt);
         index.revision = revision;
         let before = core::mem::replace(&mut self.state.index, index);
         self.on_new_index(&before);
@@ -153,7 +157,7 @@ impl<P: Host> Layer<'_, P> {
         }
         audiences.retain(|audience| !audience.is_empty());
         // The last of the shared room goes to those that would otherwise fail the publication.
-        audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_lapse));
+        audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_suspend));
         (audiences, matches.omitted)
     }
 
@@ -162,15 +166,15 @@ impl<P: Host> Layer<'_, P> {
         let index = &self.state.index;
         let mut matches = Matches::default();
         let mut former_groups = BTreeSet::new();
-        let mut lapsed_groups = BTreeSet::new();
+        let mut suspended_groups = BTreeSet::new();
         for number in index.matching(&publish.draft.topic) {
             let pool = index.pool(number);
             match (pool.access, &pool.group) {
                 (Access::Public, _) if !publish.is_public => matches.omitted.has_visitor = true,
-                (Access::Lapsed { is_visitor: true }, _) if !publish.is_public => {}
-                (Access::Lapsed { .. }, None) => matches.omitted.lapsed += pool.members.len(),
-                (Access::Lapsed { .. }, Some(group)) => {
-                    lapsed_groups.insert(group);
+                (Access::Suspended { is_visitor: true }, _) if !publish.is_public => {}
+                (Access::Suspended { .. }, None) => matches.omitted.suspended += pool.members.len(),
+                (Access::Suspended { .. }, Some(group)) => {
+                    suspended_groups.insert(group);
                 }
                 (Access::None, None) => matches.omitted.former += pool.members.len(),
                 (Access::None, Some(group)) => {
@@ -186,8 +190,8 @@ impl<P: Host> Layer<'_, P> {
         }
         former_groups.retain(|group| !matches.groups.contains_key(*group));
         matches.omitted.former += former_groups.len();
-        lapsed_groups.retain(|group| !matches.groups.contains_key(*group));
-        matches.omitted.lapsed += lapsed_groups.difference(&former_groups).count();
+        suspended_groups.retain(|group| !matches.groups.contains_key(*group));
+        matches.omitted.suspended += suspended_groups.difference(&former_groups).count();
         matches
     }
 
@@ -214,7 +218,7 @@ impl<P: Host> Layer<'_, P> {
             takes_transient: interest.takes_transient,
             reports_backlog: interest.reports_backlog,
             is_absent: !self.is_present(peer, interest, draft.is_private, cx),
-            may_lapse: !interest.is_durable && self.is_dead(peer, cx),
+            may_suspend: !interest.is_durable && self.is_dead(peer, cx),
             id: self.id_of_copy(peer, interest, draft),
         })
     }
@@ -241,15 +245,15 @@ impl<P: Host> Layer<'_, P> {
     fn target_in_turn(&mut self, pools: &[usize], draft: &Draft, cx: &Cx<'_, P>) -> Option<Target> {
         // The closures below borrow the rest of the layer.
         let mut index = core::mem::take(&mut self.state.index);
-        let last_turn = |member| self.state.turns.last(member);
+        let last_chosen = |member| self.state.round_robin.last_chosen(member);
         let is_eligible = |member @ (peer, _): Member| {
             let interest = self.interest_of(member);
             interest.is_some_and(|it| self.is_present(peer, it, draft.is_private, cx))
                 && self.mail.has_room(peer, draft.length(), cx.config())
         };
         let firsts =
-            (pools.iter()).filter_map(|it| index.next_in_turn(*it, last_turn, is_eligible));
-        let first = firsts.min_by_key(|member| last_turn(*member));
+            (pools.iter()).filter_map(|it| index.next_in_turn(*it, last_chosen, is_eligible));
+        let first = firsts.min_by_key(|member| last_chosen(*member));
         self.state.index = index;
         self.target(first?, draft, cx)
     }
@@ -264,7 +268,7 @@ impl<P: Host> Layer<'_, P> {
         // Otherwise a program that publishes once at each start would always choose the same
         // member.
         cx.rng().shuffle(&mut members);
-        members.sort_by_key(|it| (it.is_absent, self.state.turns.last(it.member)));
+        members.sort_by_key(|it| (it.is_absent, self.state.round_robin.last_chosen(it.member)));
         members
     }
 

@@ -64,7 +64,7 @@ pub(super) struct Exchange {
     list: Vec<Interest>,
     version: Version,
     /// Whether the contact has stopped answering, so that only its durable subscriptions count.
-    has_lapsed: bool,
+    is_suspended: bool,
     /// The date at which the subscriptions that have lapsed are forgotten.
     forgets_at: Option<Time>,
     /// Whether the list lacks forgotten subscriptions, or the fields that a version up to 0.1.3 did
@@ -118,14 +118,17 @@ impl Exchanges {
             let live = exchange
                 .list
                 .iter()
-                .filter(|interest| interest.is_durable || !exchange.has_lapsed);
+                .filter(|interest| interest.is_durable || !exchange.is_suspended);
             live.map(|it| (*peer, it))
         })
     }
 
     /// Returns the subscriptions that have lapsed, and are not forgotten yet.
-    pub(super) fn lapsed(&self) -> impl Iterator<Item = (Public, &Interest)> {
-        let exchanges = self.all.iter().filter(|(_, exchange)| exchange.has_lapsed);
+    pub(super) fn suspended(&self) -> impl Iterator<Item = (Public, &Interest)> {
+        let exchanges = self
+            .all
+            .iter()
+            .filter(|(_, exchange)| exchange.is_suspended);
         exchanges.flat_map(|(peer, exchange)| exchange.non_durable().map(|it| (*peer, it)))
     }
 
@@ -332,7 +335,7 @@ impl<P: Host> Layer<'_, P> {
         };
         let is_online = contact.is_online(now, cx.config().announce);
         let is_visitor = contact.is_untrusted();
-        self.forget_lapsed(peer, cx);
+        self.forget_suspended(peer, cx);
         let lacks_list = self.state.exchanges.entry(peer).acknowledged != Some(own);
         if lacks_list && self.state.own.has_subscribed {
             self.set_privacy(peer, false, cx);
@@ -347,7 +350,7 @@ impl<P: Host> Layer<'_, P> {
         let is_suspect = (has_copies || is_missing) && exchange.heard + PROBE_DELAY <= now;
         if exchange.query.is_some()
             || is_suspect
-            || exchange.has_lapsed
+            || exchange.is_suspended
             || !exchange.is_settled(own)
         {
             self.query(peer, is_online || has_copies, is_visitor, cx);
@@ -395,7 +398,7 @@ impl<P: Host> Layer<'_, P> {
             self.with_mail(cx, |mail, cx| mail.search_if_silent(peer, is_private, cx));
         }
         if lease_end <= now {
-            self.lapse(peer, cx);
+            self.suspend(peer, cx);
         }
     }
 
@@ -420,10 +423,10 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Suspends the subscriptions of a contact that are not durable, and cancels their copies.
-    pub(super) fn lapse(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn suspend(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
-        if !exchange.has_lapsed && exchange.non_durable().next().is_some() {
-            (exchange.has_lapsed, exchange.is_current) = (true, false);
+        if !exchange.is_suspended && exchange.non_durable().next().is_some() {
+            (exchange.is_suspended, exchange.is_current) = (true, false);
             exchange.save(peer, cx);
             self.state.exchanges.revision += 1;
         }
@@ -431,9 +434,9 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Forgets the subscriptions that lapsed long ago. A contact that returns states them again.
-    fn forget_lapsed(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    fn forget_suspended(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
-        if !exchange.has_lapsed || exchange.non_durable().next().is_none() {
+        if !exchange.is_suspended || exchange.non_durable().next().is_none() {
             return;
         }
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
@@ -474,7 +477,7 @@ impl Exchange {
     /// Returns one of the contact's subscriptions, unless it has lapsed.
     pub(super) fn interest(&self, id: u64) -> Option<&Interest> {
         let at = self.list.binary_search_by_key(&id, |it| it.id).ok()?;
-        Some(&self.list[at]).filter(|it| it.is_durable || !self.has_lapsed)
+        Some(&self.list[at]).filter(|it| it.is_durable || !self.is_suspended)
     }
 
     fn non_durable(&self) -> impl Iterator<Item = &Interest> {
@@ -520,17 +523,17 @@ impl Exchange {
 
     /// Returns whether the list has another version, or has resumed.
     fn learn<P: Host>(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
-        let before = (self.version, self.has_lapsed, self.is_partial);
+        let before = (self.version, self.is_suspended, self.is_partial);
         if let Some(list) = notice.list {
             (self.list, self.version, self.is_partial) = (list, notice.version, false);
             self.list.sort_by_key(|it| it.id);
         }
         self.is_current = self.version == notice.version && !self.is_partial;
         self.has_restarted = false;
-        self.has_lapsed &= !self.is_current;
-        self.forgets_at = self.forgets_at.filter(|_| self.has_lapsed);
+        self.is_suspended &= !self.is_current;
+        self.forgets_at = self.forgets_at.filter(|_| self.is_suspended);
         (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
-        let has_changed = before != (self.version, self.has_lapsed, self.is_partial);
+        let has_changed = before != (self.version, self.is_suspended, self.is_partial);
         if has_changed {
             self.save(peer, cx);
         }
@@ -550,7 +553,7 @@ impl Exchange {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &peer.to_bytes());
         put_bytes_field(&mut out, 2, &notice.encode());
-        put_varint_field(&mut out, 3, self.has_lapsed.into());
+        put_varint_field(&mut out, 3, self.is_suspended.into());
         put_varint_field(&mut out, 4, self.is_private.into());
         put_varint_field(&mut out, 15, self.is_partial.into());
         if let Some(date) = self.forgets_at {
@@ -571,14 +574,14 @@ impl Exchange {
                     let notice = Notice::decode(value.bytes().ok()?).ok()?;
                     (exchange.version, exchange.list) = (notice.version, notice.list?);
                 }
-                3 => exchange.has_lapsed = value.varint().ok()? != 0,
+                3 => exchange.is_suspended = value.varint().ok()? != 0,
                 4 => exchange.is_private = value.varint().ok()? != 0,
                 15 => exchange.is_partial = value.varint().ok()? != 0,
                 16 => exchange.forgets_at = Some(Time::from_nanos(value.varint().ok()?)),
                 _ => {}
             }
         }
-        exchange.is_partial &= exchange.has_lapsed || !exchange.list.is_empty();
+        exchange.is_partial &= exchange.is_suspended || !exchange.list.is_empty();
         Some((peer?, Self { row, ..exchange }))
     }
 }

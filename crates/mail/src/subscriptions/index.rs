@@ -41,7 +41,7 @@ pub(super) enum Access {
     /// indexed to count what it misses.
     None,
     /// A subscription that has lapsed gets none either, and is indexed for the same reason.
-    Lapsed {
+    Suspended {
         is_visitor: bool,
     },
 }
@@ -129,12 +129,12 @@ impl Index {
     pub(super) fn next_in_turn(
         &mut self,
         pool: usize,
-        last_turn: impl Fn(Member) -> Option<u64>,
+        last_chosen: impl Fn(Member) -> Option<u64>,
         is_eligible: impl Fn(Member) -> bool,
     ) -> Option<Member> {
         let order = &mut self.pools[pool].order;
         loop {
-            let is_outdated = |(turn, _, member): &(_, _, Member)| *turn != last_turn(*member);
+            let is_outdated = |(turn, _, member): &(_, _, Member)| *turn != last_chosen(*member);
             let first @ (_, tie, member) = *order
                 .iter()
                 .find(|entry| is_outdated(entry) || is_eligible(entry.2))?;
@@ -142,7 +142,7 @@ impl Index {
                 return Some(member);
             }
             order.remove(&first);
-            order.insert((last_turn(member), tie, member));
+            order.insert((last_chosen(member), tie, member));
         }
     }
 }

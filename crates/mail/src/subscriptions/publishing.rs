@@ -23,20 +23,20 @@ const MIN_SHARED: usize = 256;
 
 /// The turn at which each member of a queue group was last chosen.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Turns {
+pub(super) struct RoundRobin {
     /// The value of `choices` when each member was last chosen.
     members: BTreeMap<Member, u64>,
     /// The number of choices so far.
     choices: u64,
 }
 
-impl Turns {
-    pub(super) fn last(&self, member: Member) -> Option<u64> {
+impl RoundRobin {
+    pub(super) fn last_chosen(&self, member: Member) -> Option<u64> {
         self.members.get(&member).copied()
     }
 
     /// Records that `member` has been chosen.
-    pub(super) fn take(&mut self, member: Member) {
+    pub(super) fn mark_chosen(&mut self, member: Member) {
         self.choices += 1;
         self.members.insert(member, self.choices);
     }
@@ -56,7 +56,7 @@ pub(super) struct Omitted {
     /// other member.
     pub(super) former: usize,
     /// The same for subscriptions that have lapsed.
-    pub(super) lapsed: usize,
+    pub(super) suspended: usize,
 }
 
 /// A subscription that matches a publication.
@@ -74,7 +74,7 @@ pub(super) struct Target {
     /// Whether it is closed, or its peer cannot be reached.
     pub(super) is_absent: bool,
     /// Whether it lapses if it has no room: a crashed subscriber must not hold up the others.
-    pub(super) may_lapse: bool,
+    pub(super) may_suspend: bool,
     /// The id that an idempotency key gives its copy.
     pub(super) id: Option<Id>,
 }
@@ -91,9 +91,9 @@ struct Plan {
     /// The audiences without room, each with a peer that is owed the copy.
     full: Vec<(Public, Members)>,
     /// The peers without room whose subscriptions lapse instead.
-    lapsing: Vec<Public>,
+    to_suspend: Vec<Public>,
     /// The number of audiences that get no copy for that reason.
-    lapsed: usize,
+    suspended: usize,
 }
 
 impl<P: Host> Layer<'_, P> {
@@ -106,7 +106,7 @@ impl<P: Host> Layer<'_, P> {
         let only_next_member = self.state.waiting.len() == 0;
         let (mut audiences, mut omitted) = self.find_audiences(publish, only_next_member, cx);
         let mut plan = self.plan_copies(tag, &audiences, length, cx.config());
-        if only_next_member && !(plan.full.is_empty() && plan.lapsing.is_empty()) {
+        if only_next_member && !(plan.full.is_empty() && plan.to_suspend.is_empty()) {
             (audiences, _) = self.audiences(publish, cx);
             plan = self.plan_copies(tag, &audiences, length, cx.config());
         }
@@ -121,7 +121,7 @@ impl<P: Host> Layer<'_, P> {
                 self.state
                     .note_dropped(DropReason::Refused, &publish.draft.topic, 1, cx);
                 // A retry must not count them twice.
-                omitted.lapsed = 0;
+                omitted.suspended = 0;
                 Err(no_room(&publish.draft.topic, *peer))
             }
             _ => Ok(self.apply_plan(plan, publish, cx)),
@@ -142,7 +142,7 @@ impl<P: Host> Layer<'_, P> {
         let count = publish.transient.len().max(1);
         let visitors = usize::from(omitted.has_visitor);
         let former = omitted.former;
-        (self.state).note_dropped(DropReason::Lapsed, topic, count * omitted.lapsed, cx);
+        (self.state).note_dropped(DropReason::Lapsed, topic, count * omitted.suspended, cx);
         if !has_no_audience {
             (self.state).note_dropped(DropReason::Visitor, topic, count * visitors, cx);
             return (self.state).note_dropped(DropReason::Former, topic, count * former, cx);
@@ -165,7 +165,7 @@ impl<P: Host> Layer<'_, P> {
                 || warning(why),
             );
         }
-        if omitted.lapsed > 0 {
+        if omitted.suspended > 0 {
             return;
         }
         let unknown = self
@@ -223,15 +223,16 @@ impl<P: Host> Layer<'_, P> {
                 && let Some(target) = audience.iter().find(fits)
             {
                 plan.chosen.push(target.clone());
-            } else if let Some(owed) = audience.iter().find(|it| !it.may_lapse) {
-                plan.full.push((owed.member.0, members));
+            } else if let Some(required) = audience.iter().find(|it| !it.may_suspend) {
+                plan.full.push((required.member.0, members));
             } else {
-                plan.lapsing.extend(audience.iter().map(|it| it.member.0));
-                plan.lapsed += 1;
+                plan.to_suspend
+                    .extend(audience.iter().map(|it| it.member.0));
+                plan.suspended += 1;
             }
         }
-        let lapses = |it: &Target| it.may_lapse && plan.lapsing.contains(&it.member.0);
-        plan.lapsed += plan.chosen.extract_if(.., |it| lapses(it)).count();
+        let is_suspended = |it: &Target| it.may_suspend && plan.to_suspend.contains(&it.member.0);
+        plan.suspended += plan.chosen.extract_if(.., |it| is_suspended(it)).count();
         plan
     }
 
@@ -247,12 +248,12 @@ impl<P: Host> Layer<'_, P> {
         let count = |test: &dyn Fn(&Target) -> bool| {
             audiences.iter().filter(|it| it.iter().all(test)).count()
         };
-        let theirs = count(&|it| it.member.0 == peer).max(1);
+        let to_peer = count(&|it| it.member.0 == peer).max(1);
         let outgoing = count(&|it| it.member.0 != me);
         // `each` limits the queued messages per contact, `all` their total, and `room` the bytes.
-        (peer == me || theirs <= config.each)
+        (peer == me || to_peer <= config.each)
             && outgoing <= config.all
-            && theirs.max(outgoing) * length <= config.room
+            && to_peer.max(outgoing) * length <= config.room
     }
 
     /// Returns the number of audiences that have a copy.
@@ -265,7 +266,7 @@ impl<P: Host> Layer<'_, P> {
         let shared = body.map(|body| self.with_mail(cx, |mail, cx| mail.share_body(body, cx)));
         for target in &plan.chosen {
             if target.group.is_some() && !target.is_queue {
-                self.state.turns.take(target.member);
+                self.state.round_robin.mark_chosen(target.member);
             }
             match target.job_group() {
                 Some(group) => self.add_job(group, target.id, publish, cx),
@@ -276,10 +277,10 @@ impl<P: Host> Layer<'_, P> {
         self.state
             .note_dropped(DropReason::Skipped, topic, plan.full.len(), cx);
         self.state
-            .note_dropped(DropReason::Lapsed, topic, plan.lapsed, cx);
+            .note_dropped(DropReason::Lapsed, topic, plan.suspended, cx);
         // Last, because it admits waiting sends, which could take the reserved room.
-        for peer in plan.lapsing {
-            self.lapse(peer, cx);
+        for peer in plan.to_suspend {
+            self.suspend(peer, cx);
         }
         plan.chosen.len() + plan.repeated
     }

@@ -60,7 +60,7 @@ struct Pending {
     tag: Tag,
     call: Call,
     /// The audiences that are left. `None`: it has gone to none, and may still be refused.
-    owed: Option<BTreeSet<AudienceId>>,
+    left: Option<BTreeSet<AudienceId>>,
     /// The subscriptions that it waits for. One that goes to all or to none keeps those that have
     /// room again, or other publications could fill them in turns for ever.
     awaited: BTreeSet<Member>,
@@ -72,7 +72,7 @@ impl Pending {
     /// Returns whether it may go on before earlier ones: at a deadline, or to a new group member.
     fn depends_on_time(&self) -> bool {
         let is_group = |it: &AudienceId| matches!(it, AudienceId::Group(_));
-        self.call.deadline.is_some() || self.owed.iter().flatten().any(is_group)
+        self.call.deadline.is_some() || self.left.iter().flatten().any(is_group)
     }
 }
 
@@ -130,8 +130,8 @@ impl Outgoing {
     /// Returns the publications that have not left, as topics with counts for each audience.
     /// `drain` waits for them, and `close` counts them as dropped.
     pub(super) fn unsent(&self) -> impl Iterator<Item = (&str, usize)> {
-        self.waiting.iter().map(|Pending { call, owed, .. }| {
-            let count = call.publish.transient.len() * owed.as_ref().map_or(1, BTreeSet::len);
+        self.waiting.iter().map(|Pending { call, left, .. }| {
+            let count = call.publish.transient.len() * left.as_ref().map_or(1, BTreeSet::len);
             (call.publish.draft.topic.as_str(), count)
         })
     }
@@ -176,7 +176,7 @@ impl<P: Host> Layer<'_, P> {
         let pending = Pending {
             tag,
             call,
-            owed: None,
+            left: None,
             awaited: BTreeSet::new(),
             count: 0,
         };
@@ -187,8 +187,8 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn abandon_transient(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         let waiting = &mut self.state.outgoing.waiting;
         let at = waiting.iter().position(|it| it.tag == tag);
-        if let Some(Pending { call, owed, .. }) = at.and_then(|at| waiting.remove(at)) {
-            let count = call.publish.transient.len() * owed.map_or(0, |it| it.len());
+        if let Some(Pending { call, left, .. }) = at.and_then(|at| waiting.remove(at)) {
+            let count = call.publish.transient.len() * left.map_or(0, |it| it.len());
             (self.state).note_dropped(DropReason::Cancelled, &call.publish.draft.topic, count, cx);
         }
     }
@@ -204,9 +204,9 @@ impl<P: Host> Layer<'_, P> {
                 target.is_absent = !self.may_stream(target.member, is_private, cx);
             }
         }
-        if let Some(owed) = &pending.owed {
-            audiences.retain(|it| owed.contains(&AudienceId::of(it)));
-            let ended = owed.len().saturating_sub(audiences.len()) * publish.transient.len();
+        if let Some(left) = &pending.left {
+            audiences.retain(|it| left.contains(&AudienceId::of(it)));
+            let ended = left.len().saturating_sub(audiences.len()) * publish.transient.len();
             (self.state).note_dropped(DropReason::Ended, &publish.draft.topic, ended, cx);
         }
         if publish.skips_full && !publish.waits && deadline.is_none() {
@@ -258,14 +258,14 @@ impl<P: Host> Layer<'_, P> {
                 Choice::Wait => {}
             }
         }
-        if pending.owed.is_none() {
+        if pending.left.is_none() {
             self.note_omissions(publish, audiences.is_empty(), omitted, cx);
         }
         if full.is_empty() {
             return reply(pending.tag, Reply::Published(Ok(pending.count)), cx);
         }
         pending.awaited = awaited.collect();
-        pending.owed = Some(full.iter().map(|it| AudienceId::of(it)).collect());
+        pending.left = Some(full.iter().map(|it| AudienceId::of(it)).collect());
         self.state.outgoing.hold(pending, cx);
     }
 
@@ -354,7 +354,7 @@ impl<P: Host> Layer<'_, P> {
     /// Returns whether the subscription has got the batch, as far as this peer knows.
     fn send_batch(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, P>) -> bool {
         if target.group.is_some() {
-            self.state.turns.take(target.member);
+            self.state.round_robin.mark_chosen(target.member);
         }
         let stream = self.state.outgoing.streams.get_mut(&target.member);
         let Some(stream) = stream.filter(|_| target.takes_transient) else {

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use peerglass_core::Time;
 
-use super::link::{Link, bytes_in, service};
+use super::link::{Link, bytes_in, service_time};
 
 /// A waiting packet: the caller's key for it, and its size.
 type Entry = (usize, u64);
@@ -51,7 +51,7 @@ impl Backlog {
 
     /// Inserts a zero-size entry after the last one that matches `is_ahead`. Returns false, and
     /// inserts nothing, if none matches.
-    pub(crate) fn follow(&mut self, key: usize, is_ahead: &dyn Fn(usize) -> bool) -> bool {
+    pub(crate) fn insert_after(&mut self, key: usize, is_ahead: &dyn Fn(usize) -> bool) -> bool {
         let last = self.entries.iter().rposition(|(key, _)| is_ahead(*key));
         last.inspect(|last| self.entries.insert(last + 1, (key, 0)))
             .is_some()
@@ -94,7 +94,7 @@ impl Backlog {
         let mut done = self.done;
         self.entries.iter().map(move |(key, bytes)| {
             if let Some(rate) = self.rate {
-                time += service(bytes - core::mem::take(&mut done), rate);
+                time += service_time(bytes - core::mem::take(&mut done), rate);
             }
             (*key, time)
         })

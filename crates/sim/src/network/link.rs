@@ -84,7 +84,7 @@ impl Link {
         if !self.has_room(bytes_in(start.since(now).as_nanos(), rate), bytes) {
             return None;
         }
-        *busy_until = start + service(bytes, rate);
+        *busy_until = start + service_time(bytes, rate);
         Some(*busy_until)
     }
 
@@ -106,7 +106,7 @@ impl Default for Link {
 /// Returns the transmission time of `bytes`. It is at least a nanosecond, so that no two packets
 /// leave at one instant and their order is kept.
 #[inline]
-pub(super) fn service(bytes: u64, rate: u64) -> core::time::Duration {
+pub(super) fn service_time(bytes: u64, rate: u64) -> core::time::Duration {
     const BIT_NANOS: u64 = 8_000_000_000;
     let nanos = match bytes.checked_mul(BIT_NANOS) {
         Some(work) => work.div_ceil(rate),

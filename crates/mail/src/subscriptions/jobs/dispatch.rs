@@ -154,7 +154,7 @@ impl<P: Host> Layer<'_, P> {
         if was_idle {
             self.schedule_poll(member, self.mail.exchange_timeout(to, cx.config()), cx);
         }
-        self.state.turns.take(member);
+        self.state.round_robin.mark_chosen(member);
         self.update_free_list(member);
         // Last, because this peer's own subscription may answer at once.
         self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));
@@ -206,7 +206,7 @@ impl<P: Host> Layer<'_, P> {
             && let Some(group) = interest.queue.clone()
         {
             let pattern = interest.pattern.clone();
-            let rank = (held, self.state.turns.last(member), member);
+            let rank = (held, self.state.round_robin.last_chosen(member), member);
             self.state.jobs.set_ready(&group);
             self.state.jobs.workers.set_free(group, pattern, rank);
         }

@@ -85,13 +85,13 @@ impl NetLink {
             _ => Tier::Slow,
         };
         let typical = seconds(round_trip, "set the round trip")?;
-        let lan = About::new(name, tier);
+        let defaults = About::new(name, tier);
         let about = About {
             is_private,
             frame,
             typical,
-            patience: lan.patience.max(typical.saturating_mul(4)),
-            ..lan
+            patience: defaults.patience.max(typical.saturating_mul(4)),
+            ..defaults
         };
         Ok(Self(Arc::new(Shared {
             about,

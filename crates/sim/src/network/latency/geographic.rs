@@ -152,10 +152,10 @@ impl Default for Geographic {
 /// accurate for nearby points.
 #[must_use]
 pub fn distance_km(a: &City, b: &City) -> f64 {
-    let half_chord = |degrees: f64| libm::pow(libm::sin(degrees.to_radians() / 2.0), 2.0);
+    let haversine_of = |degrees: f64| libm::pow(libm::sin(degrees.to_radians() / 2.0), 2.0);
     let cos_product = libm::cos(a.latitude.to_radians()) * libm::cos(b.latitude.to_radians());
-    let haversine =
-        half_chord(a.latitude - b.latitude) + cos_product * half_chord(a.longitude - b.longitude);
+    let haversine = haversine_of(a.latitude - b.latitude)
+        + cos_product * haversine_of(a.longitude - b.longitude);
     2.0 * EARTH_KM * libm::asin(libm::sqrt(haversine.min(1.0)))
 }
 

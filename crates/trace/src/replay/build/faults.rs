@@ -73,10 +73,12 @@ impl Faults {
                 };
                 self.begin(record, "paused", now, end, store);
             }
-            Some(Kind::Fault) if name == "cut" => self.rule("partition", detail, now, peers, store),
+            Some(Kind::Fault) if name == "cut" => {
+                self.on_rule("partition", detail, now, peers, store);
+            }
             Some(Kind::Fault) => {
                 if let Some(kind) = LINK_FAULTS.into_iter().find(|kind| *kind == name) {
-                    self.rule(kind, detail, now, peers, store);
+                    self.on_rule(kind, detail, now, peers, store);
                 }
                 match PEER_FAULTS.into_iter().find(|kind| *kind == name) {
                     Some(kind) if is_recovery(detail) => self.end(record.peer, kind, now, store),
@@ -151,7 +153,7 @@ impl Faults {
         }
     }
 
-    fn rule(
+    fn on_rule(
         &mut self,
         kind: &'static str,
         detail: &str,
