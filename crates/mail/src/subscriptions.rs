@@ -17,10 +17,10 @@
 //! publication is neither stored nor retransmitted.
 //!
 //! A peer's *list* is all of its interests, and an *exchange* keeps the lists in sync with one
-//! contact. A subscription that is not durable *lapses* (is suspended) while its peer does not
-//! answer. A *pool* is a set of subscriptions that differ only in their peers. Members of a queue
-//! group take *turns*, round robin. A *worker* is a member with `prefetch` *slots*, each of which
-//! holds one job.
+//! contact. A subscription that is not durable is suspended while its peer does not answer;
+//! metrics and the manual call it *lapsed*. A *pool* is a set of subscriptions that differ only in
+//! their peers. Members of a queue group are chosen round robin. A *worker* is a member with
+//! `prefetch` *slots*, each of which holds one job.
 //!
 //! Transient publications to one subscription form a *stream*. The subscriber reports what it has
 //! read or lost in a *credit*, and a *probe* is an empty batch that asks for one.

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The signature also covers the authority's key, the length of an epoch and the network's rates.
-//! A descriptor is thus valid under later editions of its directory, unless they change those.
+//! A descriptor is thus valid under later versions of its directory, unless they change those.
 
 use peerglass_core::Time;
 

@@ -20,7 +20,9 @@ pub(super) enum DropReason {
     DeadLetter,
     Ended,
     Expired,
+    /// The subscriber is a former member of the closed network.
     Former,
+    /// The subscription is suspended, because its peer stopped answering.
     Lapsed,
     Lost,
     Misdirected,

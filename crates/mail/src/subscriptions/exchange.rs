@@ -6,7 +6,7 @@
 //! subscribed exchange nothing.
 //!
 //! There is no heartbeat. A query also probes a subscriber that is offline or acknowledges no
-//! copies. If that stays unanswered, the subscriptions that are not durable *lapse* until the
+//! copies. If that stays unanswered, the subscriptions that are not durable are suspended until the
 //! contact answers again. What they miss is counted for a day, and then they are forgotten.
 //!
 //! A private publication must cause no frame on a plain transport. It therefore makes the exchange
@@ -33,9 +33,9 @@ use crate::mail::control::Control;
 const ROW: &str = "interests";
 /// The time for which copies may stay unacknowledged before their subscriber is probed.
 const PROBE_DELAY: Duration = Duration::from_secs(10);
-/// The grace period after a query's timeout, after which subscriptions lapse.
+/// The grace period after a query's timeout, after which subscriptions are suspended.
 const LEASE: Duration = Duration::from_secs(120);
-/// The time for which subscriptions that have lapsed are remembered.
+/// The time for which suspended subscriptions are remembered.
 const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 /// The longest interval between the notices of a query, in timeouts.
 const LONGEST_BACKOFF: u32 = 15;
@@ -65,7 +65,7 @@ pub(super) struct Exchange {
     version: Version,
     /// Whether the contact has stopped answering, so that only its durable subscriptions count.
     is_suspended: bool,
-    /// The date at which the subscriptions that have lapsed are forgotten.
+    /// The date at which the suspended subscriptions are forgotten.
     forgets_at: Option<Time>,
     /// Whether the list lacks forgotten subscriptions, or the fields that a version up to 0.1.3 did
     /// not save.
@@ -112,7 +112,7 @@ impl Exchanges {
         self.all.get(&peer)
     }
 
-    /// Returns the subscriptions of contacts, except those that have lapsed.
+    /// Returns the subscriptions of contacts, except suspended ones.
     pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
         self.all.iter().flat_map(|(peer, exchange)| {
             let live = exchange
@@ -123,7 +123,7 @@ impl Exchanges {
         })
     }
 
-    /// Returns the subscriptions that have lapsed, and are not forgotten yet.
+    /// Returns the suspended subscriptions that are not forgotten yet.
     pub(super) fn suspended(&self) -> impl Iterator<Item = (Public, &Interest)> {
         let exchanges = self
             .all
@@ -433,7 +433,7 @@ impl<P: Host> Layer<'_, P> {
         self.cancel_copies(peer, |it| it.is_durable, DropReason::Lapsed, cx);
     }
 
-    /// Forgets the subscriptions that lapsed long ago. A contact that returns states them again.
+    /// Forgets the subscriptions suspended long ago. A contact that returns states them again.
     fn forget_suspended(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         if !exchange.is_suspended || exchange.non_durable().next().is_none() {
@@ -474,7 +474,7 @@ impl<P: Host> Layer<'_, P> {
 }
 
 impl Exchange {
-    /// Returns one of the contact's subscriptions, unless it has lapsed.
+    /// Returns one of the contact's subscriptions, unless it is suspended.
     pub(super) fn interest(&self, id: u64) -> Option<&Interest> {
         let at = self.list.binary_search_by_key(&id, |it| it.id).ok()?;
         Some(&self.list[at]).filter(|it| it.is_durable || !self.is_suspended)
@@ -500,7 +500,8 @@ impl Exchange {
     }
 
     /// Drops a query that has timed out, so that calls wait for the next. It does so once, or a
-    /// contact that announces itself but never answers would keep delaying calls, and never lapse.
+    /// contact that announces itself but never answers would keep delaying calls, and never be
+    /// suspended.
     fn restart_query(&mut self, now: Time) -> bool {
         let is_stale = |it: &mut Query| it.deadline <= now && !self.has_restarted;
         let restarts = self.query.take_if(is_stale).is_some();

@@ -40,7 +40,7 @@ pub(super) enum Access {
     /// A former member of this peer's group (closed network) gets none, and takes no jobs. It is
     /// indexed to count what it misses.
     None,
-    /// A subscription that has lapsed gets none either, and is indexed for the same reason.
+    /// A suspended subscription gets none either, and is indexed for the same reason.
     Suspended {
         is_visitor: bool,
     },

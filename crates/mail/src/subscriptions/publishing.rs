@@ -1,7 +1,8 @@
-//! Finding room for the copies of a publication, and saving them.
+//! Fan-out: queues one copy of a publication for each matching subscription or queue group.
 //!
-//! A [`Plan`] finds room for all copies before anything changes, and one handler saves them in one
-//! transaction. A publication therefore goes to all of its subscriptions or has no effect.
+//! A [`Plan`] reserves queue space for all copies before anything changes, and one handler saves
+//! them in one transaction. A publication therefore goes to all of its subscriptions or has no
+//! effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use crate::mail::copies::Reserved;
 /// Shorter bodies are saved with each copy, because a row of their own would save nothing.
 const MIN_SHARED: usize = 256;
 
-/// The turn at which each member of a queue group was last chosen.
+/// Round-robin state: the order in which the members of queue groups were last chosen.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RoundRobin {
     /// The value of `choices` when each member was last chosen.
@@ -55,7 +56,7 @@ pub(super) struct Omitted {
     /// The subscriptions of former members of the closed network, and the queue groups that have no
     /// other member.
     pub(super) former: usize,
-    /// The same for subscriptions that have lapsed.
+    /// The same for suspended subscriptions.
     pub(super) suspended: usize,
 }
 
@@ -67,13 +68,13 @@ pub(super) struct Target {
     pub(super) is_durable: bool,
     /// Whether it takes jobs from its group's queue, instead of copies.
     pub(super) is_worker: bool,
-    /// Whether it stands for that queue, and so takes no turn.
+    /// Whether it stands for that whole queue, and so does not advance the round robin.
     pub(super) is_queue: bool,
     pub(super) takes_transient: bool,
     pub(super) reports_backlog: bool,
     /// Whether it is closed, or its peer cannot be reached.
     pub(super) is_absent: bool,
-    /// Whether it lapses if it has no room: a crashed subscriber must not hold up the others.
+    /// Whether a full queue suspends it: a crashed subscriber must not block the others.
     pub(super) may_suspend: bool,
     /// The id that an idempotency key gives its copy.
     pub(super) id: Option<Id>,
@@ -88,9 +89,9 @@ struct Plan {
     chosen: Vec<Target>,
     /// The number of audiences whose copy with the same idempotency key has not failed.
     repeated: usize,
-    /// The audiences without room, each with a peer that is owed the copy.
+    /// The audiences with full queues, each with a peer whose subscription cannot be suspended.
     full: Vec<(Public, Members)>,
-    /// The peers without room whose subscriptions lapse instead.
+    /// The peers with full queues whose subscriptions are suspended instead.
     to_suspend: Vec<Public>,
     /// The number of audiences that get no copy for that reason.
     suspended: usize,

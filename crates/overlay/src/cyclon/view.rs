@@ -124,6 +124,7 @@ mod tests {
             ours.merge(&back, &sent, CAPACITY, me);
 
             prop_assert!(ours.len() <= CAPACITY && theirs.len() <= CAPACITY);
+            // The initiator is now in its shuffle partner's view.
             prop_assert!(theirs.contacts().contains(&me), "who asks is known to whom it asked");
             all.insert(me);
             all.remove(&other);

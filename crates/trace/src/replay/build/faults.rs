@@ -1,10 +1,10 @@
-//! The table `faults`: the faults that last. All others are only notes.
+//! The table `faults`: the faults that have a duration. All others are only notes.
 //!
 //! The simulator records a fault's parameters as text (`peerglass_core::stored_text`):
 //!
 //! | record | row |
 //! |---|---|
-//! | a peer's first `up` ends it | `unstarted` |
+//! | none: from time zero until a peer's first `up` | `unstarted` |
 //! | `down`, until `up` | `down` |
 //! | `freeze`: "it stands still for 2s" | `paused` |
 //! | `byzantine`, `slow`, `clock`, `access`, `disk`, until the next of that name | the same name |
