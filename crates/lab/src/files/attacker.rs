@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | lie about contacts | name the accomplices closest to the key | |
 //! | lie about values | carry an altered value | |
-//! | lie about providers | name the liar and some accomplices as providers | |
+//! | lie about providers | name the attacker and some accomplices as providers | |
 //! | corrupt, equivocate | omit half of the peers, alter the value | fail their hash check |
 //! | free ride | | are withheld |
 //!
@@ -22,7 +22,7 @@ use peerglass_sim::{Adversary, Altered};
 use crate::forgery;
 use crate::scenario::{Behaviour, Lie};
 
-/// The maximum number of accomplices that a liar names as providers.
+/// The maximum number of accomplices that an attacker names as providers.
 const FALSE_PROVIDERS: usize = 8;
 /// The maximum number of unanswered queries whose keys an attacker remembers.
 const MAX_PENDING: usize = 256;

@@ -13,7 +13,7 @@
 //!
 //! The version is the time of the put in nanoseconds of virtual time, so a later put is newer
 //! whichever peer issues it. The checksum covers the key, the version and the payload. It
-//! stands in for a signature: any peer could compute it, but simulated liars only flip bits
+//! stands in for a signature: any peer could compute it, but simulated attackers only flip bits
 //! ([`crate::scenario::Lie::Values`]).
 
 use peerglass_core::{Key, Time};

@@ -25,13 +25,13 @@
 //!
 //! There is no guarantee when most replicas are lost, during a partition, or under packet loss.
 //! There is none when attackers surround the key, because an eclipse makes them the k closest
-//! peers. Nor is there one for a reader that joined only through liars. A new peer learns all its
-//! contacts from its bootstrap peers. If they all withhold their contacts, it is isolated with
-//! them, and no implementation can distinguish that from a small network. With 13 liars among 32
-//! peers and three bootstrap contacts each, this happens to one new peer in fifteen.
+//! peers. Nor is there one for a reader that joined only through attackers. A new peer learns all
+//! its contacts from its bootstrap peers. If they all withhold their contacts, it is isolated with
+//! them, and no implementation can distinguish that from a small network. With 13 attackers among
+//! 32 peers and three bootstrap contacts each, this happens to one new peer in fifteen.
 //!
-//! *Other liars may violate this invariant*: honest holders do not help a reader whose lookup is
-//! misrouted. This is intended, as it exposes a stack that lacks defences. A k that is too small
+//! *Other attackers may violate this invariant*: honest holders do not help a reader whose lookup
+//! is misrouted. This is intended, as it exposes a stack that lacks defences. A k that is too small
 //! can also violate it. With k = 4, all four peers closest to a key may respond late. A lookup
 //! skips peers that exceed its soft timeout, because it cannot tell them from dead ones; otherwise
 //! every lookup that meets a dead peer would take 10 s instead of 2. With k = 20, enough other
