@@ -37,7 +37,7 @@ impl Issuer {
         Self { codes, transfers }
     }
 
-    /// Creates a code, which receivers can enter before [`Issuer::fill`] sets its offers.
+    /// Creates a code, which receivers can enter before [`Issuer::set_offers`] sets its offers.
     pub(crate) async fn issue(
         &self,
         node: &Node,
@@ -78,10 +78,10 @@ impl Issuer {
     }
 
     /// Sets the offers for which a code is exchanged.
-    pub(crate) async fn fill(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
+    pub(crate) async fn set_offers(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
         let code = code.parse().blaming_input(creating_code)?;
         self.transfers
-            .send_modify(|table| table.fill(&code, &offers));
+            .send_modify(|table| table.set_offers(&code, &offers));
         match self.codes.get() {
             Some(codes) => codes
                 .fill(&code, to_parcel(offers))

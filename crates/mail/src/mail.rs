@@ -293,7 +293,7 @@ impl Mail {
         }
         if self.identity.rotate(now, cx) {
             for contact in self.contacts.known.values_mut() {
-                contact.has_card = false;
+                contact.has_our_card = false;
             }
         }
         self.inbox.forget_ids(self.identity.ring().since(), now, cx);

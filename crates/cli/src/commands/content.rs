@@ -60,12 +60,12 @@ pub(crate) fn store(args: &StoreArgs, output: Output) -> Result<(), Failure> {
         let keep =
             |path: &Path, display_name: &str| store_one(args, path, Some(display_name), output);
         let files = output.files(args.data.data_dir.as_deref())?;
-        let scratch = piped::until_interrupted()?;
+        let scratch = piped::temp_file()?;
         return files.import_chunks(folder, scratch.directory(), keep);
     }
     for path in all_paths(args.parity.as_ref(), &args.paths)? {
         if piped::is_stdio(path) {
-            let piped = piped::until_interrupted()?;
+            let piped = piped::temp_file()?;
             piped::fill(piped.path())?;
             store_one(args, piped.path(), Some(PIPED), output)?;
         } else {
@@ -115,7 +115,7 @@ pub(crate) fn retrieve(args: &RetrieveArgs, output: Output) -> Result<(), Failur
         (None, None) => return Ok(()),
     };
     let piped = match args.out.as_deref().is_some_and(piped::is_stdio) {
-        true => Some(piped::until_interrupted()?),
+        true => Some(piped::temp_file()?),
         false => None,
     };
     let out = piped.as_ref().map(Piped::path).or(args.out.as_deref());
@@ -168,7 +168,7 @@ fn export(
     folder: &Path,
     output: Output,
 ) -> Result<(), Failure> {
-    let scratch = piped::until_interrupted()?;
+    let scratch = piped::temp_file()?;
     files.export_chunks(what, folder, scratch.directory(), &mut |file| {
         let path = one_line(&file.path);
         let bytes = HumanBytes(file.bytes);

@@ -17,7 +17,7 @@ pub(crate) fn is_stdio(path: &Path) -> bool {
 
 /// Creates a temporary file that Ctrl-C removes before it ends the program. For commands without a
 /// runtime.
-pub(crate) fn until_interrupted() -> Result<Piped, Failure> {
+pub(crate) fn temp_file() -> Result<Piped, Failure> {
     let piped = Piped::new()?;
     let directory = piped.directory().to_owned();
     when_interrupted(move || {

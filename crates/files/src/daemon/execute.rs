@@ -96,7 +96,7 @@ impl Service {
                 self.withdraw(&parse_code(&code)?).await;
                 Ok(Vec::new())
             }
-            Request::Fill(code, offers) => self.codes.fill(&code, offers).await.map(nothing),
+            Request::Fill(code, offers) => self.codes.set_offers(&code, offers).await.map(nothing),
             Request::Offer(offers) => self.list(offers).await.map(nothing),
             Request::Unlist(cid) => {
                 let cid = parse_cid(&cid).while_doing(|| "unlist it".to_owned())?;
@@ -150,14 +150,16 @@ impl Service {
     async fn share(&self, request: &ShareRequest, reporter: &Reporter) -> Result<Share, Error> {
         let path = request.path.path();
         let once = match &request.once {
-            Some(code) => Some((parse_code(code)?, self.lasting_shares(&path).await?)),
+            Some(code) => Some((parse_code(code)?, self.permanent_shares(&path).await?)),
             None => None,
         };
         let (share, ticket) = import_share(self, &path, request, reporter, |_| {}).await?;
         let node = self.node.clone();
         let root = ticket.cid;
         self.update(|table| match &once {
-            Some((code, lasting)) => table.shared_once(code, (path, root), lasting.contains(&root)),
+            Some((code, permanent)) => {
+                table.shared_once(code, (path, root), permanent.contains(&root))
+            }
             None => table.shared(&(path, root)),
         });
         // Sharing again removes the share from the LAN listing, until a request lists it again.

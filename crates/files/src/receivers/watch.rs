@@ -81,7 +81,7 @@ impl Service {
         transfers.extend(status.iter().flat_map(|status| unconfirmed(&table, status)));
         Ok(Snapshot {
             transfers,
-            has_lasting: issued.has_lasting,
+            has_lasting: issued.has_permanent,
             // Report the ending only after the code's `once` shares have been removed.
             ending: issued.ending().filter(|_| issued.temporary.is_empty()),
         })

@@ -162,9 +162,9 @@ impl Service {
         self.persist(move |saved| {
             // A share that was not handed to a daemon ends with this node.
             let is_handed = |offer: &Offer| offer.root().is_some_and(|it| saved.is_handed(&it));
-            let lasting = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
+            let permanent = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
             (saved.listed).retain(|old| offers.iter().all(|new| new.name != old.name));
-            saved.listed.extend(lasting);
+            saved.listed.extend(permanent);
         })
         .await;
         Ok(())

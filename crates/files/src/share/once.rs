@@ -4,8 +4,8 @@
 //! that was shared at the same path before, or is shared there later without the option, stays.
 //! If the node is killed first, the store removes the share when it is next opened.
 //!
-//! Such a share is *temporary*; an ordinary share is *lasting*. A temporary share is *due* once its
-//! code has ended. A link's `grace` period delays that, so that a browser can download again.
+//! Such a share is *temporary*; an ordinary share is *permanent*. A temporary share is *due* once
+//! its code has ended. A link's `grace` period delays that, so that a browser can download again.
 
 use std::path::{Path, PathBuf};
 
@@ -21,8 +21,8 @@ use crate::tasks::blocking;
 use crate::transfers::table::Table;
 
 impl Service {
-    /// Returns the CIDs of the ordinary shares at `path`.
-    pub(crate) async fn lasting_shares(&self, path: &Path) -> Result<Vec<Cid>, Error> {
+    /// Returns the CIDs of the permanent shares at `path`.
+    pub(crate) async fn permanent_shares(&self, path: &Path) -> Result<Vec<Cid>, Error> {
         let store = self.node.store().clone();
         let path = resolved(path);
         let temporary = self.transfers.borrow().temporary(|_| true);
@@ -90,7 +90,7 @@ impl Service {
                 let before = issued.temporary.len();
                 issued.temporary.retain(|share| !due.contains(share));
                 issued.is_final |= issued.temporary.len() < before;
-                issued.has_lasting |= failure.is_some() && issued.temporary.len() < before;
+                issued.has_permanent |= failure.is_some() && issued.temporary.len() < before;
             }
         });
         if let Some(why) = failure {

@@ -245,7 +245,7 @@ impl Plan {
             if self.options.listed {
                 service.listed.add(node, offers.clone()).await?;
             }
-            service.codes.fill(&code.to_string(), offers).await?;
+            service.codes.set_offers(&code.to_string(), offers).await?;
             Ok::<_, Error>(all)
         };
         let report_progress = async {

@@ -1,4 +1,4 @@
-//! Records which shares end with their code (*temporary* shares, as opposed to *lasting* ones).
+//! Records which shares end with their code (*temporary* shares, as opposed to *permanent* ones).
 //! `share::once` ends them.
 
 use std::path::PathBuf;
@@ -9,10 +9,10 @@ use peerglass_store::Cid;
 use super::table::Table;
 
 impl Table {
-    /// Records that a share was made for `code`, and whether it `is_lasting` nevertheless.
-    pub(crate) fn shared_once(&mut self, code: &Code, share: (PathBuf, Cid), is_lasting: bool) {
+    /// Records that a share was made for `code`, and whether it `is_permanent` nevertheless.
+    pub(crate) fn shared_once(&mut self, code: &Code, share: (PathBuf, Cid), is_permanent: bool) {
         match self.issued(code) {
-            Some(issued) if is_lasting => issued.has_lasting = true,
+            Some(issued) if is_permanent => issued.has_permanent = true,
             Some(issued) => issued.temporary.push(share),
             None => {}
         }
@@ -28,7 +28,7 @@ impl Table {
     /// Notes an ordinary share, which no code may end.
     pub(crate) fn shared(&mut self, share: &(PathBuf, Cid)) {
         for issued in &mut self.codes {
-            issued.has_lasting |= issued.temporary.contains(share);
+            issued.has_permanent |= issued.temporary.contains(share);
             issued.temporary.retain(|temporary| temporary != share);
         }
     }

@@ -57,8 +57,8 @@ pub(crate) struct Issued {
     pub(crate) temporary: Vec<(PathBuf, Cid)>,
     /// Whether the node exists only for this code.
     pub(super) ends_node: bool,
-    /// Whether one of its shares is also an ordinary share.
-    pub(crate) has_lasting: bool,
+    /// Whether one of its shares is also a permanent share.
+    pub(crate) has_permanent: bool,
     /// Whether its temporary shares have ended, so that its receivers' states are final.
     pub(crate) is_final: bool,
 }
@@ -132,13 +132,13 @@ impl Table {
             is_withdrawn: false,
             temporary: Vec::new(),
             ends_node: false,
-            has_lasting: false,
+            has_permanent: false,
             is_final: false,
         });
     }
 
     /// Sets the offers of a code.
-    pub(crate) fn fill(&mut self, code: &Code, offers: &[Offer]) {
+    pub(crate) fn set_offers(&mut self, code: &Code, offers: &[Offer]) {
         let item = |offer: &Offer| {
             let ticket: Ticket = offer.ticket.parse().ok()?;
             Some(Item::new(
@@ -252,7 +252,7 @@ impl Table {
         self.codes.iter().any(|issued| {
             let mut items = issued.receivers.iter().flat_map(|it| &it.items);
             items.any(|item| item.stream == Some(stream))
-                && (issued.ends_node || !issued.temporary.is_empty() && !issued.has_lasting)
+                && (issued.ends_node || !issued.temporary.is_empty() && !issued.has_permanent)
                 && issued.is_used_up()
                 && issued.receivers.iter().all(Receiver::has_answered)
         })

@@ -43,7 +43,7 @@ pub(super) enum Liveness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Provenance {
     /// Added by the application.
-    Chosen,
+    Explicit,
     /// Added automatically under [`Strangers::Welcome`](crate::Strangers::Welcome).
     AutoAdded,
     /// Introduced by a gateway, which alone vouches for it.
@@ -72,24 +72,24 @@ pub(crate) struct ContactState {
     /// The time when a visitor was last seen, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether the contact has encrypted for this peer's current key, and so needs no card.
-    pub(super) has_card: bool,
+    pub(super) has_our_card: bool,
     pub(super) sealer: Option<Sealer>,
     pub(crate) paths: Paths,
     pub(super) liveness: Liveness,
     /// Whether an attempt to reach the contact has failed since it last responded. If so, friends
     /// are asked to store and forward.
-    pub(super) is_away: bool,
+    pub(super) is_unreachable: bool,
     /// The backoff between repetitions of those requests.
     pub(super) backoff: Backoff,
     /// The last backoff before a search, while the contact announces itself but acknowledges
     /// nothing.
-    pub(super) pause: Duration,
+    pub(super) search_backoff: Duration,
     /// The start of the current wait for a response.
     pub(super) unanswered: Option<Time>,
     /// The ids of messages, and of the requests that their receiver saves.
     pub(super) message_ids: Sequence,
     pub(super) request_ids: Sequence,
-    /// The position of the latest message.
+    /// The sequence number of the latest message to the contact. It may jump at a restart.
     pub(super) position: u64,
     /// The messages that have not reached a final state.
     pub(crate) open: BTreeSet<QueueKey>,
@@ -123,19 +123,19 @@ impl ContactState {
             is_private: false,
             private_search: PrivateSearch::default(),
             is_friend,
-            provenance: Provenance::Chosen,
+            provenance: Provenance::Explicit,
             is_former: false,
             last_seen: None,
-            has_card: false,
+            has_our_card: false,
             sealer: None,
             paths: Paths::default(),
             liveness: Liveness::Silent {
                 delay: Duration::ZERO,
                 next: Time::ZERO,
             },
-            is_away: false,
+            is_unreachable: false,
             backoff: Backoff::default(),
-            pause: Duration::ZERO,
+            search_backoff: Duration::ZERO,
             unanswered: None,
             message_ids: Sequence::default(),
             request_ids: Sequence::default(),
@@ -203,7 +203,7 @@ impl ContactState {
             (true, ..) => Provenance::Introduced,
             (_, true, _) => Provenance::AutoAdded,
             (.., true) => Provenance::Member,
-            _ => Provenance::Chosen,
+            _ => Provenance::Explicit,
         };
         Some(Self {
             other_card,
@@ -269,7 +269,7 @@ fn is_recent(heard: Time, now: Time, announce: Duration) -> bool {
 #[derive(Clone, Copy, Debug)]
 struct Stranger {
     /// Whether it has sent more than its card.
-    has_written: bool,
+    has_sent_message: bool,
     /// Whether it was only seen on private transports.
     is_private: bool,
     /// Whether it has sent a plain card on a private transport. Dialling that card's addresses
@@ -281,8 +281,8 @@ struct Stranger {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Contacts {
     pub(super) known: BTreeMap<Public, ContactState>,
-    /// The friends, and at least the contacts that are online or have work pending. Searches for
-    /// each message cover only these, so that contacts which have left cost no time.
+    /// The friends, and at least the contacts that are online or have work pending. Per-message
+    /// scans cover only these, so that contacts which have left cost no time.
     active: BTreeSet<Public>,
     /// The row number of the next new contact.
     next: u64,
@@ -358,7 +358,7 @@ impl Contacts {
     /// Returns an unknown peer that has sent more than its card.
     pub(crate) fn unknown_sender(&self) -> Option<Public> {
         let mut strangers = self.strangers.iter();
-        strangers.find_map(|(peer, it)| it.has_written.then_some(*peer))
+        strangers.find_map(|(peer, it)| it.has_sent_message.then_some(*peer))
     }
 
     pub(crate) fn paths_mut(&mut self, peer: Public) -> Option<&mut Paths> {
@@ -369,7 +369,7 @@ impl Contacts {
     pub(crate) fn set_untrusted(&mut self, peer: Public, is_untrusted: bool) {
         self.get_mut(peer).unwrap().provenance = match is_untrusted {
             true => Provenance::AutoAdded,
-            false => Provenance::Chosen,
+            false => Provenance::Explicit,
         };
     }
 
@@ -431,7 +431,7 @@ impl Contacts {
     fn record_stranger(&mut self, peer: Public, now: Stranger) -> bool {
         let before = self.strangers.get(&peer).copied();
         let merged = before.map_or(now, |before| Stranger {
-            has_written: before.has_written || now.has_written,
+            has_sent_message: before.has_sent_message || now.has_sent_message,
             is_private: before.is_private && now.is_private,
             is_suspect: before.is_suspect || now.is_suspect,
         });
@@ -444,7 +444,7 @@ impl Contacts {
         {
             self.strangers.remove(&oldest);
         }
-        before.is_none_or(|before| now.has_written && !before.has_written)
+        before.is_none_or(|before| now.has_sent_message && !before.has_sent_message)
     }
 
     /// Learns the paths on a contact's card.

@@ -57,11 +57,11 @@ impl Mail {
         if let Some(card) = &card
             && self.strangers(cx) == Strangers::Ask
         {
-            let has_written = match self.identity.pass() {
+            let has_sent_message = match self.identity.pass() {
                 Some(pass) => items.iter().any(|item| starts_with_pass(item, pass)),
                 None => !items.iter().all(is_forwarding),
             };
-            self.report_stranger(card.clone(), path, has_written, cx);
+            self.report_stranger(card.clone(), path, has_sent_message, cx);
         }
         let (Some(path), Some((id, body))) = (path, items.iter().find_map(Item::forwarded)) else {
             return;

@@ -1,9 +1,9 @@
 //! Store and forward, the sender's side: friends hold messages for contacts who cannot be reached.
 //!
 //! ```text
-//!   alice ──hold this for bob──▶ carol            bob is away
+//!   alice ──hold this for bob──▶ carol            bob is offline
 //!   alice ◀──────stored ack───── carol            alice sees: held by carol
-//!                                carol ──▶ bob    hours later; alice may be away now
+//!                                carol ──▶ bob    hours later; alice may be offline now
 //!                                carol ◀── bob    stored ack; carol deletes it
 //!   alice ◀── carol ◀──stored ack, for alice ── bob
 //! ```
@@ -66,7 +66,7 @@ pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
 }
 
 impl Mail {
-    /// Asks friends to hold the queued messages of all contacts that are away.
+    /// Asks friends to hold the queued messages of all unreachable contacts.
     pub(super) fn request_all_holds(&mut self, cx: &mut Cx<'_, Self>) {
         for peer in self.contacts.select_active(ContactState::needs_friends) {
             self.request_holds(peer, cx);
@@ -282,6 +282,6 @@ fn limit_to_repeated_bytes<'a>(
 
 impl ContactState {
     fn needs_friends(&self) -> bool {
-        self.is_away && !self.open.is_empty()
+        self.is_unreachable && !self.open.is_empty()
     }
 }

@@ -258,7 +258,7 @@ impl Mail {
             return;
         }
         // The previous search was not answered.
-        contact.is_away |= !delay.is_zero();
+        contact.is_unreachable |= !delay.is_zero();
         let delay = (delay * 2).clamp(MIN_SEARCH_INTERVAL, MAX_SEARCH_INTERVAL);
         // Jitter keeps the retries of different peers apart.
         let jitter = cx.rng().duration(Duration::ZERO, delay * 2 / 5);

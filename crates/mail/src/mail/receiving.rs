@@ -236,7 +236,7 @@ impl Mail {
                 return None;
             }
         }
-        self.contacts.get_mut(peer)?.has_card |= origin.is_newest;
+        self.contacts.get_mut(peer)?.has_our_card |= origin.is_newest;
         self.mark_alive(peer, path, origin.is_fresh, cx);
         let mut acks = Vec::new();
         let mut is_handled = true;
@@ -308,7 +308,7 @@ impl Mail {
             }
             Item::NoContact => {
                 if let Some(contact) = self.contacts.get_mut(peer) {
-                    contact.has_card = false;
+                    contact.has_our_card = false;
                 }
                 Outcome::Nothing
             }

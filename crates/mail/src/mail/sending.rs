@@ -270,7 +270,8 @@ impl Mail {
         let is_private = contact.is_private
             || !cx.config().has_plain()
             || path.is_some_and(|path| cx.config().is_private(path));
-        let card = (!contact.has_card || forwards).then(|| self.identity.card(is_private).clone());
+        let card =
+            (!contact.has_our_card || forwards).then(|| self.identity.card(is_private).clone());
         let envelope = Envelope { card, items };
         contact.sealer.as_mut()?.seal(&envelope.encode())
     }
@@ -384,12 +385,12 @@ impl Mail {
                 contact.paths.prove(path);
             }
             contact.unanswered = None;
-            contact.pause = Duration::ZERO;
+            contact.search_backoff = Duration::ZERO;
             let was_silent = contact.is_silent();
             if was_silent && cx.config().is_private(path) {
                 contact.paths.close_plain(cx.config());
             }
-            (contact.liveness, contact.is_away) = (Liveness::Live, false);
+            (contact.liveness, contact.is_unreachable) = (Liveness::Live, false);
             if was_silent {
                 self.upcalls.reachable(peer);
             }

@@ -49,7 +49,7 @@ impl Mail {
         }
     }
 
-    /// Removes the visitors that have been away longest, until there is room for one more.
+    /// Removes the visitors that have been absent longest, until there is room for one more.
     pub(super) fn make_room_for_visitor(&mut self, cx: &mut Cx<'_, Self>) {
         let needed = self.evictions_needed();
         if needed == 0 {
@@ -65,7 +65,7 @@ impl Mail {
         }
     }
 
-    /// Notes how long each visitor has been away, and removes those absent for `forget_visitors`.
+    /// Notes how long each visitor has been absent, and removes those absent for `forget_visitors`.
     pub(super) fn maintain_visitors(&mut self, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         for contact in self

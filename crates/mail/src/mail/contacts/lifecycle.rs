@@ -73,7 +73,7 @@ impl Mail {
             None => card.is_private && is_friend.is_some(),
         };
         let provenance = match (is_friend, self.identity.group()) {
-            (Some(_), _) => Provenance::Chosen,
+            (Some(_), _) => Provenance::Explicit,
             (None, Some(_)) => Provenance::Member,
             (None, None) => Provenance::AutoAdded,
         };
@@ -84,7 +84,7 @@ impl Mail {
         };
         cx.save((Contacts::ROW, row), contact.save());
         self.contacts.known.insert(peer, contact);
-        if let Some(stranger) = stranger.filter(|it| it.has_written) {
+        if let Some(stranger) = stranger.filter(|it| it.has_sent_message) {
             // The peer's retransmissions have backed off. An announcement resumes them.
             self.announce_on(stranger.is_private, false, cx);
         }
@@ -104,10 +104,10 @@ impl Mail {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return false;
         };
-        let is_chosen = is_friend.is_some();
+        let is_explicit = is_friend.is_some();
         let sealing = contact.card.sealing;
         let provenance = match contact.provenance {
-            _ if is_chosen => Provenance::Chosen,
+            _ if is_explicit => Provenance::Explicit,
             // Only a member's card can arrive in a group.
             _ if contact.is_untrusted() && self.identity.group().is_some() => Provenance::Member,
             provenance => provenance,
@@ -122,7 +122,7 @@ impl Mail {
             return false;
         }
         // A card that the application obtained out of band is safe to dial.
-        contact.is_private &= !(is_chosen && is_plain && is_newer);
+        contact.is_private &= !(is_explicit && is_plain && is_newer);
         contact.provenance = provenance;
         if is_adopted {
             self.upcalls.reachable(peer);
@@ -230,12 +230,12 @@ impl Mail {
         &mut self,
         card: Card,
         path: Option<Path>,
-        has_written: bool,
+        has_sent_message: bool,
         cx: &mut Cx<'_, Self>,
     ) {
         let is_private = path.is_some_and(|path| cx.config().is_private(path));
         let stranger = Stranger {
-            has_written,
+            has_sent_message,
             is_private,
             is_suspect: is_private && !card.is_private,
         };
@@ -248,7 +248,7 @@ impl Mail {
             let namesake = namesake.map(|known| known.key);
             cx.emit(Event::Stranger {
                 card,
-                has_written,
+                has_written: has_sent_message,
                 namesake,
             });
         }

@@ -17,8 +17,8 @@ use crate::paths::{Constraints, Path};
 
 /// A contact counts as silent after this multiple of its longest path timeout without a response.
 const SILENT_TIMEOUT_FACTOR: u32 = 4;
-/// Maximum pause between attempts at a peer that is present but acknowledges nothing.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// Maximum backoff between attempts at a peer that is present but acknowledges nothing.
+const MAX_SEARCH_BACKOFF: Duration = Duration::from_secs(60);
 
 impl Mail {
     /// Handles a contact's timer.
@@ -206,11 +206,12 @@ impl Mail {
             self.upcalls.unanswered(peer);
         }
         contact.flights.values_mut().for_each(Flight::suspend);
-        (contact.unanswered, contact.is_away) = (None, true);
-        contact.pause = (contact.pause * 2).clamp(MIN_SEARCH_INTERVAL, LONGEST_PAUSE);
+        (contact.unanswered, contact.is_unreachable) = (None, true);
+        contact.search_backoff =
+            (contact.search_backoff * 2).clamp(MIN_SEARCH_INTERVAL, MAX_SEARCH_BACKOFF);
         contact.liveness = Liveness::Silent {
-            delay: contact.pause,
-            next: now + contact.pause,
+            delay: contact.search_backoff,
+            next: now + contact.search_backoff,
         };
         let waiting = contact.open.len();
         cx.step(operation(), |step| {

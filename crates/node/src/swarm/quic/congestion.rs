@@ -59,10 +59,10 @@ const GAIN_STEP: f64 = 0.1;
 const ROUNDS_BETWEEN_DRAINS: u32 = 32;
 
 /// The queueing delay above which the uploads of a node that downloads yield. LEDBAT's target.
-const LONGEST_QUEUE: Duration = Duration::from_millis(100);
+const TARGET_DELAY: Duration = Duration::from_millis(100);
 /// A node counts as downloading if it reads more than a connection's acknowledged bytes divided by
 /// this. Block requests alone stay below that.
-const DOWNLOADING: u64 = 4;
+const DOWNLOAD_DIVISOR: u64 = 4;
 /// A window that never blocks, and for which quinn does not pace.
 const UNLIMITED: u64 = 1 << 32;
 
@@ -161,8 +161,8 @@ impl Compound {
     /// Shortens the queue if a download of this node suffers from it.
     fn yield_to_downloads(&mut self, round: &Round) {
         let before = std::mem::replace(&mut self.read_before, self.read.load(Ordering::Relaxed));
-        let is_downloading = self.read_before - before > round.acked / DOWNLOADING;
-        if is_downloading && !round.is_app_limited() && self.path.delay() > LONGEST_QUEUE {
+        let is_downloading = self.read_before - before > round.acked / DOWNLOAD_DIVISOR;
+        if is_downloading && !round.is_app_limited() && self.path.delay() > TARGET_DELAY {
             self.drain();
             self.reno_window /= 2.0;
         }
@@ -235,8 +235,9 @@ impl Controller for Compound {
         // A router's ECN mark comes without lost bytes, and is never random.
         let is_marked = lost == 0;
         // The loss per round that still counts as random. More than that is heavy loss.
-        let by_chance = (self.window() as f64 * RANDOM_LOSS) as u64 + CHANCE_PACKETS * self.mtu;
-        if is_marked || self.path.on_loss(lost) > by_chance {
+        let tolerated_loss =
+            (self.window() as f64 * RANDOM_LOSS) as u64 + CHANCE_PACKETS * self.mtu;
+        if is_marked || self.path.on_loss(lost) > tolerated_loss {
             self.path.forget_bursts();
             self.drain();
         }
