@@ -4,8 +4,8 @@
 //! is in the bucket for its key, and no bucket holds more than k contacts.
 //!
 //! A peer becomes a contact only after it has responded, so every contact has been up. This keeps
-//! out peers that an attacker invents or that appear in corrupt messages. A contact may have crashed
-//! since; the invariant allows tables to detect that late.
+//! out peers that an attacker invents or that appear in corrupt messages. A contact may have
+//! crashed since; the invariant allows tables to detect that late.
 
 use std::collections::BTreeSet;
 
