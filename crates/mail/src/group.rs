@@ -2,7 +2,7 @@
 //!
 //! * The secret is a pre-shared key of the [handshake](crate::seal), so only members can write or
 //!   read an envelope.
-//! * Announcements are encrypted under it, so only members see cards. A plain one is ignored.
+//! * Announcements are encrypted under it, so only members see cards. Cleartext ones are ignored.
 //!
 //! Every card that arrives is therefore a member's, and its owner becomes a contact.
 //!

@@ -9,6 +9,8 @@ const NETWORK: Table<'static> = Table {
 };
 
 impl Rules<'_> {
+    /// Checks the latency model, and that these are positive where they apply: the reordering
+    /// delay, the Gilbert-Elliott recovery probability, and the buffer of a rate-limited link.
     pub(super) fn network(&self) -> Result<(), ScenarioError> {
         self.latency()?;
         let network = &self.scenario.network;
@@ -32,6 +34,8 @@ impl Rules<'_> {
         })
     }
 
+    /// Checks the parameters of the latency model. `across` is the latency of the plane's diagonal,
+    /// and `detour` is the path stretch relative to the great-circle distance.
     fn latency(&self) -> Result<(), ScenarioError> {
         let at = |is_valid, message: &str| {
             self.require(is_valid, NETWORK, "latency", || message.to_owned())
@@ -57,6 +61,7 @@ impl Rules<'_> {
         }
     }
 
+    /// Checks that each NAT has a valid selection of peers and a positive mapping timeout.
     pub(super) fn nats(&self) -> Result<(), ScenarioError> {
         for (i, nat) in self.scenario.nat.iter().enumerate() {
             let table = Table::nth("nat", i);

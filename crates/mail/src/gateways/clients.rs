@@ -51,7 +51,7 @@ pub(super) struct Client {
     carrier: String,
     is_private: bool,
     pub(super) link: Advert,
-    /// The stamp of its last hello.
+    /// The timestamp of its last hello.
     stamp: u64,
     expires: Time,
     /// The earliest time at which the client is sent another refusal.

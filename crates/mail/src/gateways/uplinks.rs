@@ -28,9 +28,10 @@ const INTERVAL_PER_MEMBER: Duration = Duration::from_millis(500);
 /// A gateway that answers no hello for this long, and for this many attempts, is down.
 const DOWN_TIMEOUT: Duration = Duration::from_secs(15);
 const ATTEMPTS: u32 = 3;
-/// A slow link that has carried frames and brought nothing back is checked this many times sooner.
+/// If a gateway does not respond to a frame, a long keepalive interval is divided by this.
 const SUSPECT_SPEEDUP: u32 = 4;
-/// The maximum pause after a refusal, because a grant or a ticket may end it early.
+/// The cap on a gateway's retry-after time, because this peer may get more quota (`credits`)
+/// sooner.
 const LONGEST_REFUSAL: Duration = Duration::from_secs(60);
 /// The maximum number of routes to one contact, which leaves room for its direct paths.
 const MAX_PATHS: usize = 6;
@@ -40,11 +41,13 @@ const MAX_PATHS: usize = 6;
 pub(super) struct Uplink {
     /// Whether `neighbours` selected the gateway, rather than the application.
     pub(super) is_automatic: bool,
+    /// The random session id.
     pub(super) session: u64,
     /// The number of the last page that was applied, or zero.
     pub(super) page: u64,
-    /// The stamp of the last hello, and of the last one before the latest answer.
+    /// The timestamp of the last hello, in nanoseconds. The gateway echoes it in its answer.
     stamp: u64,
+    /// The value of `stamp` when the latest answer arrived. A new answer must echo a later one.
     answered: u64,
     /// Whether the timer is the timeout of a hello, rather than the interval before the next.
     is_waiting: bool,
@@ -53,7 +56,8 @@ pub(super) struct Uplink {
     /// The number of hellos that have timed out in a row, and the sum of their timeouts.
     attempts: u32,
     waited: Duration,
-    /// The least interval between keepalives that the last hello has allowed for.
+    /// The minimum keepalive interval, which grows with the size of the group. The hold time in the
+    /// last hello (`Hello::life`) covers it.
     least_interval: Duration,
     /// The number and the delay of the current timer. Timers with other numbers are stale.
     timer: (u64, Duration),
@@ -177,8 +181,8 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Notes that a frame goes to a gateway. Keepalives on a slow link, or in a large group, are
-    /// too rare to notice in time that it has died.
+    /// Schedules an early keepalive when a frame is sent to a gateway. Keepalives on a slow link,
+    /// or in a large group, are too rare to detect its failure in time.
     pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
         if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
             && let Some(interval) = uplink.link.as_ref().map(|it| uplink.interval(it))
@@ -377,7 +381,7 @@ impl<P: Host> Layer<'_, P> {
         uplink.link.replace(link.clone()) != Some(link)
     }
 
-    /// Forgets a gateway's routes, and draws a new session.
+    /// Forgets a gateway's routes, and generates a new session id.
     fn reset_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
         let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
@@ -395,7 +399,7 @@ impl<P: Host> Layer<'_, P> {
         self.table_changed(cx);
     }
 
-    /// Gives the delivery layer the best routes to its contacts, and takes the others away.
+    /// Gives the delivery layer the best routes to its contacts, and withdraws the others.
     pub(super) fn offer_routes(&mut self, cx: &mut Cx<'_, P>) {
         if self.state.uplinks.is_empty() && self.mail.routed.known().is_empty() {
             return;
@@ -417,7 +421,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Selects routes for each contact. Every gateway's best comes before any gateway's second, so
-    /// one gateway cannot displace the others by its claims.
+    /// one gateway cannot displace the others by advertising low RTTs.
     fn best_routes(&self) -> BTreeMap<Vec<Public>, Advert> {
         let mut by_contact = BTreeMap::<Public, Vec<_>>::new();
         for (gateway, uplink) in &self.state.uplinks {

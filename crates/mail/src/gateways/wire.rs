@@ -48,7 +48,7 @@ pub(super) enum Packet {
     /// The gateway has dropped a frame, which the client's allowance would cover after `wait`.
     Refused {
         session: u64,
-        /// The stamp of the client's last hello, which exposes replays.
+        /// The timestamp of the client's last hello, which exposes replays.
         echo: u64,
         wait: Duration,
     },
@@ -74,7 +74,7 @@ pub(super) type Version = (u64, u64);
 /// A client's keepalive.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Hello {
-    /// Drawn by the client whenever it starts with an empty table.
+    /// A random id, which the client generates whenever it starts with an empty table.
     pub(super) session: u64,
     /// The client's clock in nanoseconds. It grows with each hello, which exposes replays.
     pub(super) stamp: u64,
@@ -82,7 +82,7 @@ pub(super) struct Hello {
     pub(super) page: u64,
     /// The round-trip time of the link, as the client has measured it.
     pub(super) rtt: Duration,
-    /// The time for which the gateway keeps the client without another hello.
+    /// The hold time: how long the gateway keeps the client without another hello.
     pub(super) life: Duration,
 }
 
@@ -90,7 +90,7 @@ pub(super) struct Hello {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Update {
     pub(super) session: u64,
-    /// The stamp of the hello that this answers, or zero.
+    /// The timestamp of the hello that this answers, or zero.
     pub(super) echo: u64,
     /// The number of the page in `changes`. Zero: the gateway does not know the session.
     pub(super) page: u64,

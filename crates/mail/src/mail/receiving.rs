@@ -55,7 +55,7 @@ pub(crate) struct Origin {
     pub(crate) is_fresh: bool,
 }
 
-/// The acknowledgements that a contact is owed.
+/// The acknowledgements that have yet to be sent to a contact.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingAcks {
     /// The acknowledgements, and the path to send them on.

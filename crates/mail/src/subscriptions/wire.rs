@@ -10,7 +10,8 @@ pub(super) const MAX_LIST: usize = 8 << 10;
 /// The overhead that is counted for each interest, in addition to its pattern and group.
 pub(super) const OVERHEAD: usize = 16;
 
-/// A subscription and its peer. At a subscriber, the peer is a publisher.
+/// A peer's key and a subscription id. A publisher stores the subscriber's key here, and a
+/// subscriber the publisher's.
 pub(super) type Member = (Public, u64);
 
 /// Returns the range of the subscriptions of one peer.
@@ -28,13 +29,14 @@ pub(super) struct Interest {
     /// Random, so that no copy reaches a later subscription.
     pub(super) id: u64,
     pub(super) pattern: String,
+    /// The name of its queue group, if any.
     pub(super) queue: Option<String>,
     pub(super) is_durable: bool,
     /// Whether the application reads it.
     pub(super) is_open: bool,
     /// The number of jobs that it holds at once. Zero: it takes copies instead.
     pub(super) prefetch: u32,
-    /// False for a subscriber up to 0.1.2.
+    /// Whether it accepts transient publications. False up to version 0.1.2.
     pub(super) takes_transient: bool,
     /// Whether it tells which jobs its application has read. False up to 0.1.3.
     pub(super) reports_begun: bool,

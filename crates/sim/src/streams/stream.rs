@@ -202,6 +202,7 @@ impl Stream {
         }
     }
 
+    /// Reports, in order, the arrival times of the messages whose retransmission delay has passed.
     fn release(&mut self, now: Time, shared_links: &mut SharedLinks) {
         while let Some((_, item)) = self.retransmitting.pop_front_if(|(until, _)| *until <= now) {
             let arrival = now + item.latency + self.path.route.delay;
@@ -423,6 +424,7 @@ impl Stream {
         self.queue.is_empty() && self.retransmitting.is_empty()
     }
 
+    /// Returns the earliest time at which the stream may send.
     fn ready(&self) -> Time {
         self.connected.max(self.links_free)
     }

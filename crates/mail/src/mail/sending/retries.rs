@@ -156,7 +156,8 @@ impl Mail {
         // To start again would waste what has arrived, and a large body might never get through.
         let is_resumed = flight.is_some_and(Flight::is_partly_received);
         if content == Content::Call && !(is_resumed && self.requests.is_open(id, cx.now())) {
-            // A request states its age, so it is encrypted again, unless no caller waits for it.
+            // A request's ciphertext includes its age, so requeue it to be encrypted again if a
+            // caller still waits for it.
             if let Some(contact) = self.contacts.get_mut(peer) {
                 contact.remove_flight(id);
                 contact.calls.push_back(id);
@@ -174,7 +175,8 @@ impl Mail {
             self.start_flight(peer, id, path, cx);
         } else if let Some(contact) = self.contacts.get_mut(peer) {
             if constraints.excluded != 0 {
-                // As a suspended flight, it would block those that the routes do carry.
+                // Requeue it: as a suspended flight, it would block messages that the gateways
+                // allow.
                 contact.remove_flight(id);
                 self.put_back(peer, id, content);
                 return true;

@@ -70,7 +70,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Finds the most urgent job that a free member may take. Of those members it chooses the one
-    /// with the fewest jobs, and then the one whose turn it is.
+    /// with the fewest jobs, and then the next in round-robin order.
     fn search_lease(&self, group: &str, cx: &Cx<'_, P>) -> Search {
         let jobs = &self.state.jobs;
         let mut search = Search::default();

@@ -158,7 +158,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Reclaims jobs, the newest first. In the other order, each would in turn be the worker's
-    /// oldest lease, and could be blamed as such.
+    /// oldest lease, and could therefore count as a failed attempt.
     fn reclaim(&mut self, member @ (to, _): Member, leases: &[Held], cx: &mut Cx<'_, P>) {
         for held @ &Held { id, .. } in leases.iter().rev() {
             let has_arrived = !self.mail.outbox().is_open(to, id);

@@ -165,7 +165,7 @@ impl<P: Host> Layer<'_, P> {
         true
     }
 
-    /// Polls a member, and witnesses too while its silence may cost it a job.
+    /// Polls a member, and witnesses too while it is unresponsive and may lose a lease.
     fn begin_round(&mut self, member: Member, was_witnessed: bool, cx: &mut Cx<'_, P>) {
         let Some(worker) = self.state.jobs.workers.get(member) else {
             return;
@@ -211,8 +211,7 @@ impl<P: Host> Layer<'_, P> {
             && jobs.recovering_until <= now
     }
 
-    /// Polls a few workers on other peers than `suspect`. Those that owe an answer are being polled
-    /// already.
+    /// Polls a few workers on other peers than `suspect`. Skips those with an unanswered poll.
     fn poll_witnesses(&mut self, suspect: Public, is_private: bool, cx: &mut Cx<'_, P>) {
         let me = self.mail.identity.key();
         let jobs = &self.state.jobs;

@@ -9,76 +9,82 @@ use crate::envelope::Id;
 use crate::keys::Public;
 use crate::subscriptions::wire::{Member, of_peer};
 
-/// The number of jobs that a free worker holds, and its last turn. The lowest gets the next job.
+/// The sort key of a free worker: its number of leases, then when round robin last chose it. The
+/// worker with the lowest key gets the next job.
 pub(super) type Rank = (usize, Option<u64>, Member);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Workers {
-    /// The workers that hold a job, have had no slot for one, or owe an answer.
+    /// The workers that hold a job, have reported no free slot, or have an unanswered poll.
     active: BTreeMap<Member, Worker>,
-    /// The same, by the times of their next polls.
+    /// The active workers, ordered by the times of their next polls.
     polls: BTreeSet<(Time, Member)>,
-    /// Those with a free slot, by group and pattern, and where each of them is.
+    /// The workers with a free slot, by queue group and topic pattern.
     free: BTreeMap<String, BTreeMap<String, BTreeSet<Rank>>>,
+    /// The reverse index of `free`.
     free_keys: BTreeMap<Member, (String, String, Rank)>,
-    /// Those that have a free slot, and could not be reached when there was a job for them.
+    /// The workers that have a free slot, but were unreachable when there was a job for them.
     pub(super) absent: BTreeSet<Member>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Worker {
-    /// The oldest first.
+    /// The worker's current leases, oldest first.
     pub(super) leases: Vec<Held>,
-    /// The leases that its silence has ended, of which it may yet report an outcome.
+    /// The revoked leases, for which the worker may still report an outcome.
     pub(super) revoked: Vec<Revoked>,
     /// Whether it has reported that it has no free slot. Other publishers may have taken them.
     pub(super) is_busy: bool,
-    /// Whether its last job was private, or the one for which it was last polled as a witness.
+    /// Whether polls use private transports while the worker has no leases. This follows its last
+    /// job, or the job for which it was last polled as a witness.
     pub(super) was_private: bool,
     /// `None`: it has answered the last poll.
     pub(super) silence: Option<Silence>,
     next_poll: Option<Time>,
 }
 
-/// A job at a worker.
+/// A lease that a worker holds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Held {
-    /// The id of its copy, and its own number.
+    /// The id of the message that carries the job to the worker.
     pub(super) id: Id,
+    /// The job's key in the publisher's job table.
     pub(super) number: u64,
-    /// Whether the worker has reported that its application has read it.
+    /// Whether the worker has reported that its application has read the job.
     pub(super) is_begun: bool,
     pub(super) is_private: bool,
-    /// The time from which the private polls for it count as unanswered. Answers to plain ones end
-    /// the worker's [`Silence`], but say nothing about it.
+    /// The poll deadline of a private job. It is separate from the worker's [`Silence`], which is
+    /// also reset by answers on plain transports. Those answers do not cover private jobs.
     pub(super) silent_at: Option<Time>,
 }
 
-/// A job that was taken from a worker.
+/// A lease that the publisher has revoked. Its `id` and `number` are as in `Held`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Revoked {
     pub(super) id: Id,
     pub(super) number: u64,
-    /// Whether that has counted as a failed attempt.
+    /// Whether the revocation was counted as a failed attempt of the job.
     pub(super) is_blamed: bool,
     pub(super) is_private: bool,
 }
 
-/// A run of unanswered polls.
+/// A period in which a worker has answered no poll.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Silence {
-    /// The first poll and the last.
+    /// The time of the first unanswered poll.
     pub(super) since: Time,
+    /// The time of the latest poll.
     pub(super) polled: Time,
-    /// The time from which the worker gets no new jobs.
+    /// The deadline at which the worker counts as unresponsive, and gets no new jobs.
     pub(super) silent_at: Time,
-    /// The part of the silence during which other workers have answered.
+    /// The part of this period during which other workers have answered.
     pub(super) witnessed: Duration,
 }
 
 impl Worker {
-    /// Returns whether it is polled on any path, and whether on private ones. Each poll asks only
-    /// about the jobs of its kind, so that a private job causes no frame on a plain transport.
+    /// Returns which polls the worker needs: `[on any transport, on private transports only]`. Each
+    /// poll asks only about the jobs of its kind, so that a private job causes no frame on a plain
+    /// transport.
     pub(super) fn polls(&self) -> [bool; 2] {
         let leased = self.leases.iter().map(|it| it.is_private);
         let mut polls = [false; 2];
@@ -110,7 +116,8 @@ impl Workers {
         self.active.get_mut(&member)
     }
 
-    /// Returns a worker. The caller schedules the poll of a new one.
+    /// Returns a worker, which is added to `active` if necessary. The caller schedules the poll of
+    /// a new one.
     pub(super) fn activate(&mut self, member: Member) -> &mut Worker {
         self.active.entry(member).or_default()
     }
@@ -163,7 +170,7 @@ impl Workers {
         self.free_keys.insert(rank.2, (group, pattern, rank));
     }
 
-    /// Makes a worker neither free nor absent.
+    /// Removes a worker from `free` and `absent`.
     pub(super) fn unlist(&mut self, member: Member) {
         self.absent.remove(&member);
         if let Some((group, pattern, rank)) = self.free_keys.remove(&member)
