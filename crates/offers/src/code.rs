@@ -36,7 +36,7 @@ const ANYWHERE_WORDS: usize = 5;
 /// The number of words that belong to the rendezvous.
 const RENDEZVOUS_WORDS: usize = 2;
 /// The number of values of the two check digits.
-const CHECKS: u32 = 100;
+const CHECK_RANGE: u32 = 100;
 
 /// A short transfer code: a public number followed by words.
 #[derive(Clone, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl Code {
     #[must_use]
     pub fn anywhere(random: &[u8; 4 + 2 * MOST_WORDS], words: usize) -> Self {
         let mut code = Self::new(random, words.max(ANYWHERE_WORDS));
-        code.number *= CHECKS;
+        code.number *= CHECK_RANGE;
         code.number += code.check();
         code
     }
@@ -114,7 +114,7 @@ impl Code {
         } else if self.words() < ANYWHERE_WORDS {
             Some("a code with five digits has at least five words: check it with the sender")
         } else {
-            (self.number % CHECKS != self.check()).then_some(
+            (self.number % CHECK_RANGE != self.check()).then_some(
                 "the number or one of the first two words is wrong: check them with the sender",
             )
         }
@@ -128,7 +128,7 @@ impl Code {
             return self.number.to_string();
         }
         let words = self.words[..RENDEZVOUS_WORDS].join("-");
-        format!("{}-{words}", self.number / CHECKS)
+        format!("{}-{words}", self.number / CHECK_RANGE)
     }
 
     /// Returns the rendezvous modulo a prime, as in an IBAN. This detects any single wrong digit,
@@ -137,7 +137,9 @@ impl Code {
         let list = Language::English.word_list();
         let words = self.words[..RENDEZVOUS_WORDS].iter();
         let indices = words.map(|word| list.partition_point(|other| other < word) as u32);
-        indices.fold(self.number / CHECKS, |sum, index| (sum * 2048 + index) % 97)
+        indices.fold(self.number / CHECK_RANGE, |sum, index| {
+            (sum * 2048 + index) % 97
+        })
     }
 
     /// Returns the public number, which distinguishes concurrent codes.

@@ -69,17 +69,16 @@ impl Mail {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };
-        let is_over =
-            |it: &Flight| !it.is_queued() && it.probe_at.is_some_and(|again| again <= now);
-        let over = contact
+        let is_due = |it: &Flight| !it.is_queued() && it.probe_at.is_some_and(|again| again <= now);
+        let due = contact
             .flights
             .iter_mut()
-            .filter(|(_, flight)| is_over(flight));
-        let over = over.filter_map(|(id, flight)| {
+            .filter(|(_, flight)| is_due(flight));
+        let due = due.filter_map(|(id, flight)| {
             flight.prepare_probe();
             Some((*id, flight.path?))
         });
-        for (id, path) in over.collect::<Vec<_>>() {
+        for (id, path) in due.collect::<Vec<_>>() {
             self.send_round(peer, id, path, true, cx);
         }
     }
