@@ -332,7 +332,7 @@ fn in_parallel<T: Send>(work: impl FnOnce() -> T + Send, meanwhile: impl FnOnce(
         thread.join().unwrap_or_else(|panic| resume_unwind(panic))
     });
     done.or_else(|| work.map(|work| work()))
-        .expect("either thread has called it")
+        .expect("one of the two threads has run `work`")
 }
 
 fn failed(why: impl fmt::Display) -> ReadError {

@@ -16,7 +16,7 @@ const MAX_QUEUED: usize = 32;
 
 #[allow(
     clippy::large_enum_variant,
-    reason = "nearly all are the large one, and none waits long"
+    reason = "most values are the large variant, and short-lived"
 )]
 pub(crate) enum Message {
     /// Writes a chunk. For a node, `Renumbering` has the next record, peer and operation numbers.

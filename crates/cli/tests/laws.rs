@@ -144,7 +144,7 @@ fn a_hunt_leaves_a_small_case_that_breaks_the_same_law_again() {
     let text = home.run(&["sim", file, "--check"]);
     breaks(&text);
     for part in [
-        "the invariant `values` is violated: what was stored can be read once its replicas meet",
+        "the invariant `values` is violated: what was stored can be read once its replicas are reachable",
         "\n  expected   ",
         "\n  found      ",
         &format!("\n  replay     {replay}"),

@@ -97,7 +97,7 @@ pub(crate) fn dispatch<T: DeserializeOwned>(dir: &DataDir, request: &Request) ->
             return Err(Error::new(Code::NotFound, "look into the store", why));
         }
     };
-    serde_json::from_value(reply).while_doing(|| "read what was done".to_owned())
+    serde_json::from_value(reply).while_doing(|| "decode the store's reply".to_owned())
 }
 
 /// Executes a request that needs no node.
@@ -114,7 +114,7 @@ pub(crate) fn execute_on_store(
             serde_json::to_value(copy_out(store, what, &out.path(), *overwrite)?)
         }
         Request::Quota(quota) => {
-            let doing = || "change how much may be kept".to_owned();
+            let doing = || "change the storage quota".to_owned();
             if let Some(Quota { bytes }) = quota {
                 store.set_quota(*bytes).while_doing(doing)?;
             }
@@ -133,7 +133,7 @@ pub(crate) fn execute_on_store(
             serde_json::to_value(Cleaned { blocks, bytes })
         }
     };
-    reply.while_doing(|| "tell what was done".to_owned())
+    reply.while_doing(|| "encode the store's reply".to_owned())
 }
 
 fn copy_in(

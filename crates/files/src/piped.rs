@@ -71,7 +71,8 @@ impl Piped {
     /// Reserves a path in a new private directory.
     pub fn new() -> Result<Self, Error> {
         let directory = Scratch::new(&std::env::temp_dir());
-        let directory = directory.while_doing(|| "make a place for what is piped".to_owned())?;
+        let directory =
+            directory.while_doing(|| "create temporary storage for piped data".to_owned())?;
         let path = directory.path().join(PIPED);
         Ok(Self { directory, path })
     }

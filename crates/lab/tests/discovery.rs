@@ -374,7 +374,7 @@ fn parameters_are_read_by_their_names_and_mistakes_are_explained() {
     assert_eq!(parse("[tracker]\ntries = 5\nrefresh = \"2 min\""), Ok(()));
     for (table, why) in [
         ("[tracker]\ntrise = 5", "did you mean `tries`?"),
-        ("[tracker]\ntries = 0", "tries must be more than nothing"),
+        ("[tracker]\ntries = 0", "tries must be above zero"),
         ("[tracker]\ntries = \"5\"", "write numbers without quotes"),
         ("[tracker]\nrefresh = true", "such as"),
     ] {

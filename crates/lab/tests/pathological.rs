@@ -174,7 +174,7 @@ fn links_that_carry_nothing_are_refused_and_links_that_carry_next_to_nothing_end
     let error = Scenario::parse(none, Path::new("none.toml"))
         .expect_err("a link must carry something")
         .to_string();
-    assert!(error.contains("a link must carry something"), "{error}");
+    assert!(error.contains("give a bandwidth above zero"), "{error}");
     let slow = run(scenario(
         12,
         &format!("[network]\nup = \"1 bit/s\"\ndown = \"1 bit/s\"\nbuffer = \"128 B\"\n{WORKLOAD}"),

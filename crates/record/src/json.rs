@@ -117,7 +117,7 @@ impl<W: Write> Buffered<W> {
         self.finish()?;
         self.out
             .take()
-            .ok_or_else(|| io::Error::other("the writer was given back before"))
+            .ok_or_else(|| io::Error::other("the writer was already taken"))
     }
 
     /// Writes the buffer out once it is full.

@@ -378,7 +378,7 @@ impl Job<'_> {
             .for_each(|violation| violation_record.set(violation));
         let summary = run.findings();
         let unmet = unmet(&expected, &summary)
-            .blaming_input(|| format!("hold the run against [[expect]] of {}", file.display()))?;
+            .blaming_input(|| format!("check the run against [[expect]] of {}", file.display()))?;
         let outcome = Outcome {
             summary,
             unmet,
@@ -414,7 +414,7 @@ impl Job<'_> {
 pub fn check_expected(scenario: &Scenario) -> Result<(), RunError> {
     scenario
         .check_expected()
-        .blaming_input(|| "hold a run against its [[expect]]".to_owned())
+        .blaming_input(|| "check a run against its [[expect]]".to_owned())
 }
 
 /// Returns the expectations that a run with this summary did not meet.

@@ -100,7 +100,7 @@ pub fn run_real(
             .doing(|| "write the records of all peers".to_owned())?;
     }
     let unmet = unmet(&expected, &summary)
-        .blaming_input(|| format!("hold the run against [[expect]] of {file}"))?;
+        .blaming_input(|| format!("check the run against [[expect]] of {file}"))?;
     Ok(RealOutcome { summary, unmet })
 }
 

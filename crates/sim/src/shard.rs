@@ -139,7 +139,7 @@ pub(crate) struct Effects<P: Protocol> {
     /// If `links` is set, the operations that have taken a step, except for maintenance.
     pub(crate) operations: Vec<Operation>,
     /// Allocations of earlier steps, kept for reuse.
-    #[allow(clippy::vec_box, reason = "it is the boxes that are used again")]
+    #[allow(clippy::vec_box, reason = "the boxed allocations are reused")]
     spare: Vec<Box<Told>>,
     /// Allocations of peer lists from received messages, kept for reuse.
     lists: Vec<Vec<Peer>>,

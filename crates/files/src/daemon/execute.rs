@@ -127,7 +127,7 @@ impl Service {
                 if is_copied {
                     // Copies are private, even one that was stored before a later step failed.
                     let refreshed = node.look_at_audiences().await;
-                    refreshed.while_doing(|| "keep copies back".to_owned())?;
+                    refreshed.while_doing(|| "keep stored copies private".to_owned())?;
                 }
                 Ok(vec![reply?])
             }

@@ -57,7 +57,7 @@ impl Rules<'_> {
 
     pub(super) fn diurnal(&self, table: Table<'_>, day: &DiurnalSpec) -> Result<(), ScenarioError> {
         self.require(!day.period.is_zero(), table, "diurnal", || {
-            "a day must last some time: its period is above zero".into()
+            "the diurnal `period` must be above zero".into()
         })
     }
 

@@ -45,7 +45,7 @@ impl Rules<'_> {
                     ..
                 } => {
                     self.require(!extra.is_zero(), table, "extra", || {
-                        "a delay must be some time: above zero".into()
+                        "the `extra` delay must be above zero".into()
                     })?;
                 }
                 Fault::Links { .. } => {}
@@ -87,7 +87,7 @@ impl Rules<'_> {
                 format!(
                     "`{}` must be above zero: leave it out for a fault that {}",
                     zero.map_or("", |(key, _)| key),
-                    "is to last, or to come once"
+                    "is permanent, or occurs once"
                 )
             },
         )?;
@@ -95,7 +95,7 @@ impl Rules<'_> {
             fault.times.is_none() || fault.every.is_some(),
             table,
             "times",
-            || "times needs every: how long after it came it comes again".into(),
+            || "times needs every: the interval between repetitions".into(),
         )?;
         self.require(fault.times != Some(0), table, "times", || {
             "a fault comes at least once: times is 1 or more".into()
@@ -105,7 +105,7 @@ impl Rules<'_> {
             .zip(fault.every)
             .is_none_or(|(lasting, every)| lasting < every);
         self.require(ends_before_next, table, "every", || {
-            "it would come again before it is over: every must be longer than for".into()
+            "the fault would repeat before it is over: every must be longer than for".into()
         })?;
         let last = fault
             .every
@@ -144,7 +144,7 @@ impl Rules<'_> {
             PeerTrouble::Crash { .. } | PeerTrouble::Freeze => self.have_joined(table, fault, who),
             PeerTrouble::Restart { .. } => self.follows_a_crash(table, fault),
             PeerTrouble::Slow { each } => self.require(!each.is_zero(), table, "each", || {
-                "a slow peer takes some time: each is above zero".into()
+                "`each`, the processing time of a slow peer, must be above zero".into()
             }),
             PeerTrouble::Clock { drift_ppm, .. } => self.require(
                 (-999_999.0..=1e9).contains(&drift_ppm),
@@ -259,7 +259,7 @@ impl Rules<'_> {
         )?;
         at(
             !sides.iter().any(Scope::is_all),
-            "a side is everybody: nobody is left on another side".into(),
+            "one side contains all peers: leave some for another side".into(),
         )?;
         at(
             !one_way || sides.len() <= 2,

@@ -94,7 +94,7 @@ impl Rules<'_> {
         at(
             "enough",
             watch.enough > 0,
-            "enough must be 1 or more: so many others a peer has to know",
+            "enough must be 1 or more: it is the number of contacts that a peer needs",
         )
     }
 

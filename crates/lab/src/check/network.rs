@@ -16,7 +16,7 @@ impl Rules<'_> {
         let network = &self.scenario.network;
         if let Some(reorder) = network.reorder {
             self.require(!reorder.within.is_zero(), NETWORK, "reorder", || {
-                "reordered packets must be held back for some time: within is above zero".into()
+                "`within`, the delay of reordered packets, must be above zero".into()
             })?;
         }
         if let LossSpec::GilbertElliott {
@@ -24,13 +24,13 @@ impl Rules<'_> {
         } = network.loss
         {
             self.require(to_bad.0 == 0.0 || to_good.0 > 0.0, NETWORK, "loss", || {
-                "a link that turns bad must be able to turn good again: to_good is above zero"
+                "a link that turns bad must be able to turn good again: set `to_good` above zero"
                     .into()
             })?;
         }
         let limited = self.scenario.has_limited_links();
         self.require(!limited || network.buffer.0 > 0, NETWORK, "buffer", || {
-            "a link that carries only so much needs a buffer above zero".into()
+            "a link with limited bandwidth needs a buffer above zero".into()
         })
     }
 
@@ -52,11 +52,11 @@ impl Rules<'_> {
             ),
             LatencySpec::Plane { across, .. } => at(
                 !across.is_zero(),
-                "a plane must be some time across: above zero",
+                "`across`, the latency of the plane's diagonal, must be above zero",
             ),
             LatencySpec::Cities { detour, .. } => at(
                 (1.0..=10.0).contains(detour),
-                "detour must be 1.0, the straight way, to 10.0",
+                "detour must be 1.0 (the great-circle distance) to 10.0",
             ),
         }
     }
@@ -67,7 +67,7 @@ impl Rules<'_> {
             let table = Table::nth("nat", i);
             self.scope(table, "who", &nat.who)?;
             self.require(!nat.timeout.is_zero(), table, "timeout", || {
-                "a mapping must last for some time: above zero".into()
+                "the `timeout` of a NAT mapping must be above zero".into()
             })?;
         }
         Ok(())

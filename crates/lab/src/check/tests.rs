@@ -186,7 +186,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ),
         (
             "kind = \"crash\"\nfor = \"2 s\"\nevery = \"1 s\"",
-            "x.toml:9: it would come again before it is over",
+            "x.toml:9: the fault would repeat before it is over",
         ),
         ("kind = \"crash\"\ntimes = 3", "x.toml:8: times needs every"),
         (
@@ -203,7 +203,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ),
         (
             "kind = \"freeze\"",
-            "x.toml:5:1: a freeze needs `for`: how long it stands still",
+            "x.toml:5:1: a freeze needs `for`: the duration of the pause",
         ),
         ("kind = \"slow\"", "a slow needs `each`"),
         ("kind = \"clock\"", "a clock needs `skew`"),
@@ -244,7 +244,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ),
         (
             "kind = \"partition\"\nsides = [\"all\"]",
-            "x.toml:8: a side is everybody",
+            "x.toml:8: one side contains all peers",
         ),
         (
             "kind = \"partition\"\nsides = [{ peers = [1] }, { peers = [1] }]",

@@ -39,7 +39,7 @@ impl Rules<'_> {
             Pace::Poisson(rate) => ("rate", rate.0 * seconds),
             Pace::Every(every) => {
                 self.require(!every.is_zero(), table, "every", || {
-                    "operations need some time between them: every is above zero".into()
+                    "`every`, the interval between operations, must be above zero".into()
                 })?;
                 ("every", seconds / every.0.as_secs_f64())
             }

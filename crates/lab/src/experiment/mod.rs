@@ -271,7 +271,7 @@ impl Experiment {
         }
         if self.runs < 2 {
             return Err(
-                "one run has no spread, so nothing can be said about others: give 10 \
+                "one run has no spread, so it gives no confidence interval: give 10 \
                         runs or more, with `runs` or --runs"
                     .to_owned(),
             );

@@ -143,7 +143,7 @@ where
         };
         let mut parameters = D::parameters(&mut config).into_iter();
         let (name, _) = parameters.find(|(_, parameter)| is_zero(parameter))?;
-        Some((name, format!("{name} must be more than nothing")))
+        Some((name, format!("{name} must be above zero")))
     }
 
     fn config(&self, scenario: &Scenario) -> D::Config {

@@ -87,7 +87,7 @@ impl Subject for People {
     const STATE_LAWS: &'static [&'static str] = &[AT_MOST_ONCE, DURABLE_DELIVERY];
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
-        let why = "announce must be more than nothing";
+        let why = "announce must be above zero";
         self.announce
             .0
             .is_zero()
@@ -202,8 +202,8 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
     fn says(&self) -> &'static str {
         match self.name {
             AT_MOST_ONCE => "no message is handed over twice",
-            DURABLE_DELIVERY => "what is called delivered is on the receiver's disk",
-            _ => "what is on the sender's disk arrives, once the network is whole",
+            DURABLE_DELIVERY => "a message reported as delivered is on the receiver's disk",
+            _ => "what is on the sender's disk arrives, once the network has healed",
         }
     }
 
@@ -255,10 +255,13 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
                             .filter(|other| !self.wiped.contains(&other.peer));
                         let receiver = other.map(|other| other.protocol);
                         if receiver.is_some_and(|it| !it.has(mail.card().key, *id)) {
-                            let found = format!("{id} is called delivered and is not there");
-                            return Err(
-                                Breach::new("it on the disk of its receiver", found).of(peer)
-                            );
+                            let found =
+                                format!("{id} is reported as delivered, but its receiver lacks it");
+                            return Err(Breach::new(
+                                "the message on the disk of its receiver",
+                                found,
+                            )
+                            .of(peer));
                         }
                     }
                     _ => {}
@@ -289,7 +292,7 @@ impl Guarantee {
                 .filter(|other| healthy.contains(&other.card.key));
             if let Some(late) = late.find(|other| other.waiting > 0) {
                 let found = format!("{} messages still wait for {:?}", late.waiting, late.card);
-                return Err(Breach::new("all that was said there", found).of(peer));
+                return Err(Breach::new("the delivery of every message", found).of(peer));
             }
         }
         Ok(())

@@ -75,7 +75,7 @@ impl Subject for Servers {
             return Some(("snapshot", why));
         }
         let fits = !self.heartbeat.0.is_zero() && self.heartbeat.0 < self.election.0;
-        let why = "heartbeat must be more than nothing and less than election";
+        let why = "heartbeat must be above zero and less than election";
         (!fits).then(|| ("heartbeat", why.to_owned()))
     }
 

@@ -50,7 +50,7 @@ impl Subject for Group {
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
         let fits = Duration::ZERO < self.timeout.0 && self.timeout.0 < self.period.0;
-        let why = "timeout must be more than nothing and less than period";
+        let why = "timeout must be above zero and less than period";
         (!fits).then(|| ("timeout", why.to_owned()))
     }
 

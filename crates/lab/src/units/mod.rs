@@ -187,7 +187,7 @@ impl FromStr for Rate {
         match Scaled::read(text, "rate", &RATES)?.real() / 8.0 {
             rate if rate > 0.0 && rate.is_finite() => Ok(Self(rate)),
             _ => Err(format!(
-                "`{text}` is no rate at all: a link must carry something"
+                "`{text}` is no rate at all: give a bandwidth above zero"
             )),
         }
     }
@@ -228,7 +228,7 @@ impl FromStr for Frequency {
         if second > 0.0 && second.is_finite() {
             Ok(Self(second))
         } else {
-            Err(format!("`{text}` is never: give a frequency above zero"))
+            Err(format!("`{text}` is zero: give a frequency above zero"))
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::node::{ConnectionInfo, Node, Status};
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 const INDEX: &str = "A peerglass node.\n\n\
-    /status     how it stands, as JSON\n\
+    /status     the node's status, as JSON\n\
     /metrics    counts for Prometheus\n\
     /topology   routing table and connections, as node-link JSON\n\
     /records    every record from now on, as JSON Lines; ?capture=operations, summary or full, \
@@ -72,10 +72,7 @@ async fn route(
                 Err(why) => error_response(StatusCode::BAD_REQUEST, &why),
             }
         }
-        _ => error_response(
-            StatusCode::NOT_FOUND,
-            "there is nothing of this name: / tells what there is",
-        ),
+        _ => error_response(StatusCode::NOT_FOUND, "unknown path: / lists the endpoints"),
     })
 }
 
@@ -84,7 +81,7 @@ fn check(request: &Parts) -> Result<(), (StatusCode, &'static str)> {
     if request.method != Method::GET && request.method != Method::HEAD {
         return Err((
             StatusCode::METHOD_NOT_ALLOWED,
-            "this port only tells: GET is all it knows",
+            "this port is read-only: use GET",
         ));
     }
     let header = |name: HeaderName| {

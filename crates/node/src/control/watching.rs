@@ -48,8 +48,7 @@ impl StreamQuery {
         };
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value =
-                decoded(value).ok_or_else(|| format!("`{name}` is not encoded as in addresses"))?;
+            let value = decoded(value).ok_or_else(|| format!("`{name}` is not URL-encoded"))?;
             match name {
                 "capture" => parameters.capture = capture(&value)?,
                 "filter" => {
@@ -59,7 +58,7 @@ impl StreamQuery {
                             .map_err(|error: peerglass_trace::FilterError| error.to_string())?,
                     )
                 }
-                _ => return Err(format!("`{name}` is not known: capture and filter are")),
+                _ => return Err(format!("`{name}` is not known: use capture or filter")),
             }
         }
         Ok(parameters)
@@ -70,7 +69,7 @@ fn capture(name: &str) -> Result<Capture, String> {
     let all = [Capture::Operations, Capture::Summary, Capture::Full];
     all.into_iter()
         .find(|capture| capture.name() == name)
-        .ok_or_else(|| format!("capture `{name}` is not known: operations, summary and full are"))
+        .ok_or_else(|| format!("capture `{name}` is not known: use operations, summary or full"))
 }
 
 /// Decodes a query value: `%3D` is `=`, `+` is a space. `None`: an escape is malformed, or the
@@ -265,10 +264,10 @@ mod tests {
             (Capture::Summary, Some("kind == sent".to_owned()))
         );
         for (bad, why) in [
-            ("capture=wire", "operations, summary and full"),
+            ("capture=wire", "operations, summary or full"),
             ("filter=kind+%3D%3D", "kind"),
             ("x=1", "not known"),
-            ("filter=%zz", "not encoded"),
+            ("filter=%zz", "not URL-encoded"),
         ] {
             let error = StreamQuery::from_query(bad).unwrap_err();
             assert!(error.contains(why), "{bad}: {error}");

@@ -125,7 +125,7 @@ mod tests {
 
             prop_assert!(ours.len() <= CAPACITY && theirs.len() <= CAPACITY);
             // The initiator is now in its shuffle partner's view.
-            prop_assert!(theirs.contacts().contains(&me), "who asks is known to whom it asked");
+            prop_assert!(theirs.contacts().contains(&me), "the partner's view lacks the initiator");
             all.insert(me);
             all.remove(&other);
             prop_assert!(all.is_subset(&(&ours.contacts() | &theirs.contacts())));

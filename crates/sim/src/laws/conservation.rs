@@ -189,7 +189,9 @@ impl Conservation {
         }
         if self.repeated_outcomes > duplicated {
             return Err(Breach::new(
-                format!("at most {duplicated} second fates: so many copies were made"),
+                format!(
+                    "at most {duplicated} repeated deliveries or drops, one per duplicated message"
+                ),
                 format!("{} of them", self.repeated_outcomes),
             ));
         }
@@ -203,7 +205,7 @@ impl<P: Protocol, H> Law<P, H> for Conservation {
     }
 
     fn says(&self) -> &'static str {
-        "sent = delivered + dropped, by kind and cause, but for what is under way"
+        "sent = delivered + dropped, by kind and cause, except for messages in flight"
     }
 
     fn on_record(&mut self, record: &Record) -> Verdict {
@@ -410,7 +412,7 @@ mod tests {
             law.balance(0, 0)
                 .unwrap_err()
                 .expected
-                .contains("second fates")
+                .contains("repeated deliveries or drops")
         );
     }
 

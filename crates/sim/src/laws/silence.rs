@@ -67,7 +67,7 @@ impl Silence {
         };
         match record.cause.filter(|cause| own && *cause < since) {
             Some(cause) => {
-                let expected = format!("nothing of the life before it came up by record {since}");
+                let expected = format!("nothing caused before its start at record {since}");
                 Err(Breach::new(
                     expected,
                     format!("a {kind} record that stems from record {cause}"),
@@ -85,7 +85,7 @@ impl<P: Protocol, H> Law<P, H> for Silence {
     }
 
     fn says(&self) -> &'static str {
-        "no message, timer or step comes from a peer that is down, or from a life that is over"
+        "no message, timer or step comes from a peer that is down, or from before its restart"
     }
 
     fn on_record(&mut self, record: &Record) -> Verdict {
@@ -93,7 +93,7 @@ impl<P: Protocol, H> Law<P, H> for Silence {
         match record.what {
             What::Up => match core::mem::replace(self.state(peer), Lifecycle::Up(record.seq)) {
                 Lifecycle::Up(since) => Err(Breach::new(
-                    "it comes up when it is not up",
+                    "a peer starts only when it is not up",
                     format!("it is up already, since record {since}"),
                 )
                 .of(peer)),
@@ -102,9 +102,11 @@ impl<P: Protocol, H> Law<P, H> for Silence {
             What::Down { .. } => {
                 match core::mem::replace(self.state(peer), Lifecycle::Down(record.seq)) {
                     Lifecycle::Up(_) => Ok(()),
-                    Lifecycle::NotStarted | Lifecycle::Down(_) => {
-                        Err(Breach::new("it goes down when it is up", "it is not up").of(peer))
-                    }
+                    Lifecycle::NotStarted | Lifecycle::Down(_) => Err(Breach::new(
+                        "a peer goes down only when it is up",
+                        "it is not up",
+                    )
+                    .of(peer)),
                 }
             }
             // Drops are recorded under the sender, which may be down. Faults can hit any peer, and

@@ -42,9 +42,9 @@ impl Impairment {
         probability("probability of duplication", self.duplicate)?;
         probability("probability of corruption", self.corrupt)?;
         if self.reorder > 0.0 {
-            positive_delay("hold of reordered packets", self.hold)
+            positive_delay("delay of reordered packets", self.hold)
         } else {
-            delay("hold of reordered packets", self.hold)
+            delay("delay of reordered packets", self.hold)
         }
     }
 
@@ -144,7 +144,7 @@ mod tests {
                 reorder: 0.1,
                 ..Impairment::default()
             })
-            .contains("hold of reordered packets is zero")
+            .contains("delay of reordered packets is zero")
         );
         assert!(
             refused(Impairment {

@@ -73,8 +73,8 @@ impl Loss {
                 loss_good,
                 loss_bad,
             } => {
-                probability("loss's way from good to bad", to_bad)?;
-                probability("loss's way from bad to good", to_good)?;
+                probability("transition probability from good to bad", to_bad)?;
+                probability("transition probability from bad to good", to_good)?;
                 probability("loss in the good state", loss_good)?;
                 probability("loss in the bad state", loss_bad)
             }

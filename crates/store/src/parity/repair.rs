@@ -79,7 +79,7 @@ impl DiskStore {
         when: u64,
     ) -> Result<Option<PathBuf>, ParityError> {
         if let Some(link) = damaged.symlinked_ancestor() {
-            let why = "it came into the place of a folder, and leads elsewhere: move it away first";
+            let why = "it has replaced a folder, and leads elsewhere: move it away first";
             let refused = Err(io::Error::other(why));
             return Ok(refused.doing("repair files behind the link", &link)?);
         }

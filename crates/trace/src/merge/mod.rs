@@ -224,7 +224,7 @@ impl fmt::Display for Plan {
                 f.write_str(if leads {
                     "its clock is the reference"
                 } else {
-                    "its clock is as it is, no messages tell how it stands"
+                    "its clock is not adjusted, because no messages show its offset"
                 })?;
                 continue;
             };

@@ -271,7 +271,7 @@ fn nodes_that_never_talked_keep_their_clocks() {
     assert_eq!(plan.clocks()[1].bound(), None);
     assert!(
         plan.to_string()
-            .ends_with("p1  ID1: its clock is as it is, no messages tell how it stands"),
+            .ends_with("p1  ID1: its clock is not adjusted, because no messages show its offset"),
         "{plan}"
     );
 }

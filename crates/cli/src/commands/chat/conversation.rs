@@ -163,10 +163,12 @@ impl Conversation {
             problems.push("the input ended before the text of a message".to_owned());
         }
         if self.messenger.lan().is_some_and(Lan::is_reading) {
-            problems.push("a file is not offered, because it was still read".to_owned());
+            problems.push("a file is not offered, because it was still being read".to_owned());
         }
         if self.is_serving() {
-            problems.push("a file is not fetched yet: it can be while this chat runs".to_owned());
+            problems.push(
+                "a file is not fetched yet: it is available only while this chat runs".to_owned(),
+            );
         }
         if self.awaits_invitation {
             problems.push("the invitation is not ready: keep the input open for longer".to_owned());

@@ -62,7 +62,7 @@ impl GroundTruth<'_> {
             .find(|peer| !(self.joined)(*peer))
         {
             return Err(Breach::new(
-                "contacts that have come in",
+                "contacts that have joined",
                 format!("{never_joined}, which never has"),
             ));
         }

@@ -193,7 +193,7 @@ fn closest(view: &View<'_, Stack, LabHost>, key: Key) -> Vec<Peer> {
 }
 
 /// The statement of the invariant.
-pub(super) const STATEMENT: &str = "what was stored can be read once its replicas meet";
+pub(super) const STATEMENT: &str = "what was stored can be read once its replicas are reachable";
 
 impl Law<Stack, LabHost> for Values {
     fn name(&self) -> &'static str {

@@ -15,7 +15,7 @@ use crate::units::{Rate, Share, Skew, Span};
 #[serde(rename_all = "kebab-case")]
 #[allow(
     missing_docs,
-    reason = "the words themselves; what each means stands at Fault, PeerTrouble and LinkTrouble"
+    reason = "the variants are documented at Fault, PeerTrouble and LinkTrouble"
 )]
 pub enum Kind {
     #[default]
@@ -245,7 +245,7 @@ impl FaultKeys {
                 keep_state: self.keep_state.unwrap_or(true),
             },
             Kind::Freeze => {
-                self.need(self.lasting, "for", "how long it stands still")?;
+                self.need(self.lasting, "for", "the duration of the pause")?;
                 PeerTrouble::Freeze
             }
             Kind::Slow => PeerTrouble::Slow {
