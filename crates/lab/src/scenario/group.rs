@@ -147,11 +147,10 @@ impl FromStr for PeerRange {
             Some((from, to)) if from < to => Ok(Self { from, to }),
             Some(_) => Err(format!(
                 "the range `{text}` is empty: the first number must be below the second, which is \
-                 not in it any more"
+                 excluded"
             )),
             None => Err(format!(
-                "`{text}` is not a range of peers: write it like 0..100, the first and the one \
-                 behind the last"
+                "`{text}` is not a range of peers: write it like 0..100, whose end is excluded"
             )),
         }
     }
