@@ -68,7 +68,7 @@ pub(crate) fn describe_clock_skew(offset: i64) -> Option<String> {
     })
 }
 
-/// Warns if a node for codes that work anywhere fails to join the public network.
+/// Warns if a node in `anywhere` mode fails to join the public network.
 pub(crate) async fn warn_if_bootstrap_fails(node: &Node, reporter: &Reporter) {
     if node.is_anywhere() && node.joined().await.contacts == 0 && node.status().await.is_ok() {
         reporter.warn(NO_BOOTSTRAP);

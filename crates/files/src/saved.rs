@@ -32,7 +32,7 @@ pub(crate) struct Saved(Arc<Mutex<PathBuf>>);
 #[serde(default)]
 pub(crate) struct Contents {
     version: u64,
-    /// The shares that were handed to a daemon, by CID.
+    /// The persistent shares, which a daemon serves again after a restart, by CID.
     pub(crate) shares: BTreeMap<String, HandedShare>,
     pub(crate) listed: Vec<Offer>,
     /// The patterns that shared folders exclude, by their resolved paths.
@@ -45,7 +45,7 @@ pub(crate) struct Contents {
     pub(crate) last_id: u64,
 }
 
-/// The settings of a share that was handed to a daemon.
+/// The settings of a persistent share, which a daemon serves again after a restart.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub(crate) struct HandedShare {
     /// The [scope](crate::service::Service::scope) of that daemon.
@@ -64,7 +64,7 @@ pub(crate) struct SavedLimit {
 }
 
 impl Contents {
-    /// Returns whether the share of `root` was handed to a daemon.
+    /// Returns whether the share of `root` survives a restart of its daemon.
     pub(crate) fn is_handed(&self, root: &Cid) -> bool {
         self.shares.contains_key(&root.to_string())
     }

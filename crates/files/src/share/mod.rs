@@ -82,7 +82,8 @@ pub(crate) async fn import_share(
         meter(bytes, total);
         on_read(bytes);
     };
-    // No other IPFS program fetches from a node for codes that work anywhere.
+    // The network selects the default hash. A node in `anywhere` mode uses the IPFS DHT, but only
+    // Peerglass fetches from it, so it does not need SHA-256.
     let network = if node.is_anywhere() {
         Network::Private
     } else {
@@ -160,7 +161,7 @@ impl Service {
     pub(crate) async fn list(&self, offers: Vec<Offer>) -> Result<(), Error> {
         self.listed.add(&self.node, offers.clone()).await?;
         self.persist(move |saved| {
-            // A share that was not handed to a daemon ends with this node.
+            // Other shares end with this node, so only the listings of persistent ones are saved.
             let is_handed = |offer: &Offer| offer.root().is_some_and(|it| saved.is_handed(&it));
             let permanent = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
             (saved.listed).retain(|old| offers.iter().all(|new| new.name != old.name));

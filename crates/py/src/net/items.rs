@@ -181,6 +181,7 @@ impl<'py> IntoPyObject<'py> for IncomingItem {
                 set_priority(item.priority())?;
                 fields.set_item(intern!(py, "again"), item.is_again())?;
                 if item.is_transient() {
+                    // It is not stored and cannot be redelivered, so Python's `reject` must raise.
                     fields.set_item(intern!(py, "_can_return"), false)?;
                 } else {
                     fields.set_item(intern!(py, "rejections"), item.rejections())?;
