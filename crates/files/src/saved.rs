@@ -65,7 +65,7 @@ pub(crate) struct SavedLimit {
 
 impl Contents {
     /// Returns whether the share of `root` survives a restart of its daemon.
-    pub(crate) fn is_handed(&self, root: &Cid) -> bool {
+    pub(crate) fn is_persistent(&self, root: &Cid) -> bool {
         self.shares.contains_key(&root.to_string())
     }
 

@@ -107,7 +107,7 @@ impl Service {
     /// again.
     async fn persist_share(&self, root: Cid, request: &ShareRequest) {
         // An `anywhere` node has a throwaway peer id, so its tickets do not survive a restart.
-        let lasts = self.is_daemon && !self.node.is_anywhere();
+        let survives_restart = self.is_daemon && !self.node.is_anywhere();
         let scope = self.scope();
         let swarm = request.swarm;
         let is_once = request.once.is_some();
@@ -119,7 +119,7 @@ impl Service {
             }
             saved.listed.retain(|offer| !offer.is(&root));
             let root = root.to_string();
-            match (is_once, lasts) {
+            match (is_once, survives_restart) {
                 (true, _) => None,
                 (false, true) => saved.shares.insert(root, HandedShare { scope, swarm }),
                 (false, false) => saved.shares.remove(&root),
@@ -135,13 +135,13 @@ impl Service {
     ) -> Result<Vec<Entry>, Error> {
         let store = self.node.store().clone();
         let doing = || "unshare".to_owned();
-        let forget = move || {
+        let remove_and_collect = move || {
             let removed = remove()?;
             store.collect().while_doing(doing)?;
             Ok((removed, store.roots().while_doing(doing)?))
         };
-        let (removed, left) = blocking(forget).await?;
-        for cid in cids(&removed).filter(|cid| left.iter().all(|root| root.cid != *cid)) {
+        let (removed, remaining) = blocking(remove_and_collect).await?;
+        for cid in cids(&removed).filter(|cid| remaining.iter().all(|root| root.cid != *cid)) {
             self.update(|table| table.unshared(&cid));
         }
         let refreshed = self.node.look_at_audiences().await;
@@ -162,10 +162,11 @@ impl Service {
         self.listed.add(&self.node, offers.clone()).await?;
         self.persist(move |saved| {
             // Other shares end with this node, so only the listings of persistent ones are saved.
-            let is_handed = |offer: &Offer| offer.root().is_some_and(|it| saved.is_handed(&it));
-            let permanent = Vec::from_iter(offers.iter().filter(|it| is_handed(it)).cloned());
+            let is_persistent =
+                |offer: &Offer| offer.root().is_some_and(|it| saved.is_persistent(&it));
+            let persistent = Vec::from_iter(offers.iter().filter(|it| is_persistent(it)).cloned());
             (saved.listed).retain(|old| offers.iter().all(|new| new.name != old.name));
-            saved.listed.extend(permanent);
+            saved.listed.extend(persistent);
         })
         .await;
         Ok(())

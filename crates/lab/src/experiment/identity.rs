@@ -95,9 +95,9 @@ mod tests {
                      [[content]]\nname = \"film\"\npath = \"film\"\npublishers = 1\n\
                      publish_at = \"10 s\"\nfetchers = 1\nfetch_at = \"20 s\"\nfetch_within = \"9 s\"\n";
         let first = identity(plain);
-        let told = plain.replace("\"a\"", "\"b\"\nlesson = \"look\"\nseed = 7");
-        let expecting = format!("{told}[[expect]]\nthat = \"peers == 20\"\n");
-        assert_eq!([identity(&told), identity(&expecting)], [&first[..]; 2]);
+        let retitled = plain.replace("\"a\"", "\"b\"\nlesson = \"look\"\nseed = 7");
+        let expecting = format!("{retitled}[[expect]]\nthat = \"peers == 20\"\n");
+        assert_eq!([identity(&retitled), identity(&expecting)], [&first[..]; 2]);
         write("m.csv", "\u{feff}0,10\r\n10,0\r\n");
         assert_eq!(identity(plain), first);
         let mut all = vec![first, identity(&plain.replace("peers = 20", "peers = 21"))];

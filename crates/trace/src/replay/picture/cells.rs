@@ -41,7 +41,7 @@ pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
         .take(MAX_FIELDS)
     {
         let grid = Grid::of(scene, field);
-        let meaning = match field {
+        let title = match field {
             "log" if scene.replay.protocol == "raft" => {
                 "log: each entry's term; solid if committed"
             }
@@ -50,17 +50,14 @@ pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
         };
         let columns = grid.columns();
         if columns.len() <= MAX_BOXES && grid.rows.len() <= MAX_SIDE_BY_SIDE {
-            panel.heading(meaning);
+            panel.heading(title);
             // Long labels continue in further bands of boxes.
             let mut bands = columns.chunks(((WIDTH - INDENT) / (grid.widest() + 1.0)) as usize);
             grid.boxes(bands.next().unwrap_or_default(), panel);
             bands.for_each(|band| grid.boxes(band, panel));
         } else {
             let shown = grid.rows.len();
-            panel.heading(&format!(
-                "{meaning} ({shown} of {} peers)",
-                scene.peers.len()
-            ));
+            panel.heading(&format!("{title} ({shown} of {} peers)", scene.peers.len()));
             grid.strips(panel);
         }
     }
@@ -79,12 +76,12 @@ impl<'a> Grid<'a> {
         let all = || rows.iter().flat_map(|(_, cells)| cells);
         let mut indices: BTreeSet<u64> = states()
             .take(MAX_STRIPS)
-            .flat_map(|(_, state)| numbers(state))
+            .flat_map(|(_, state)| index_range(state))
             .collect();
         // Peers show only the end of a long log. Entries that a peer no longer shows must not look
         // missing, so the grid starts at the latest first index.
         let common = states()
-            .map(|(_, state)| numbers(state).start)
+            .map(|(_, state)| index_range(state).start)
             .max()
             .unwrap_or(0);
         if rows
@@ -184,8 +181,8 @@ impl<'a> Grid<'a> {
                 "#f3f5f8",
                 Pen::NONE,
             );
-            let look = |index: &u64| row.get(index).map(|cell| (self.fill(cell.0), cell.1));
-            for stretch in indices.chunk_by(|a, b| look(a) == look(b)) {
+            let style = |index: &u64| row.get(index).map(|cell| (self.fill(cell.0), cell.1));
+            for stretch in indices.chunk_by(|a, b| style(a) == style(b)) {
                 let width = pitch * stretch.len() as f64;
                 if let Some(cell) = row.get(stretch[0]) {
                     self.cell((x, top), (width, height), *cell, panel.svg);
@@ -230,7 +227,7 @@ fn first_word(label: &str) -> &str {
 }
 
 /// Returns the indices of a field's cells and gaps.
-fn numbers(state: &State) -> Range<u64> {
+fn index_range(state: &State) -> Range<u64> {
     match &state.value {
         StateValue::Cells { first, labels, .. } => {
             *first..first.saturating_add(labels.len() as u64)
