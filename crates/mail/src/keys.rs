@@ -61,7 +61,7 @@ impl Public {
 
     /// Converts the key to X25519, for key agreement. Returns `None` for an invalid or weak
     /// (low-order) key.
-    pub(crate) fn to_x25519(&self) -> Option<[u8; 32]> {
+    pub(crate) fn to_x25519(self) -> Option<[u8; 32]> {
         let key = VerifyingKey::from_bytes(&self.0).ok()?;
         (!key.is_weak()).then(|| key.to_montgomery().to_bytes())
     }
