@@ -11,6 +11,7 @@ import pytest
 from demos import sent
 from peerglass import course
 from peerglass.course.lessons import m25_ben_or, m27_raft
+from peerglass.history import FAILED
 
 
 def run_of(name: str, demo: str | None = None, **changes: Any) -> pg.Run:
@@ -164,6 +165,20 @@ def test_the_written_run_passes_through_the_logs_of_figure_8() -> None:
     assert simulation.finish().history[-1].result == 3
 
 
+@pytest.mark.parametrize(("keep_state", "read"), [(True, FAILED), (False, None)])
+def test_raft_loses_a_committed_entry_with_one_disk(keep_state: bool, read: object) -> None:
+    asks = [pg.ask(0, "campaign", 0.1), pg.ask(0, ("put", "x", 1), 0.4)]
+    asks += [pg.ask(2, "campaign", 0.9), pg.ask(2, ("get", "x"), 1.2)]
+    faults = [
+        pg.partition([2], at=0.35, until=0.8),
+        pg.crash(1, at=0.6, back=0.7, keep_state=keep_state),
+    ]
+    run = run_of("raft", peers=3, asks=asks, faults=faults, parameters={"timeout": 0}, laws=[])
+    _, put, _, get = run.history
+    assert get.end is not None
+    assert (put.result, get.result) == (1, read)
+
+
 def test_the_store_refuses_an_unknown_command_before_it_enters_the_log() -> None:
-    with pytest.raises(ValueError, match="cannot do 'hello'"):
+    with pytest.raises(ValueError, match=r"cannot do 'hello'.*put.*get.*campaign"):
         run_of("raft", asks=[pg.ask(0, "hello")], laws=[])

@@ -41,7 +41,8 @@ class Store(Raft):
             case ("put", _, _) | ("get", _):
                 self.submit(Request(int(cx.me), cx.ask, command), cx)
             case _:
-                raise ValueError(f"cannot do {command!r}: ask ('put', key, value) or ('get', key)")
+                known = "('put', key, value), ('get', key) or 'campaign'"
+                raise ValueError(f"cannot do {command!r}: ask {known}")
 
     def submit(self, request: Request, cx: pg.Context) -> None:
         if self.leader is None:
