@@ -50,6 +50,22 @@ def test_predictions_of_kademlias_routing(week: ModuleType) -> None:
     assert week.kept["Kademlia"] == 1 and 0.35 < week.kept["NewestWins"] < 0.65
 
 
+def test_parallel_queries_trade_messages_for_time(week: ModuleType) -> None:
+    class Serial(pg.Kademlia):
+        alpha = 1
+
+    sim = week.network(Serial)
+    serial = sim.peers[3].lookup("colour")
+    assert serial.wait() == week.search.wait()
+    assert "cost: 0.500 s, 5 requests" in str(serial)
+    assert "cost: 0.200 s, 6 requests" in str(week.search)
+
+
+def test_the_network_takes_another_bucket_size(week: ModuleType) -> None:
+    sim = week.network(k=2)
+    assert sim.peers[3].put("colour", b"v").wait() == 2
+
+
 def test_predictions_of_kademlias_values(week: ModuleType) -> None:
     assert week.surviving == {"Kademlia": 0, "Republisher": 3}
     assert week.copies == [4, 4, 4] and week.left == [None, None, b"v"]

@@ -117,6 +117,12 @@ class LivePeer:
             )
         return simulation
 
+    if not TYPE_CHECKING:  # Type checkers would accept every attribute.
+
+        def __getattr__(self, name: str) -> NoReturn:
+            remedy = "the fields and methods of its protocol are in `.state`"
+            raise AttributeError(f"'LivePeer' object has no attribute {name!r}: {remedy}")
+
     def __index__(self) -> int:
         return self.peer.number
 

@@ -232,6 +232,7 @@ class Kademlia(Protocol):
         return int(self.id_bits) - self.id_of(key ^ self.key).bit_length()
 
     def heard_from(self, peer: Peer, cx: Context) -> None:
+        """Puts `peer` last in its bucket. `evict` decides whether it enters a full one."""
         key = self.keys.get(peer) or cx.key(peer)
         if (shared := self._shared_bits(key)) == self.id_bits and key != self.key:
             warn(f"some peers have the same id of {shared} bits: raise `id_bits` for unique ids")
@@ -250,6 +251,7 @@ class Kademlia(Protocol):
             self.bootstrap = [*self.bootstrap, peer]
 
     def forget(self, peer: Peer) -> None:
+        """Removes `peer` from the routing table."""
         if (key := self.keys.pop(peer, None)) is not None:
             self.buckets[self._shared_bits(key)].remove(peer)
 
@@ -266,6 +268,7 @@ class Kademlia(Protocol):
     def look_up(
         self, job: str, key: int, ask: int | None, cx: Context, value: Versioned | None = None
     ) -> None:
+        """Starts a lookup for a `job` such as "get" or "put". Its result answers `ask`, if any."""
         self.operations += 1
         lookup = self.lookups[self.operations] = Lookup(self.operations, job, key, ask, value)
         is_isolated = self.rejoin_delay or not self.keys
@@ -274,12 +277,14 @@ class Kademlia(Protocol):
         self.advance(lookup, "begin", cx, job=job, key=key)
 
     def consider(self, lookup: Lookup, peer: Peer, hops: int, cx: Context) -> None:
+        """Adds `peer` to the candidates of `lookup`, if it is new."""
         if peer not in lookup.states and peer != cx.me:
             with suppress(PeerglassError, OverflowError):  # A corrupted id names no peer.
                 lookup.distances[peer] = cx.key(peer) ^ lookup.key
                 lookup.states[peer], lookup.hops[peer] = HEARD, hops
 
     def on_answer(self, lookup: Lookup, sender: Peer, answer: Found, cx: Context) -> None:
+        """Considers the peers in `answer`, keeps the newest value of a get, and advances."""
         lookup.states[sender] = ANSWERED
         for peer in answer.closer:
             self.consider(lookup, peer, lookup.hops[sender] + 1, cx)
@@ -296,6 +301,7 @@ class Kademlia(Protocol):
         self.advance(lookup, why, cx, peer=peer)
 
     def closest(self, lookup: Lookup) -> list[Peer]:
+        """Returns the shortlist: the closest candidates that have not failed, closest first."""
         alive = [peer for peer, state in lookup.states.items() if state != FAILED]
         # A few contacts in a distant bucket give most of the benefit, with far fewer queries.
         width = min(self.alpha, self.k) if lookup.job == "refresh" else self.k
@@ -321,12 +327,14 @@ class Kademlia(Protocol):
             self.end(lookup, closest, cx)
 
     def query(self, lookup: Lookup, peer: Peer, message: Find | Store, cx: Context) -> None:
+        """Sends `message` to `peer`, and starts its timeout."""
         lookup.states[peer] = WAITING
         cx.trace(lookup.number, "store" if lookup.is_storing else "query", peer=peer)
         cx.send(peer, message)
         cx.wake_in(self.timeout, (lookup.number, peer, lookup.is_storing))
 
     def end(self, lookup: Lookup, closest: list[Peer], cx: Context) -> None:
+        """Reports the result of `lookup`. After a join, it refreshes the buckets."""
         del self.lookups[lookup.number]
         hops = lookup.hops[closest[0]] if closest else 0
         result: dict[str, Any] = {"hops": hops, "requests": lookup.queries}
@@ -359,6 +367,7 @@ class Kademlia(Protocol):
 
     @contacts
     def known(self) -> list[Peer]:
+        """Returns the contacts in all buckets."""
         return list(self.keys)
 
     @shows

@@ -50,3 +50,10 @@ def test_a_bucket_holds_the_peers_that_share_as_many_bits_of_the_id(bits: int) -
 def test_an_impossible_length_is_refused(bits: object) -> None:
     with pytest.raises(pg.PeerglassError, match=r"`id_bits` is .* from 1 to 256"):
         PYTHON.but(parameters={"id_bits": bits}).simulate()
+
+
+def test_a_peer_points_to_its_state_for_the_routing_table() -> None:
+    sim = PYTHON.start(1)
+    peer: Any = sim.peers[3]
+    with pytest.raises(AttributeError, match=r"no attribute 'known': .* in `\.state`"):
+        peer.known()
