@@ -62,7 +62,7 @@ def doubts(protocol: type[Protocol], decisions: list[str]) -> Iterator[str]:
     used = {name for code in codes for name in code.co_names}
     used |= {it.__name__ for it in listed if isinstance(it, FunctionType)}
     yield from _misnamed(methods, missing, used)
-    yield from _misspelt(methods, decisions, used)
+    yield from _misspelt(own, methods, decisions, used)
     if issubclass(protocol, Kademlia):
         yield from _unstarted(protocol)
 
@@ -103,12 +103,14 @@ def _misnamed(
 
 
 def _misspelt(
-    methods: dict[str, FunctionType], decisions: list[str], used: set[str]
+    own: list[type], methods: dict[str, FunctionType], decisions: list[str], used: set[str]
 ) -> Iterator[str]:
-    """Methods that nothing calls, with a decision's number of parameters and almost its name."""
+    """Methods that nothing calls, and that almost override a decision or an inherited method."""
+    depth = {name: at for at, of in reversed([*enumerate(own)]) for name in vars(of)}
     arity = {name: len(_parameters(method)) for name, method in methods.items()}
-    for name in sorted(methods.keys() - used - {*decisions}):
-        alike = [it for it in decisions if arity.get(it) == arity[name]]
+    for name in sorted(methods.keys() - used - {*decisions, *dir(Protocol), *dir(Discovery)}):
+        inherited = [it for it in methods if it in used and depth[it] > depth[name]]
+        alike = [it for it in (*decisions, *inherited) if arity.get(it) == arity[name]]
         for meant in difflib.get_close_matches(name, alike, 1, 0.8):
             yield f"`{name}` is never called: did you mean `{meant}`?"
 

@@ -250,6 +250,10 @@ def eclipse(
 
 def as_table(fault: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
+    if not hasattr(fault, "keys"):
+        raise TypeError(
+            f"{fault!r} is not a fault: pass one flat list, as in [pg.crash(1), *more_faults]"
+        )
     table = in_file_form(listed_within({**fault}), Fault, (fault.get("kind", "fault"),))
     expanded = json.loads(_native.expand_fault(json.dumps(table)))
     # A float may change in its last digit on the way through JSON.

@@ -182,3 +182,18 @@ def test_raft_loses_a_committed_entry_with_one_disk(keep_state: bool, read: obje
 def test_the_store_refuses_an_unknown_command_before_it_enters_the_log() -> None:
     with pytest.raises(ValueError, match=r"cannot do 'hello'.*put.*get.*campaign"):
         run_of("raft", asks=[pg.ask(0, "hello")], laws=[])
+
+
+@pytest.mark.parametrize(("at", "committed"), [(2.3, 3), (2.45, 0)])
+def test_one_more_put_in_figure_8_defeats_p4(at: float, committed: int) -> None:
+    paused = course.load("raft").scenario("figure-8").start()
+    paused.ask(0, ("put", "x", 4), at=at)
+    p0, *_, p4 = paused.finish().states.values()
+    assert (p0.commit_index, p4.role) == (committed, "candidate")
+
+
+def test_a_report_counts_one_peer_and_points_to_its_run() -> None:
+    report: Any = course.load("raft").run(peers=1, faults=[], asks=[])
+    assert "(1 peer, seed 1)" in report.covered
+    with pytest.raises(AttributeError, match=r"are in `\.run`"):
+        _ = report.states

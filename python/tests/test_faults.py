@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import get_args
+from typing import Any, get_args
 
 import numpy
 import peerglass as pg
@@ -65,3 +65,9 @@ def test_peers_have_many_forms() -> None:
     assert pg.partition(["a", "b"])["sides"] == ["a", "b"]
     assert pg.partition({"fraction": 0.5})["sides"] == [{"fraction": 0.5}]
     assert as_table({"kind": "crash", "who": {"peers": numpy.array([1])}})["who"] == {"peers": [1]}
+
+
+def test_a_nested_list_of_faults_is_explained() -> None:
+    nested: Any = [[pg.crash(1)]]
+    with pytest.raises(TypeError, match="is not a fault: pass one flat list"):
+        pg.Scenario(pg.Protocol, peers=2, faults=nested)

@@ -8,6 +8,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass import course, slips
+from peerglass.course.raft_store import Store
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 
@@ -16,7 +17,7 @@ WRITE = "write `def on_message(self, sender, message, cx)`"
 
 
 def protocol(body: str, bases: str = "pg.Protocol") -> Any:
-    names: dict[str, Any] = {"pg": pg, "Mixin": Mixin}
+    names: dict[str, Any] = {"pg": pg, "Mixin": Mixin, "Store": Store}
     exec(f"class Mine({bases}):\n{textwrap.indent(body, '    ')}", names)
     return names["Mine"]
 
@@ -80,6 +81,33 @@ def test_base_classes_are_considered(body: str, bases: str, says: str) -> None:
 )
 def test_other_methods_are_left_alone(body: str) -> None:
     pg.Scenario(protocol(SENDS + body), peers=2)
+
+
+@pytest.mark.parametrize(
+    ("name", "meant"),
+    [
+        ("is_uptodate", "is_up_to_date"),
+        ("is_upto_date", "is_up_to_date"),
+        ("may_comit", "may_commit"),
+    ],
+)
+def test_a_misspelt_override_is_named(name: str, meant: str) -> None:
+    mine = protocol(f"def {name}(self, it): return True", "Store")
+    with pytest.warns(UserWarning, match=f"`{name}` is never called: did you mean `{meant}`"):
+        course.load("raft").run(peers=3, protocol=mine)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "def is_up_to_date(self, last): pass",
+        "def is_up_to_date(self, last): pass\ndef is_up_to_date_2(self, last): pass",
+        "def is_uptodate(self, last): pass\ndef may_commit(self, n): self.is_uptodate(n)",
+        "def commits(self): pass",
+    ],
+)
+def test_an_override_or_a_helper_is_no_misspelling(body: str) -> None:
+    pg.Scenario(protocol(body, "Store"), peers=3)
 
 
 def test_no_protocol_of_the_course_gets_a_warning() -> None:

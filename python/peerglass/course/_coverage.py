@@ -75,4 +75,5 @@ def _subject(scenarios: Sequence[Scenario], extent: str) -> str:
     others = " and its variants" if len({it.title for it in scenarios}) > 1 else ""
     sizes = sorted({it["peers"] for it in scenarios})
     peers = f"{sizes[0]} to {sizes[-1]}" if len(sizes) > 1 else sizes[0]
-    return f'"{scenarios[0].title}"{others} ({peers} peers, {extent})'
+    noun = "peer" if sizes == [1] else "peers"
+    return f'"{scenarios[0].title}"{others} ({peers} {noun}, {extent})'

@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Literal
+from typing import TYPE_CHECKING, Literal, NoReturn
 
 from peerglass import pictures
 from peerglass._native import PeerglassError
@@ -107,6 +107,12 @@ class Report:
 
     def __bool__(self) -> bool:
         raise TypeError('a Report is neither true nor false: test report.verdict == "held"')
+
+    if not TYPE_CHECKING:  # Type checkers would accept every attribute.
+
+        def __getattr__(self, name: str) -> NoReturn:
+            remedy = "the states, events and history of its simulation are in `.run`"
+            raise AttributeError(f"'Report' object has no attribute {name!r}: {remedy}")
 
     def replay(self) -> Replay:
         """Returns the animated replay of `run`."""
