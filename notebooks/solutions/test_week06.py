@@ -51,14 +51,21 @@ def test_predictions_of_kademlias_routing(week: ModuleType) -> None:
 
 
 def test_parallel_queries_trade_messages_for_time(week: ModuleType) -> None:
-    class Serial(pg.Kademlia):
-        alpha = 1
-
-    sim = week.network(Serial)
+    sim = week.network()
+    sim.peers[3].state.alpha = 1
     serial = sim.peers[3].lookup("colour")
     assert serial.wait() == week.search.wait()
-    assert "cost: 0.500 s, 5 requests" in str(serial)
+    assert serial.steps[0]["fields"] == week.search.steps[0]["fields"]
+    assert "cost: 0.400 s, 4 requests" in str(serial)
     assert "cost: 0.200 s, 6 requests" in str(week.search)
+
+
+def test_a_displaced_node_stays_listed_until_it_has_answered(week: ModuleType) -> None:
+    steps = [it["fields"] for it in week.search.steps if "states" in it["fields"]]
+    states = [dict(zip(it["shortlist"]["peers"], it["states"], strict=True)) for it in steps]
+    assert [it.get(2) for it in states[:4]] == ["h", "w", "a", None]
+    assert steps[3]["states"] == "wwah"
+    assert "(5)" not in str(week.search)
 
 
 def test_the_network_takes_another_bucket_size(week: ModuleType) -> None:

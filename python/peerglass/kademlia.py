@@ -360,8 +360,11 @@ class Kademlia(Protocol):
     def trace(
         self, lookup: Lookup, step: str, shortlist: list[Peer], cx: Context, **fields: Any
     ) -> None:
-        if (peer := fields.get("peer")) is not None and peer not in shortlist:
-            shortlist = [*shortlist, peer]  # or a replay would show it waiting for ever
+        if (peer := fields.get("peer")) is not None:
+            # A displaced peer stays listed until its query ends, so that a replay shows how it did.
+            asked = [it for it, state in lookup.states.items() if state == WAITING or it == peer]
+            displaced = [it for it in asked if it not in shortlist]
+            shortlist = [*shortlist, *sorted(displaced, key=lookup.distances.__getitem__)]
         states = "".join(map(lookup.states.__getitem__, shortlist))
         cx.trace(lookup.number, step, **fields, shortlist=shortlist, states=states)
 
