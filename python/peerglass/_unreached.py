@@ -38,6 +38,8 @@ _PARAMETERS = {
 """The usual names of each parameter of a handler."""
 
 _PREFIX = r"^(?:on|handle|process)_?"
+# A class that looks its methods up with one of these may call any of them.
+_REFLECTION = {"getattr", "__getattribute__", "methodcaller", "__dict__", "vars"}
 
 
 def doubts(protocol: type[Protocol], decisions: list[str]) -> Iterator[str]:
@@ -91,8 +93,7 @@ def _misnamed(
     methods: dict[str, FunctionType], missing: list[str], used: set[str]
 ) -> Iterator[str]:
     """Methods that nothing calls, and that look like a missing handler."""
-    # A class that looks its methods up may call any of them.
-    if used & {"getattr", "__getattribute__", "methodcaller", "__dict__", "vars"}:
+    if used & _REFLECTION:
         return
     possible = [it for it in missing if it != "on_timer" or "wake_in" in used]
     for name, method in methods.items():
@@ -108,8 +109,9 @@ def _misspelt(
     """Methods that nothing calls, and that almost override a decision or an inherited method."""
     depth = {name: at for at, of in reversed([*enumerate(own)]) for name in vars(of)}
     arity = {name: len(_parameters(method)) for name, method in methods.items()}
+    called = [] if used & _REFLECTION else [it for it in methods if it in used]
     for name in sorted(methods.keys() - used - {*decisions, *dir(Protocol), *dir(Discovery)}):
-        inherited = [it for it in methods if it in used and depth[it] > depth[name]]
+        inherited = [it for it in called if depth[it] > depth[name]]
         alike = [it for it in (*decisions, *inherited) if arity.get(it) == arity[name]]
         for meant in difflib.get_close_matches(name, alike, 1, 0.8):
             yield f"`{name}` is never called: did you mean `{meant}`?"

@@ -119,3 +119,22 @@ def test_no_protocol_of_the_course_gets_a_warning() -> None:
     assert len(own) > 50
     for each in own:
         slips.refuse(each)
+
+
+def test_a_method_that_is_looked_up_by_name_is_no_misspelt_override() -> None:
+    class Voter(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.on_vote()
+
+        def on_command(self, command: Any, cx: pg.Context) -> None:
+            getattr(self, f"on_{command}")()
+
+        def on_vote(self) -> None:
+            self.last = "vote"
+
+    class PreVoter(Voter):
+        def on_prevote(self) -> None:
+            self.last = "prevote"
+
+    lab = pg.Scenario(PreVoter, peers=1, duration=5, asks=[pg.ask(0, "prevote")])
+    assert lab.simulate().states[0].last == "prevote"
