@@ -85,6 +85,8 @@ pub(super) struct Backlog {
 pub(super) struct Queue {
     /// Frames that have had their turn, and that the transport has refused.
     refused: VecDeque<Queued>,
+    /// The number of those that were put back since the last `pop`. They precede the others.
+    just_refused: usize,
     acks: VecDeque<Queued>,
     data: RoundRobin<Priority, RoundRobin<Sender, RoundRobin<Peer, Subqueues>>>,
     frames: usize,
@@ -126,7 +128,8 @@ impl Queue {
     /// that have to follow it.
     pub(super) fn put_back(&mut self, queued: Queued) {
         self.frames += 1;
-        self.refused.push_back(queued);
+        self.refused.insert(self.just_refused, queued);
+        self.just_refused += 1;
     }
 
     pub(super) fn push(&mut self, class: Class, subqueue: Subqueue, queued: Queued) {
@@ -149,6 +152,7 @@ impl Queue {
 
     /// Removes the next frame, and before it those of flights for which `is_needed` fails.
     pub(super) fn pop(&mut self, is_needed: &mut dyn FnMut(&Queued) -> bool) -> Option<Queued> {
+        self.just_refused = 0;
         let mut keep = |queued: &Queued| {
             let is_kept = queued.flight.is_none() || is_needed(queued);
             self.frames -= 1;
@@ -307,6 +311,16 @@ mod tests {
             size,
             ..Queued::new(Path { carrier, peer }, frame)
         }
+    }
+
+    #[test]
+    fn a_frame_that_is_refused_twice_keeps_its_place() {
+        let mut queue = Queue::default();
+        (1..=3).for_each(|size| queue.put_back(queued(0, size)));
+        let first = queue.pop(&mut |_| true).unwrap();
+        queue.put_back(first);
+        let frames = core::iter::from_fn(|| queue.pop(&mut |_| true));
+        assert_eq!(Vec::from_iter(frames.map(|it| it.size)), [1, 2, 3]);
     }
 
     proptest! {
