@@ -41,16 +41,21 @@ def raft(self: Raft, show: pg.Show) -> None:
     entries = [f"t{term}: {command}" for term, command in self.log[1:]]
     show.cells("log", entries, solid=self.commit_index, first=1)
     if self.role == "leader":
-        for name, attribute in [("nextIndex", "next_index"), ("matchIndex", "match_index")]:
-            # A student's class may track its followers in another form.
-            with suppress(AttributeError):
-                indices = {int(peer): it for peer, it in getattr(self, attribute).items()}
-                show.cells(name, map(indices.get, range(len(indices) + 1)))
+        # A student's class may track its followers in another form.
+        with suppress(AttributeError):
+            show.cells("nextIndex", _by_server(self.next_index))
+        with suppress(AttributeError):
+            show.cells("matchIndex", _by_server(self.match_index))
     show.countdown("election", None if self.role == "leader" else self.due)
     show.message_label("RequestVote", "vote in {term}?")
     show.message_label("Vote", "{granted}")
     show.message_label("AppendEntries", "")
     show.message_label("Appended", "")
+
+
+def _by_server(followers: dict[pg.Peer, int]) -> list[int | None]:
+    indices = {int(peer): index for peer, index in followers.items()}
+    return [indices.get(server) for server in range(len(indices) + 1)]
 
 
 def pbft(self: Replica, show: pg.Show) -> None:
