@@ -15,8 +15,17 @@ EMSCRIPTEN = "4.0.9"
 # Recording is too slow at the level of `release`, so only these large crates are built for size.
 SMALL = {
     "peerglass-catalog": "s",
+    "peerglass-history": "s",
     "peerglass-lab": "s",
+    "peerglass-mail": "z",
+    "peerglass-mesh": "s",
+    "peerglass-mix": "s",
+    "peerglass-overlay": "s",
+    "peerglass-py": "s",
+    "peerglass-runner": "s",
+    "peerglass-store": "s",
     "peerglass-trace": "s",
+    "peerglass-transfer": "s",
     "arrow-array": "s",
     "arrow-select": "z",
     "parquet": "s",

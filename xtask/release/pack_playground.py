@@ -90,7 +90,7 @@ def bytecode(source: bytes, path: Path, optimize: int) -> bytes:
 def pack(to: Path, entries: Entries) -> None:
     with ZipFile(to, "w") as archive:
         for name, data in sorted(entries):
-            archive.writestr(ZipInfo(name), data, ZIP_DEFLATED)
+            archive.writestr(ZipInfo(name), data, ZIP_DEFLATED, 9)
 
 
 main()
