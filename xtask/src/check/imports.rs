@@ -53,8 +53,8 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "error streams",
             "driver",
             "node",
-            "clock_offset codes content control entry findable firewall near otlp protocol_handle \
-             published reports run survey within",
+            "bootstrap clock_offset codes content control findable firewall near otlp \
+             protocol_handle published reports resolve run survey",
             "start",
         ],
     ),
