@@ -395,3 +395,17 @@ fn what_cannot_be_searched_is_refused_with_what_to_do() {
         assert!(cut_short.out.contains(words), "{cut_short:#?}");
     }
 }
+
+#[test]
+fn a_python_counterexample_is_refused_from_a_file_and_from_a_pipe() {
+    let home = Home::new();
+    let header = r#"# peerglass-case {"protocol": "Kademlia"}"#;
+    home.write("case.toml", format!("{header}\n{SOUND}"));
+    for command in [
+        "peerglass sim case.toml --check",
+        "cat case.toml | peerglass sim /dev/stdin --check",
+    ] {
+        let ended = home.shell(command).end();
+        ended.fails(2, &["a Python class", "recheck"]);
+    }
+}

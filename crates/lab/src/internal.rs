@@ -1,4 +1,4 @@
-//! Items that the Python package needs beyond the public API.
+//! Items that the command line and the Python package need beyond the public API.
 //!
 //! **Unstable.** Anything here can change in any release.
 
@@ -16,4 +16,10 @@ pub fn set_external_laws(scenario: &mut Scenario, laws: Arc<dyn ExternalLaws>) {
     if let Some(protocol) = &mut scenario.protocol {
         protocol.external_laws = Some(laws);
     }
+}
+
+/// Returns the text that `scenario` was parsed from. Its file may be a pipe, readable only once.
+#[must_use]
+pub fn source_text(scenario: &Scenario) -> &str {
+    &scenario.origin.text
 }

@@ -1,10 +1,10 @@
 //! `peerglass sim`: run a scenario in the simulator.
 
-use std::fs::File;
 use std::path::Path;
 use std::process::ExitCode;
 
 use peerglass_core::plain::one_line;
+use peerglass_lab::internal::source_text;
 use peerglass_lab::laws::LawName;
 use peerglass_lab::scenario::ProtocolSpec;
 use peerglass_lab::{Panic, Scenario, Violation};
@@ -43,7 +43,7 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     if args.check.is_none() {
         warn_of_panics(&outcome, output);
     } else if outcome.broken.is_none() {
-        refuse_python_case(&args.scenario)?;
+        refuse_python_case(&args.scenario, source_text(&scenario))?;
     }
     let laws = args.check.as_ref().map_or_else(String::new, |laws| {
         format!(
@@ -90,14 +90,8 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
 
 /// Fails if `file` is a counterexample that was found with Python code. This command runs without
 /// that code, so the absence of a violation proves nothing.
-fn refuse_python_case(file: &Path) -> Result<(), Failure> {
-    // A pipe cannot be read a second time.
-    if !file.is_file() {
-        return Ok(());
-    }
+fn refuse_python_case(file: &Path, text: &str) -> Result<(), Failure> {
     let doing = || format!("check the scenario {}", name(file));
-    let text = File::open(file).and_then(peerglass_core::text::read);
-    let text = text.while_doing(doing)?;
     // `python/peerglass/_case.py` writes this line.
     let first_line = text.lines().next().unwrap_or_default();
     let Some(header) = first_line.strip_prefix("# peerglass-case ") else {
