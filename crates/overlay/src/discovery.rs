@@ -125,7 +125,7 @@ pub enum Event {
         asked: u32,
     },
     /// A search has ended without finding a provider, or a request was refused: the peer is at its
-    /// limit of pending requests or of announced items.
+    /// limit of pending searches or of announced items.
     NotFound {
         /// The id of the `Find` or `Announce` request.
         number: u64,

@@ -10,9 +10,6 @@ use peerglass_core::{Cx, Key, Peer, Time};
 
 use crate::discovery::{Discovery, Event};
 
-/// The maximum number of unacknowledged `Announce` requests for one item.
-const MAX_REQUESTS: usize = 100;
-
 /// The providers of each item, with the time of their last announcement.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
@@ -84,12 +81,9 @@ struct Announcement {
 
 impl Provided {
     /// Adds an item announced by request `number`. Returns false if it is new and there are already
-    /// `limit` items, or if it has `MAX_REQUESTS` pending requests.
+    /// `limit` items. Only the local application adds requests, so their number is not limited.
     pub(crate) fn add(&mut self, item: Key, number: u64, at: Time, limit: u32) -> bool {
-        let has_room = match self.0.get(&item) {
-            Some(known) => known.requests.len() < MAX_REQUESTS,
-            None => self.0.len() < limit as usize,
-        };
+        let has_room = self.0.len() < limit as usize || self.has(item);
         if has_room {
             let announcement = self.0.entry(item).or_default();
             announcement.at = at;
@@ -168,15 +162,13 @@ mod tests {
     }
 
     #[test]
-    fn the_pending_requests_of_an_item_are_bounded() {
+    fn every_request_for_a_provided_item_is_accepted() {
         let mut provided = Provided::default();
         let item = Key::of(b"film");
-        let limit = MAX_REQUESTS as u64;
-        for number in 0..=limit {
-            assert_eq!(provided.add(item, number, Time::ZERO, 1), number < limit);
+        for number in 0..1000 {
+            assert!(provided.add(item, number, Time::ZERO, 1));
         }
-        assert_eq!(provided.take_requests(item), Vec::from_iter(0..limit));
-        assert!(provided.add(item, limit, Time::ZERO, 1));
+        assert_eq!(provided.take_requests(item), Vec::from_iter(0..1000));
     }
 
     #[test]
