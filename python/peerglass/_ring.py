@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from peerglass._arrows import arrows
+from peerglass.units import _counted
 
 if TYPE_CHECKING:
     from peerglass.topology import Topology
@@ -124,7 +125,7 @@ class Ring:
             (len(self._transfers), f"transfers (blue{_sampled(self._transfers)})"),
         ]
         listed = "".join(f", {count:,} {what}" for count, what in counts if count)
-        return f"{up:,} peers up{listed}, at {self._time:g} s"
+        return f"{_counted(up, 'peer')} up{listed}, at {self._time:g} s"
 
     # Links.
 

@@ -17,7 +17,7 @@ from peerglass._rows import Rows
 from peerglass.frame import Frame
 from peerglass.show import Show, _numbers
 from peerglass.table import Table
-from peerglass.units import Duration, seconds
+from peerglass.units import Duration, _counted, seconds
 
 _PICTURES = ("network", "space-time", "graph", "plot", "lanes", "xor-tree", "blocks")
 
@@ -285,7 +285,7 @@ class Replay:
         raise TypeError('cannot pickle a Replay: pass its run\'s folder, or save("replay.json")')
 
     def __repr__(self) -> str:
-        counts = f"{len(self.peers):,} peers, {len(self.messages):,} messages"
+        counts = f"{_counted(len(self.peers), 'peer')}, {_counted(len(self.messages), 'message')}"
         return f"<Replay: {self.title}, {self.start:g} s to {self.end:g} s, {counts}>"
 
     def _repr_html_(self) -> str:

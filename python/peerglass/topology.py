@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from peerglass import _graphml, _saving, pictures
 from peerglass._native import PeerglassError
 from peerglass._ring import Ring
+from peerglass.units import _counted
 
 if TYPE_CHECKING:
     import networkx
@@ -76,7 +77,8 @@ class Topology:
 
     def __repr__(self) -> str:
         up = sum(node["up"] for node in self.nodes)
-        return f"<Topology at {self.time:g} s: {up:,} peers up, {len(self.edges):,} links>"
+        counts = f"{_counted(up, 'peer')} up, {_counted(len(self.edges), 'link')}"
+        return f"<Topology at {self.time:g} s: {counts}>"
 
     def _repr_html_(self) -> str:
         return self.picture().html

@@ -1,4 +1,4 @@
-"""Parsing and formatting of durations."""
+"""Parsing and formatting of durations and counts."""
 
 from __future__ import annotations
 
@@ -74,3 +74,8 @@ def _invalid(time: object) -> PeerglassError:
     return PeerglassError(
         f'invalid duration `{time}`: write "30 s", "250 ms", a number of seconds or a timedelta'
     )
+
+
+def _counted(count: int, noun: str) -> str:
+    """Formats a count with its noun: "1 peer", "2 peers"."""
+    return f"{count:,} {noun}{'s' * (count != 1)}"

@@ -40,7 +40,7 @@ from peerglass._world_runner import Runner
 from peerglass.net._time import Duration, _seconds
 from peerglass.progress import Progress, shown
 from peerglass.replay import Replay
-from peerglass.units import seconds
+from peerglass.units import _counted, seconds
 
 __all__ = ["Packet", "World", "WorldFound", "WorldWarning"]
 
@@ -346,7 +346,8 @@ class World:
         return search.recheck(plan_of(counterexample))
 
     def __repr__(self) -> str:
-        return f"<World: seed {self._seed}, {len(self._applications)} peers, at {self.now:g} s>"
+        peers = _counted(len(self._applications), "peer")
+        return f"<World: seed {self._seed}, {peers}, at {self.now:g} s>"
 
     def _repr_html_(self) -> str | None:
         return self.replay()._repr_html_() if self._record and self._applications else None

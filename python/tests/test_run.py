@@ -122,6 +122,13 @@ def test_a_topology_is_a_graph_of_networkx_and_a_picture(run: pg.Run) -> None:
     assert ": 50 peers up, " in repr(late)
 
 
+@pytest.mark.filterwarnings("ignore:the topology has no links")
+def test_one_peer_is_counted_in_the_singular() -> None:
+    run = pg.Scenario(peers=1, duration="20 s").simulate()
+    assert ": 1 peer up, 0 links" in repr(run.topology())
+    assert ", 1 peer, 0 messages" in repr(run.replay())
+
+
 def test_an_edge_has_the_attributes_of_node_link_json(run: pg.Run) -> None:
     admit = next(run.rows("type == admit && peer == 7"))
     edge = {"source": "p7", "target": f"p{admit['other']}", "key": "contact"}
