@@ -209,3 +209,13 @@ fn a_real_node_links_the_response_to_its_request() {
     ]);
     assert_eq!(walk.cost().answered, 1);
 }
+
+#[test]
+fn a_request_in_flight_is_printed_without_an_outcome() {
+    let rows = [
+        step(1, 0, "query", Some(4)),
+        row(2, Some(0), "sent", (1, Some(4))),
+    ];
+    let text = walk(&rows).0.to_string();
+    assert!(text.contains("71 B: no outcome recorded yet"), "{text}");
+}
