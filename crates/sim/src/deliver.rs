@@ -42,7 +42,7 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
-    /// Returns the passage of a packet that arrives once and intact.
+    /// Returns the arrival of a packet that arrives once and intact.
     pub(crate) fn at(arrives: Time) -> Self {
         Self {
             arrives,
@@ -305,7 +305,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         );
     }
 
-    /// Returns the passage of a packet that leaves its sender now.
+    /// Returns the arrival of a packet that leaves its sender now.
     fn arrival(&mut self, packet: &Packet, faults: LinkFaults) -> Result<Arrival, DropCause> {
         if faults.cut {
             return Err(DropCause::Fault);
@@ -414,7 +414,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         faults
     }
 
-    /// Applies `faults` to the passage of a packet, or returns why it is dropped.
+    /// Applies `faults` to the arrival of a packet, or returns why it is dropped.
     pub(crate) fn apply_faults(
         &self,
         packet: &Packet,
