@@ -27,6 +27,11 @@ pub(super) const PARTITIONED: &str = "is lost in a partition";
 /// passes such a run.
 const DIVERGES: &str = "; the replay diverges here";
 
+// `describe` writes these and `described_sends` reads them: `Turn` has no field for effects.
+const SENDS: &str = " sends ";
+const RECEIVER: &str = " to p";
+const REPORTS: &str = " reports ";
+
 /// Returns whether the model checker could not replay this event. [`Turn`] is a released type, so
 /// only its description can hold that.
 #[must_use]
@@ -37,9 +42,9 @@ pub fn has_diverged(turn: &Turn) -> bool {
 /// Returns the name and the receiver of each message that the description of `turn` lists.
 #[must_use]
 pub fn described_sends(turn: &Turn) -> Vec<(&str, u32)> {
-    let sends = turn.says.split(" sends ").skip(1);
+    let sends = turn.says.split(SENDS).skip(1);
     Vec::from_iter(sends.filter_map(|text| {
-        let (message, to) = text.split(" reports ").next()?.rsplit_once(" to p")?;
+        let (message, to) = text.split(REPORTS).next()?.rsplit_once(RECEIVER)?;
         let to: u32 = to.trim_end_matches(',').parse().ok()?;
         Some((message.split(' ').next()?, to))
     }))
@@ -170,14 +175,14 @@ fn describe<Y: Checked>(
         }
     };
     let sent = moment.sent.iter();
-    let sent = sent.map(|(to, message)| format!("sends {} to p{to}", one_line(message)));
+    let sent = sent.map(|(to, message)| format!("{SENDS}{}{RECEIVER}{to}", one_line(message)));
     let emitted = moment
         .told
         .iter()
-        .map(|event| format!("reports {}", one_line(event)));
+        .map(|event| format!("{REPORTS}{}", one_line(event)));
     let effects: Vec<String> = sent.chain(emitted).collect();
     match &effects[..] {
         [] => what,
-        effects => format!("{what}: {}", effects.join(", ")),
+        effects => format!("{what}:{}", effects.join(",")),
     }
 }

@@ -50,4 +50,4 @@ pub use html::player_source;
 pub use model::{Frame, Replay};
 pub use tables::Cursor;
 #[doc(hidden)]
-pub use tables::{COUNTEREXAMPLE, LAW_BROKEN};
+pub use tables::{COUNTEREXAMPLE, LAW_BROKEN, PARTIAL_RUN};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use peerglass_core::Time;
 use peerglass_trace::export::ExportError;
-use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};
+use peerglass_trace::replay::{Cursor, PARTIAL_RUN, Replay, ReplayError, Selection};
 
 use crate::args::{Export, InspectArgs, ReplayFormat};
 use crate::destination::Destination;
@@ -67,7 +67,7 @@ pub(super) fn export(
     }
     // Opening the run has already warned that it is partial.
     let has_warned = matches!(recorded, Recorded::Stored(stored) if stored.partial().is_some());
-    let is_new = |warning: &&String| !(has_warned && warning.starts_with("The run is partial"));
+    let is_new = |warning: &&String| !(has_warned && warning.starts_with(PARTIAL_RUN));
     replay
         .warnings()
         .iter()

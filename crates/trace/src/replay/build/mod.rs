@@ -55,7 +55,7 @@ use self::states::States;
 use self::store::{Store, seconds};
 use self::timers::Timers;
 use super::model::{Layout, Replay, Source};
-use super::tables::{COUNTEREXAMPLE, Correction, Cursor, LAW_BROKEN, StateValue};
+use super::tables::{COUNTEREXAMPLE, Correction, Cursor, LAW_BROKEN, PARTIAL_RUN, StateValue};
 use crate::filter::Look;
 use crate::{Kind, Record, RunHeader};
 
@@ -462,7 +462,7 @@ impl Builder {
             .selection
             .recorded
             .iter()
-            .map(|it| format!("The run is partial: only `{it}` was recorded."));
+            .map(|it| format!("{PARTIAL_RUN}: only `{it}` was recorded."));
         partial.chain(self.gaps()).chain(of_selection).collect()
     }
 }
