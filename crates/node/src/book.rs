@@ -443,7 +443,7 @@ impl Book {
     }
 
     /// Removes the peers that `mark` does not visit, except this node and those that the
-    /// application holds or entered recently. Returns the number removed.
+    /// application holds handles to or added recently. Returns the number removed.
     pub fn sweep(&mut self, mark: impl FnOnce(&mut dyn FnMut(Peer))) -> usize {
         let mut held = std::collections::HashSet::from([self.me]);
         held.extend(self.pinned.iter().chain(&self.recently_added));

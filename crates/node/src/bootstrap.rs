@@ -21,11 +21,11 @@ use crate::status::peer_id_of;
 
 /// The delay after dialling the entry peers before cached peers are dialled too.
 const HEAD_START: Duration = Duration::from_secs(2);
-/// The first and the longest pause between joins that fail.
+/// The initial and the maximum backoff after a failed join.
 const RETRY_BACKOFF: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
 /// The interval between checks whether the routing table has become empty.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval at which the contacts are remembered.
+/// The interval at which the contacts are saved to the peer cache.
 const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The task that joins. It does not keep its node running.
@@ -76,7 +76,8 @@ impl Bootstrapper {
         self.node()?.send(request).await.ok().map(|()| answer)
     }
 
-    /// Waits for a join through the entry peers, and adds remembered peers if those are silent.
+    /// Waits for a join through the entry peers, and also dials cached peers if no entry peer
+    /// answers.
     async fn complete(&self, mut began: oneshot::Receiver<JoinReport>) -> Option<JoinReport> {
         let early = timeout(HEAD_START, &mut began).await.ok();
         let peer_cache = self.node()?.inner.peer_cache.clone();

@@ -36,8 +36,8 @@ const MAX_RELAYS: usize = 5;
 
 impl Node {
     /// Returns by how many seconds this machine's clock is ahead of the relays that it is connected
-    /// to. A relay may grant other durations, so two must answer, and the smallest difference
-    /// counts.
+    /// to. A relay may grant other durations, so at least two must answer, and the offset of the
+    /// smallest magnitude is returned.
     #[doc(hidden)]
     pub async fn clock_offset(&self) -> Option<i64> {
         let status = self.status().await.ok()?;

@@ -132,6 +132,7 @@ struct DownloadOptions {
     scope: Scope,
     /// Whether to finish without the entries that no source has, instead of failing.
     allows_missing: bool,
+    /// Whether blocks are requested in content order.
     is_in_order: bool,
 }
 
@@ -343,7 +344,7 @@ impl Node {
         let disk = Arc::clone(&self.inner.disk);
         let finish = move || {
             let finished = finish(&active.download)?;
-            // The root may have been stored before as private, and so be withheld.
+            // The root may have been stored as private earlier, in which case it is not served yet.
             disk.served().add(active.download.root(), disk.store());
             Ok(finished)
         };

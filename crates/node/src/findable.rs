@@ -29,7 +29,7 @@ const RAW: u64 = 0x55;
 const LENGTH: std::ops::RangeInclusive<usize> = 3..=32;
 /// Maximum number of words that a peer announces.
 const MAX_WORDS: usize = 32;
-/// The pause before the DHT is searched again.
+/// The delay before the DHT is searched again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Normalizes `text` for comparing names: Unicode NFKC, then lower case. Some systems write `é` as

@@ -108,7 +108,8 @@ fn loops_back(ip: Ipv4Addr, group: (Ipv4Addr, u16)) -> io::Result<bool> {
     socket.set_reuse_address(true)?;
     #[cfg(unix)]
     socket.set_reuse_port(true)?;
-    // Bound to the group, it takes no unicast answers from other programs. Windows refuses that.
+    // Bind to the multicast address, so that this socket does not consume unicast responses meant
+    // for other programs. Windows cannot bind to a multicast address.
     let local = if cfg!(windows) { ip } else { group.0 };
     let joined = socket.bind(&SocketAddr::from((local, group.1)).into());
     let joined = joined.and_then(|()| socket.join_multicast_v4(&group.0, &ip));

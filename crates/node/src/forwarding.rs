@@ -38,18 +38,20 @@ const LEASE: Duration = Duration::from_secs(3600);
 /// The timeout of UPnP discovery. Routers delay their response by up to two seconds.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between requests. It is far below the lease because a router loses its mappings
-/// when it restarts, and this timer stands still while the machine sleeps.
+/// when it restarts, and this timer does not advance while the machine sleeps.
 const RENEW_INTERVAL: Duration = Duration::from_secs(300);
 /// The minimum renewal interval, however short a lease the router grants.
 const MIN_RENEW: Duration = Duration::from_secs(5);
-/// The head start of the protocol in use. Another protocol would be given other ports.
+/// The head start in router discovery of the protocol that made the current mappings. Switching
+/// protocols would change the external ports.
 const HEAD_START: Duration = Duration::from_secs(3);
 /// The initial head start of UPnP: only it can remove the permanent mappings of killed nodes.
 const FIRST_HEAD_START: Duration = Duration::from_millis(300);
 /// The timeout for a router to list its mappings.
 const LIST_TIMEOUT: Duration = Duration::from_secs(3);
-/// Maximum number of retries after port conflicts. `FIRST_PORT` is the first unprivileged port.
+/// Maximum number of retries after port conflicts.
 const MAX_RETRIES: u16 = 10;
+/// The first unprivileged port.
 const FIRST_PORT: u16 = 1024;
 /// The timeout for removing mappings.
 const UNMAP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -182,7 +184,7 @@ impl LocalPort {
     }
 }
 
-/// A router, by the protocol in which it has answered.
+/// A router, with one variant for each port mapping protocol.
 #[derive(Clone)]
 enum Mapper {
     Upnp(Router),
@@ -384,7 +386,7 @@ async fn remove_stale(router: &Router, ip: Ipv4Addr, local_ports: &BTreeSet<Loca
             .iter()
             .any(|local_port| local_port.is_target_of(&mapping));
         if mapping.internal.ip() == ip && (is_ours || has_no_listener(&mapping)) {
-            // The next node tries again.
+            // If this fails, the next node that starts at this address retries.
             let _ = timeout(
                 UNMAP_TIMEOUT,
                 router.delete_mapping(mapping.protocol, mapping.port),

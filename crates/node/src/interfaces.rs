@@ -1,8 +1,8 @@
 //! Lists this machine's addresses, and tells those of container and VM bridges from the others.
 //!
 //! Docker adds a bridge for each of its networks, and other machines cannot reach those addresses.
-//! Tickets and address books have room for few addresses, so bridges come last. They are not left
-//! out: a VM on a host-only network can reach nothing else.
+//! Tickets and address books hold only a few addresses, so bridges are ranked last. They are not
+//! left out: a VM on a host-only network can reach nothing else.
 
 use std::cmp::Reverse;
 use std::io;
@@ -31,7 +31,8 @@ const VIRTUAL: [&str; 13] = [
 /// Returns the addresses on which to listen in order to be reached on every interface.
 #[must_use]
 pub fn everywhere() -> Vec<IpAddr> {
-    // A listener on the unspecified address would never learn where it is reached.
+    // If the interfaces cannot be listed, a listener on the unspecified address cannot report its
+    // concrete addresses, so listen on each IPv4 address instead.
     #[cfg(windows)]
     if if_addrs::get_if_addrs().is_err()
         && let Ok(table) = ipv4_table()
@@ -56,7 +57,8 @@ pub fn ipv4_networks() -> io::Result<Vec<(Ipv4Addr, Ipv4Addr)>> {
 }
 
 /// Returns the one of this machine's `addresses` that a device on the LAN most likely reaches, and
-/// so not that of a VPN or a container bridge. Only Linux knows which has a default gateway.
+/// so not that of a VPN or a container bridge. An address with a default gateway is preferred,
+/// which can be determined only on Linux.
 pub fn best_on_lan(addresses: impl Iterator<Item = IpAddr>) -> Option<IpAddr> {
     let unlikely = addresses_where(|name| is_virtual(name) || is_tunnel(name));
     addresses.min_by_key(|ip| {
@@ -97,7 +99,7 @@ fn default_gateway(route: &str) -> Option<Ipv4Addr> {
 #[cfg(windows)]
 fn ipv4_table() -> io::Result<Vec<(Ipv4Addr, Ipv4Addr)>> {
     use windows_sys::Win32::NetworkManagement::IpHelper::{GetIpAddrTable, MIB_IPADDRROW_XP};
-    /// A `MIB_IPADDRTABLE` with room for its rows.
+    /// A `MIB_IPADDRTABLE` with a fixed capacity: the number of rows, and the rows.
     #[repr(C)]
     struct Table(u32, [MIB_IPADDRROW_XP; 256]);
     let mut table = Table(0, [MIB_IPADDRROW_XP::default(); 256]);

@@ -35,7 +35,7 @@ pub(crate) struct Nat {
     pub(crate) budget: RelayBudget,
     /// Whether the router holds a mapping without a lease time.
     pub(crate) permanent_mapping: AtomicBool,
-    /// The protocol in which the router last answered.
+    /// The port mapping protocol (UPnP, PCP or NAT-PMP) of the router's latest response.
     pub(crate) mapping_protocol: watch::Sender<Option<&'static str>>,
     /// The PCP nonce, which identifies this node as the owner of its mappings.
     pub(crate) nonce: Nonce,

@@ -70,7 +70,8 @@ pub(crate) struct Inner {
 }
 
 impl Node {
-    /// Returns a handle for a task that must not keep the node running.
+    /// Upgrades the weak reference that a background task holds. Returns `None` if the node was
+    /// dropped.
     pub(crate) fn upgrade(node: &Weak<Inner>) -> Option<Self> {
         node.upgrade().map(|inner| Self { inner, share: None })
     }
@@ -81,7 +82,7 @@ impl Node {
         self.inner.id
     }
 
-    /// Returns whether it was [started](Node::start_as) for codes that work anywhere.
+    /// Returns whether the node was [started](Node::start_as) for codes that work anywhere.
     #[doc(hidden)]
     #[must_use]
     pub fn is_anywhere(&self) -> bool {
@@ -137,7 +138,8 @@ impl Node {
         self.send(Request::Introduce(enabled)).await
     }
 
-    /// Overrides [`Node::introduce`] for `share` until that is withdrawn. `None` ends the override.
+    /// Overrides [`Node::introduce`] for `share` until the share is withdrawn. `None` ends the
+    /// override.
     #[doc(hidden)]
     pub async fn introduce_for(&self, share: Cid, enabled: Option<bool>) -> Result<(), Stopped> {
         self.send(Request::IntroduceFor(share, enabled)).await
@@ -180,7 +182,7 @@ impl Node {
         self.inner.forwarding.clone()
     }
 
-    /// Returns the relays that are unavailable or limited, now and from now on.
+    /// Returns a watch channel with the relays that are unavailable or limited.
     ///
     /// A relay in [`Options::relays`](crate::Options::relays) is listed until it accepts a
     /// reservation, so wait for [`Node::settled`] before showing the list.
@@ -195,7 +197,7 @@ impl Node {
         *self.inner.nat.status.borrow()
     }
 
-    /// Returns the latest peers with which hole punching has failed, now and from now on.
+    /// Returns a watch channel with the latest peers with which hole punching has failed.
     ///
     /// A peer is listed 12 seconds after it has connected through a relay, even if it has left
     /// since, and until it connects directly.

@@ -12,13 +12,14 @@ use peerglass_transfer::Message;
 
 use peerglass_store::Cid;
 
-/// Cancelled wants that are remembered for one peer, because a cancel can cross its block.
+/// Maximum number of cancelled wants remembered per peer. A block may already be in flight when its
+/// want is cancelled.
 const MAX_CANCELLED: usize = 1024;
 /// Number of tracked peers above which a lost peer's state is dropped at once.
 const MAX_PEERS: usize = 256;
 /// Maximum number of unsolicited blocks per peer that are attributed to a previous, killed run.
 const MAX_LEFTOVERS: usize = MAX_CANCELLED;
-/// Calls of [`OutstandingWants::age`] after which an absent peer is forgotten.
+/// Number of calls of [`OutstandingWants::age`] after which a disconnected peer is forgotten.
 const MAX_AGE: u32 = 10;
 
 /// The classification of a received block.
@@ -131,7 +132,8 @@ impl OutstandingWants {
         of_peer.is_some_and(|of_peer| of_peer.wanted.contains(cid))
     }
 
-    /// Forgets the peers that have been away for a while. The driver calls this periodically.
+    /// Forgets the peers that have been disconnected for a while. The driver calls this
+    /// periodically.
     pub(crate) fn age(&mut self, is_connected: impl Fn(Peer) -> bool) {
         self.peers.retain(|peer, it| {
             it.age = if is_connected(*peer) { 0 } else { it.age + 1 };

@@ -130,7 +130,8 @@ impl Server {
         message.extend(request.external_port.to_be_bytes());
         message.extend(Ipv4Addr::UNSPECIFIED.to_ipv6_mapped().octets());
         let answer = self.exchange(&message).await?;
-        // The nonce with the protocol, and the internal port.
+        // The response must echo the nonce and protocol (bytes 24..37) and the internal port
+        // (40..42).
         if [24..37, 40..42]
             .into_iter()
             .any(|at| answer.get(at.clone()) != message.get(at))

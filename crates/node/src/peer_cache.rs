@@ -22,10 +22,11 @@ use crate::status::{ContactInfo, PeerInfo, peer_id_of, without_peer_suffix};
 use crate::way::is_quic;
 
 const FILE: &str = "ipfs_peers";
-/// The leading bits of a key that name its region, and the peers that are kept of each region.
+/// The number of leading bits of a key that select its region of the key space.
 const REGION_BITS: u8 = 5;
+/// The number of peers cached per region.
 const PER_REGION: usize = 2;
-/// The peers that one join dials.
+/// The number of cached peers that one join dials.
 const DIALS_PER_JOIN: usize = 16;
 /// Maximum number of lines kept for other networks.
 const OTHER_LINES: usize = 512;
@@ -41,7 +42,7 @@ impl PeerCache {
     /// Returns the cache in `directory` of the network with these `entry` peers.
     pub(crate) fn new(directory: &Path, entry: &[Multiaddr]) -> Self {
         let mut entry = Vec::from_iter(entry.iter().map(Multiaddr::to_string));
-        // The default list changes between releases, and its network does not.
+        // The public network has a fixed tag, because its bootstrap list changes between releases.
         let is_public = entry == AMINO;
         entry.sort_unstable();
         let tag = match is_public {
@@ -52,7 +53,7 @@ impl PeerCache {
         Self { file, tag }
     }
 
-    /// Returns the addresses of some remembered peers.
+    /// Returns the addresses of a random sample of the cached peers.
     pub(super) async fn sample(self) -> Vec<Multiaddr> {
         let peers = crate::blocking(move || shuffled(self.read().0)).await;
         peers
@@ -69,7 +70,7 @@ impl PeerCache {
             .filter(|contact| contact.bucket < REGION_BITS.into());
         let contacts = Vec::from_iter(far.map(|it| it.peer).filter(|it| !dialable(it).is_empty()));
         if !contacts.is_empty() {
-            // The node works without the file.
+            // A write error is ignored, because the cache is optional.
             let _ = crate::blocking(move || self.write(contacts)).await;
         }
     }

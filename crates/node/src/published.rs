@@ -107,7 +107,7 @@ impl Node {
         };
         let written = tokio::task::spawn_blocking(write).await;
         let (folder, all, [earlier_words, words]) = written.map_err(|_| Stopped)??;
-        // Departed peers can delay each of these by some seconds.
+        // The announcements run concurrently, because unresponsive peers can delay each by seconds.
         let announcements = async {
             let all = all.into_iter().map(|entry| entry.cid).chain([folder]);
             let mut announcements =

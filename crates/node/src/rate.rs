@@ -1,7 +1,7 @@
 //! [`Rates`]: a node's upload and download limits, in bytes of blocks per second.
 //!
-//! All streams in one direction share one limit, as they would share a link of that rate. They take
-//! turns, and a turn is a slice of a twentieth of a second:
+//! All streams in one direction share one limit, as they would share a link of that rate. They are
+//! served round-robin, in time slices of a twentieth of a second:
 //!
 //! ```text
 //!   stream a  █  █  █  █ █ █
@@ -9,8 +9,8 @@
 //!   stream c    █  █  █            ──▶ time
 //! ```
 //!
-//! If whole blocks took turns, a stream would be silent for minutes at a low rate. Its receiver
-//! would request the block again, and then give up.
+//! If the unit of scheduling were a whole block, a stream would be silent for minutes at a low
+//! rate. Its receiver would request the block again, and then give up.
 //!
 //! Only blocks count. Requests, pings and DHT traffic are small, and throttling them would only add
 //! latency. Relayed traffic does not count either: it has its own [budget](crate::RelayBudget).
@@ -25,9 +25,9 @@ use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-/// The number of turns per second.
+/// The number of time slices per second.
 const SLICES: u64 = 20;
-/// The unused time that later turns make up for, because timers fire late.
+/// The maximum unused time that is credited to later slices, to compensate for late timers.
 const SLACK: Duration = Duration::from_millis(1000 / SLICES);
 
 /// A rate in bytes per second. Peers time out on a sender slower than [`Rate::LEAST`].
@@ -141,7 +141,7 @@ pub struct Limit {
 #[derive(Debug, Default)]
 struct LimiterState {
     rate: Option<Rate>,
-    /// The time at which the admitted bytes have passed at the rate.
+    /// The time at which a link of this rate would finish transmitting the bytes admitted so far.
     free_at: Option<Instant>,
 }
 
@@ -171,7 +171,7 @@ impl Limit {
         }
     }
 
-    /// Waits for a turn, and returns how many of `bytes` may pass in it.
+    /// Waits for a time slice, and returns how many of `bytes` may be transferred in it.
     pub(crate) async fn admit(&self, bytes: u64) -> u64 {
         if self.get().is_none() {
             return bytes;

@@ -174,7 +174,7 @@ impl Evidence {
     }
 
     /// Returns whether outside peers can connect, as far as is known. Reports are not verified: a
-    /// lying peer that we dialled has one vote, for or against, and one that dialled us cancels
+    /// malicious peer that we dialled has one vote, for or against, and one that dialled us cancels
     /// the votes against the address that it names.
     pub(crate) fn is_reachable(&self) -> bool {
         let vote = |from: &SeenFrom| match from {

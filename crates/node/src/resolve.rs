@@ -170,7 +170,7 @@ impl Node {
             check.run(store).map(drop)
         };
         match self.read(run, "", sources).await {
-            // The download reports invalid content better.
+            // Ignore invalid content here: the download reports it with a more precise error.
             Err(GetError::Path { .. }) => Ok(()),
             fetched => fetched,
         }
@@ -223,9 +223,10 @@ impl Node {
         let store = self.store().clone();
         let is_stored = tokio::task::spawn_blocking(move || store.contains(&cid)).await;
         match is_stored.map_err(|_| Stopped)? {
-            // It answered the want of a download that had just failed, and was discarded with it.
+            // The block was routed to a download that had just failed, and was discarded with that
+            // download, so request it again.
             Ok(false) => self.request_block(cid, sources).await,
-            // The caller meets any error of the store when it reads the block.
+            // A store error is ignored here, because it recurs when the caller reads the block.
             _ => Ok(arrival),
         }
     }

@@ -64,8 +64,8 @@ impl Node {
     }
 
     /// Like [`Node::start`]. A node for codes that work `anywhere` has a throwaway identity, and
-    /// uses the IPFS network only for their rendezvous and for relays (`driver::dht_filter`).
-    /// Peers of that network are remembered in `home`, by default the node's directory.
+    /// uses the IPFS network only for their rendezvous and for relays (`driver::dht_filter`). Peers
+    /// of that network are cached in `home`, by default the node's directory.
     #[doc(hidden)]
     pub async fn start_as(
         mut options: Options,
@@ -186,13 +186,14 @@ fn configure_for_anywhere(options: &mut Options) {
     options.network = Network::Ipfs;
     options.identity = Some(Keypair::generate_ed25519());
     options.mdns.get_or_insert(true);
-    // A provider record has several addresses of each relay, also of those that have gone.
+    // A provider record has several addresses per relay, including relays that are no longer in
+    // use.
     options.limits.book.addresses *= 4;
     let stack = options
         .stack
         .get_or_insert_with(|| Network::Ipfs.stack_config());
     // Filling or refreshing every bucket takes hundreds of connections. The node's own lookups
-    // evict the dead contacts on their way, and `bootstrap` joins again if none is left.
+    // evict the dead contacts that they query, and `bootstrap` joins again if none is left.
     stack.kad.refresh_on_join = false;
     (stack.kad.refresh_interval, stack.kad.rejoin_interval) = (NEVER, NEVER);
     // Failed announcements are retried every second, and each would dial the public entry peers.
@@ -284,7 +285,7 @@ fn stack_config(options: &mut Options) -> peerglass_stack::Config {
         .unwrap_or_else(|| options.network.stack_config());
     config.kad.mode = mode(options);
     // A caller's configuration may have no limit. Blocks would then wait in the queues of the
-    // tasks, where no cancel reaches them.
+    // tasks, where they cannot be cancelled.
     let limit = &mut config.transfer.outstanding_bytes;
     *limit = limit.or(peerglass_transfer::Config::for_streams().outstanding_bytes);
     config

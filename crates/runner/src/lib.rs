@@ -162,7 +162,7 @@ pub fn run_window(
         };
         outcome = run(scenario, &unrecorded, progress)?;
     }
-    // A window renumbers its records.
+    // A window renumbers its records, so the simulator's record numbers do not apply.
     outcome.panics.iter_mut().for_each(|it| it.record = None);
     outcome.write(dir)?;
     Ok(outcome)
@@ -272,7 +272,8 @@ fn recording(
     .doing(|| "write the scenario down".to_owned())?;
     std::fs::create_dir_all(dir).map_err(|why| RunError {
         doing: doing(),
-        // A file has that name. Any other error is the disk's.
+        // `AlreadyExists` means that `dir` names a file, which is the caller's mistake. Any other
+        // error is an I/O failure.
         is_input: why.kind() == std::io::ErrorKind::AlreadyExists,
         why: why.into(),
     })?;

@@ -79,9 +79,9 @@ impl OnDemand {
     /// The fraction of its time that a first run should spend on checkpoints.
     pub const CHECKPOINT_SHARE: f64 = 0.03;
 
-    /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`, and gives
-    /// `keep` its log if it has one. It spends about `checkpoint_share` of its time on checkpoints.
-    /// Returns `None`, and runs nothing, if it cannot be repeated.
+    /// Runs `scenario` unrecorded, to its end or until `progress` returns `false`, and passes the
+    /// run's log, if there is one, to `keep`. It spends about `checkpoint_share` of its time on
+    /// checkpoints. Returns `None`, and runs nothing, if it cannot be repeated.
     ///
     /// # Errors
     ///
@@ -131,13 +131,13 @@ impl OnDemand {
         Ok(Some((run, findings)))
     }
 
-    /// Returns its downloads and lookups.
+    /// Returns the results of the run's downloads and lookups.
     #[must_use]
     pub fn outcomes(&self) -> Option<&Outcomes> {
         self.outcomes.as_deref()
     }
 
-    /// Returns the header of its records.
+    /// Returns the header of the run's records.
     #[must_use]
     pub fn header(&self) -> &RunHeader {
         &self.header
@@ -281,7 +281,7 @@ impl OnDemand {
 struct CheckedRepetition {
     repetition: Repetition,
     pauses: Arc<[Pause]>,
-    /// The number of pauses that it has reached and verified.
+    /// The number of pauses that the repetition has reached and verified.
     passed: usize,
     segment: u64,
     /// The number of its first record. Earlier ones are those of the first run.

@@ -143,7 +143,7 @@ fn slug(name: &str) -> String {
 /// Builds a table with a row for each run, and a column for each setting and metric.
 fn table(rows: &[Row]) -> Grid {
     let settings: BTreeSet<&String> = rows.iter().flat_map(|row| row.setting.keys()).collect();
-    // A summary repeats the seed and the settings.
+    // A run's metrics repeat its seed and settings, which already have columns.
     let is_new = |name: &&String| *name != "seed" && !settings.contains(name);
     let numbers = rows.iter().flat_map(|row| row.numbers.keys());
     let numbers: BTreeSet<&String> = numbers.filter(is_new).collect();

@@ -60,7 +60,7 @@ pub fn record_violation(
         .doing(|| "record the violation".to_owned())?;
     let mut outcome = outcome.clone();
     if let (Some(phases), Some(broken)) = (&mut phases, &mut outcome.broken) {
-        // A window renumbers its records.
+        // A window renumbers its records, so the violation's record number does not apply.
         broken.violation.record = None;
         phases.stop = Some((outcome.events, broken.violation.clone()));
     }
@@ -73,7 +73,7 @@ pub fn record_violation(
 fn new_directory(out: Option<&Path>) -> Result<PathBuf, RunError> {
     let stem = match out {
         None => std::env::temp_dir().join("peerglass"),
-        // Without a trailing separator.
+        // Collecting the components removes a trailing separator.
         Some(out) if out.file_name().is_some() => out.components().collect(),
         Some(out) => {
             fs::canonicalize(out).doing(|| format!("resolve {}", one_line(out.display())))?

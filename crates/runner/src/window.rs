@@ -228,7 +228,7 @@ impl Phases {
         let mut wait = Duration::from_millis(50);
         while run.now() < self.last && run.is_recorded() && controls(run).carries_any_of(records) {
             controls(run).advance(self.last.min(self.end + wait), 1, progress);
-            // Each check visits all pending events.
+            // Double the interval, because each check scans all pending events.
             wait *= 2;
         }
     }

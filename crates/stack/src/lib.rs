@@ -1,8 +1,9 @@
 //! The protocol stack of one peer: Kademlia composed with block exchange.
 //!
-//! This is the only place where protocols meet, because protocol crates never depend on each other.
-//! Block exchange requests sources for a CID without knowing that a DHT exists, and Kademlia finds
-//! providers without knowing why. The stack routes the request and the response between them:
+//! This is the only place where protocols are composed, because protocol crates never depend on
+//! each other. Block exchange requests sources for a CID without knowing that a DHT exists, and
+//! Kademlia finds providers without knowing why. The stack routes the request and the response
+//! between them:
 //!
 //! ```text
 //!                    Command: share, fetch, find, put, get

@@ -29,8 +29,8 @@ pub(super) struct Announcement(Mutex<Record>);
 #[derive(Clone, Debug, Default)]
 struct Record {
     addresses: Vec<Multiaddr>,
-    /// The Unix time at which it was stored. Unlike the monotonic clock, it goes on while the
-    /// machine sleeps.
+    /// The Unix time at which it was stored. Unlike the monotonic clock, Unix time advances while
+    /// the machine sleeps.
     stored: Duration,
 }
 

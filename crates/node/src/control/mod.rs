@@ -52,7 +52,7 @@ const MAX_HEAD: usize = 16 << 10;
 const HEAD_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a connection that is not streaming records.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause after `accept` fails.
+/// The backoff after `accept` fails.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// An error from opening the control port.

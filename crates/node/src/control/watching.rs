@@ -208,7 +208,7 @@ impl Encoder {
     }
 }
 
-/// Returns the record that reports lost records, of which the last had the number `until`.
+/// Returns the record that reports lost records, the last of which had the sequence number `until`.
 fn lost(records: u64, until: u64) -> Record {
     let detail =
         format!("{records} records, this one the last of them: who watches reads too slowly");

@@ -84,7 +84,7 @@ impl Driver {
         }
     }
 
-    /// Overrides whether the downloaders of `share` learn of each other. `None` ends the override.
+    /// Enables or disables peer exchange for `share`. `None` restores the node's default.
     fn introduce_for(&mut self, share: Cid, choice: Option<bool>) {
         self.introductions.set_override(share, choice);
         self.update_protocols();

@@ -13,6 +13,7 @@ pub(crate) fn unix_time() -> Duration {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
+    /// The Unix time at the instant `anchor`.
     epoch: Duration,
     anchor: Instant,
 }

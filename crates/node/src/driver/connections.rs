@@ -61,9 +61,10 @@ pub(crate) struct Connection {
     pub(crate) address: Multiaddr,
     /// Whether this node opened the connection.
     pub(crate) dialled: bool,
+    /// When the connection was established.
     pub(crate) since: Time,
     pub(crate) way: Way,
-    /// Set while the connection must not be used yet.
+    /// Set while the connection stays unused, pending hole punching or the invitation check.
     pub(crate) held: bool,
     /// Set if opening a stream or a ping failed on it.
     pub(crate) is_suspect: bool,

@@ -348,7 +348,7 @@ impl Dialer {
         let stays = match self.guard.check(peer, id, agent) {
             Verdict::AlreadyAdmitted => return Some(Vec::new()),
             Verdict::Admitted(streams) => {
-                // A connection through a relay still waits for a better one.
+                // A relayed connection stays held while hole punching is tried.
                 env.schedule(self.hold_time(peer), DelayedAction::Release(peer));
                 return Some(streams);
             }
@@ -531,7 +531,8 @@ impl Dialer {
         };
         match self.connections.failed(peer, failure.is_handshake_failure) {
             FailureAction::Retry => {
-                // A short timeout can end before the retries do, and its error needs the cause.
+                // Record the cause now: the caller may time out before the retries end, and reports
+                // it.
                 self.attempts.failed(peer, &failure.why);
                 Self::dial_later(env, peer, 0);
             }
@@ -549,7 +550,7 @@ impl Dialer {
             FailureAction::GiveUp(waiting) => {
                 self.give_up(env, peer, waiting, &DialFailure::new(why))
             }
-            // Only after a broken handshake.
+            // A retry is returned only for a handshake failure, which this is not.
             FailureAction::Retry => {}
         }
     }

@@ -84,7 +84,7 @@ impl Env {
         }
     }
 
-    /// Schedules `action` for the driver after `pause`.
+    /// Schedules `action` for the driver after `delay`.
     pub(super) fn schedule(&mut self, pause: Duration, action: DelayedAction) {
         let inputs = self.inputs.clone();
         self.tasks.spawn(async move {

@@ -28,11 +28,11 @@ const MAX_REGISTERED: usize = 4096;
 
 #[derive(Debug)]
 pub(super) struct Introductions {
-    /// Whether this node tells receivers of each other.
+    /// Whether this node answers peer exchange requests.
     pub(super) is_enabled: bool,
     /// Per-share overrides of `is_enabled`, set by the sender.
     overrides: BTreeMap<Cid, bool>,
-    /// The peers that have asked for the members of a swarm, the latest last.
+    /// The peers that have asked for the members of a swarm, oldest first.
     registered: VecDeque<(Cid, PeerId)>,
     downloads: BTreeMap<Tag, Download>,
 }
@@ -40,10 +40,11 @@ pub(super) struct Introductions {
 #[derive(Debug)]
 struct Download {
     share: Cid,
-    /// The task that queries a source. `asked` holds the sources queried so far.
+    /// The task that queries a source.
     task: Option<AbortHandle>,
+    /// The sources queried so far.
     asked: BTreeSet<PeerId>,
-    /// The members that it has dialled or found connected.
+    /// The members that this download has dialled or found connected.
     contacted: BTreeSet<PeerId>,
     /// The arrival time of the last block on a direct connection.
     last_direct: Option<Time>,
@@ -78,7 +79,7 @@ impl Introductions {
         }
     }
 
-    /// Sets whether the receivers of `share` learn of each other, or returns it to the default.
+    /// Enables or disables peer exchange for `share`. `None` restores the default.
     pub(super) fn set_override(&mut self, share: Cid, choice: Option<bool>) {
         match choice {
             Some(is_enabled) => self.overrides.insert(share, is_enabled),
@@ -138,8 +139,8 @@ impl Introductions {
         times.any(|at| now.since(at) < within)
     }
 
-    /// Registers a peer that has proved that it knows `cid`, and returns the encoded response. It
-    /// names no peer unless the receivers of `cid` may learn of each other.
+    /// Registers a peer that has proved that it knows `cid`, and returns the encoded response. The
+    /// response is empty if peer exchange is disabled for `cid`.
     pub(super) fn register(
         &mut self,
         env: &mut Env,

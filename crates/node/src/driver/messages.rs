@@ -147,7 +147,8 @@ impl Driver {
                 self.command(Command::Contact { peer, server }, cause);
                 self.receive_kad(peer, rejection(id), OnWire::default(), cause);
             }
-            // The stream may have waited behind blocks, whose exchange must go on.
+            // The stream may have been queued behind block data. Reporting the peer as unreachable
+            // would interrupt that transfer.
             KadFailure::Unopened(OpenError::Timeout)
                 if self.dialer.connections().is_connected(peer) && self.sending.is_open(peer) => {}
             KadFailure::Reset | KadFailure::Unopened(_) => self.unreachable(peer, cause),

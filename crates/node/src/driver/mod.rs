@@ -157,8 +157,8 @@ pub(crate) struct Setup {
     pub(crate) nat: Arc<Nat>,
     /// If set, Kademlia runs in server mode only while the node is reachable.
     pub(crate) adaptive_mode: bool,
-    /// Set if the node uses the public DHT to let peers meet by a transfer code (a short, spoken
-    /// password) across the Internet.
+    /// Set if the node uses the public DHT to let peers find each other by a transfer code (a
+    /// short, spoken password) across the Internet.
     pub(crate) anywhere: bool,
     pub(crate) disk: Arc<Disk>,
     pub(crate) seed: u64,
@@ -375,7 +375,8 @@ impl Driver {
         );
     }
 
-    /// Runs deferred commands and drops unused state. Called after every turn of the event loop.
+    /// Runs deferred commands and drops unused state. Called after every iteration of the event
+    /// loop.
     fn clean_up(&mut self) {
         self.env.log.clean_up();
         // `Node::settled` waits for the NAT and relay status, and for port forwarding, which takes

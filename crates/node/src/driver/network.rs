@@ -148,7 +148,8 @@ impl Driver {
             }
             self.notify(Notice::Disconnected { peer: id });
             if self.dialer.connections().has_pending_requests(peer) {
-                // The connection was held back, and ended before it was used.
+                // The connection closed while it was still held, so its pending requests need a new
+                // one.
                 self.dialer.want(&mut self.env, peer);
             }
         }
@@ -199,7 +200,7 @@ impl Driver {
         } else if let Some(queue) = &self.reports
             && *stream.protocol() == reports::PROTOCOL
         {
-            // The receiver replaces a stream that is dropped.
+            // If the queue is full, the stream is dropped, and the reporting peer opens a new one.
             let _ = queue.try_send(Incoming { peer: id, stream });
         } else if let Some(name) = self.hosted.of(stream.protocol()) {
             env.tasks.spawn(hosted::receive(stream, link, name));

@@ -13,7 +13,7 @@ use peerglass_core::Time;
 use crate::reach::Reach;
 
 /// Maximum number of addresses. Public and private ones are counted separately, so that peers on
-/// the LAN leave room for the public address.
+/// the LAN cannot crowd out the public address.
 const CAPACITY: usize = 4;
 /// Time without a report after which an address is stale.
 const STALE: Duration = Duration::from_secs(3600);
@@ -30,7 +30,7 @@ impl Observed {
         }
     }
 
-    /// Returns whether `new` may join the `external` addresses.
+    /// Returns whether `new` may be added to the `external` addresses.
     pub(super) fn has_room<'a>(
         &self,
         external: impl Iterator<Item = &'a Multiaddr>,

@@ -42,13 +42,13 @@ impl Offences {
         self.refusals.remove(&peer);
     }
 
-    /// Forgets the violations of peers that have left the `book`.
+    /// Forgets the violations of peers that are no longer in the address `book`.
     pub(super) fn sweep(&mut self, book: &Book) {
         self.violations.retain(|it, _| book.id_of(*it).is_some());
     }
 }
 
-/// Counts an offence. Returns whether that reaches the `limit`, and then starts afresh.
+/// Counts an offence. Returns whether that reaches the `limit`, in which case the counter is reset.
 fn count(counts: &mut BTreeMap<Peer, u32>, peer: Peer, limit: u32) -> bool {
     let count = counts.entry(peer).or_default();
     *count += 1;

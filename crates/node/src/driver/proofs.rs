@@ -42,7 +42,7 @@ pub(crate) struct Proofs {
 pub(super) struct Fetch {
     /// A peer that knows one of these CIDs can derive all that the fetch wants.
     roots: Vec<Cid>,
-    /// The peers that it may ask, or `None` if it is not confined.
+    /// The peers that the fetch may ask, or `None` if it is not confined.
     admitted: Option<BTreeSet<PeerId>>,
 }
 

@@ -83,7 +83,7 @@ impl Reachability {
             .seen(peer, &link.address, observed, link.dialled);
     }
 
-    /// Forgets the evidence of peers that have gone. Returns Kademlia's mode, if `adaptive_mode` is
+    /// Forgets the evidence of disconnected peers. Returns Kademlia's mode, if `adaptive_mode` is
     /// set.
     pub(super) fn adapt_dht_mode(
         &mut self,

@@ -32,7 +32,7 @@ impl RelayProblems {
         }
     }
 
-    /// Records that `relay` works. A limit that it has stated still holds.
+    /// Records that `relay` works. A circuit limit that it has reported stays in the list.
     pub(super) fn works(&self, book: &Book, relay: Peer) {
         if let Some(id) = book.id_of(relay) {
             let is_solved = |fault: &RelayFault| !matches!(fault, RelayFault::Limited(_));

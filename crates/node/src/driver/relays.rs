@@ -37,7 +37,7 @@ use crate::way::{Way, is_relayed};
 
 /// Target number of simultaneous reservations.
 const TARGET_RESERVATIONS: usize = 2;
-/// Number of candidates beyond which absent ones are forgotten. Each join adds its contacts.
+/// Number of candidates beyond which disconnected ones are evicted. Each join adds its contacts.
 const MAX_CANDIDATES: usize = 64;
 /// The timeout for a restarted relay to offer relaying, which it does once a peer has reached it.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -143,7 +143,8 @@ impl Relays {
     }
 
     /// Forgets the oldest candidates beyond [`MAX_CANDIDATES`] that are neither named nor
-    /// connected, and whose reservation is not being retried. Volunteers are replaced instead.
+    /// connected, and whose reservation is not being retried. A pending retry does not protect a
+    /// volunteer, because another one can replace it.
     pub(super) fn prune(&mut self) {
         let excess = self.known.len().saturating_sub(MAX_CANDIDATES);
         let absent = self.known.extract_if(.., |peer, relay| {
@@ -277,7 +278,7 @@ impl Relays {
             Some((State::Identified { offers: false }, _)) => {
                 env.schedule(OFFER_TIMEOUT, DelayedAction::CheckOffer(peer));
             }
-            // It is not needed while enough other reservations are granted.
+            // The relay works, but is not needed while enough other reservations are granted.
             Some((State::Identified { offers: true }, _)) => self.problems.works(&env.book, peer),
             _ => {}
         }
@@ -297,7 +298,8 @@ impl Relays {
         if let Some(relay) = self.known.get_mut(&peer)
             && matches!(relay.state, State::Awaited | State::Identified { .. })
         {
-            // An idle connection to a relay that has answered ends by itself.
+            // Only a relay that never answered is reported as faulty. One that has answered may
+            // just have closed an idle connection.
             let is_silent = relay.state == State::Awaited;
             relay.state = State::Failed;
             if relay.named {

@@ -104,9 +104,9 @@ pub(crate) enum Request {
     },
     /// Passes inbound streams of receivers' progress reports to this queue.
     AcceptReports(mpsc::Sender<Incoming>),
-    /// Sets whether the receivers of a share are introduced to each other.
+    /// Enables or disables peer exchange among the receivers of a share.
     Introduce(bool),
-    /// Overrides that for one share, until it ends. `None` removes the override.
+    /// Overrides `Introduce` for one share, until it is unshared. `None` removes the override.
     IntroduceFor(Cid, Option<bool>),
     /// Returns upload statistics.
     Uploads { reply: oneshot::Sender<Uploads> },
@@ -129,9 +129,9 @@ pub(crate) enum OperationKind {
         blocks: Vec<Cid>,
         providers: Vec<PeerInfo>,
     },
-    /// Announces this node at a rendezvous: a DHT key where peers meet, such as the one derived
-    /// from the 417 of the code `417-ocean-violin`. It names no content, so it is never hashed
-    /// again for privacy, as the keys of content may be.
+    /// Announces this node at a rendezvous: a DHT key under which peers find each other, such as
+    /// the one derived from the 417 of the code `417-ocean-violin`. It names no content, so it is
+    /// never hashed again for privacy, as the keys of content may be.
     JoinRendezvous(Cid),
     /// Finds the peers at a rendezvous.
     FindRendezvous(Cid),
@@ -219,7 +219,7 @@ pub(crate) enum Answer {
 struct Waiter {
     answers: mpsc::UnboundedSender<Answer>,
     is_fetch: bool,
-    /// Peers that must keep their rows in the book until the answer is there.
+    /// Peers that must keep their rows in the book until the operation completes.
     peers: Vec<Peer>,
 }
 

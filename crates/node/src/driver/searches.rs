@@ -1,7 +1,7 @@
 //! DHT lookups for peers that are unreachable at their known addresses.
 //!
 //! Provider records hold addresses for a short time, or none. Then the peer itself is looked up in
-//! the DHT, and asked again if it turned up elsewhere.
+//! the DHT, and asked again if the lookup found a new address.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

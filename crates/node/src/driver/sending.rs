@@ -29,8 +29,8 @@ use crate::streams::link::OnWire;
 pub(super) struct Sending {
     disk: Arc<Disk>,
     queues: BTreeMap<Peer, Outbound>,
-    /// Set while the stack aborts an operation, so that blocks that cross its cancels are not
-    /// stored.
+    /// Set while the stack aborts an operation, so that blocks that are already in flight when
+    /// their wants are cancelled are not stored.
     is_aborting: bool,
 }
 
@@ -59,7 +59,7 @@ impl Sending {
         self.is_aborting = is_aborting;
     }
 
-    /// Returns whether a task takes messages for `peer`.
+    /// Returns whether a sending task is running for `peer`.
     pub(super) fn is_open(&self, peer: Peer) -> bool {
         let outbound = self.queues.get(&peer);
         outbound.is_some_and(|it| !it.queue.is_closed())
@@ -82,7 +82,7 @@ impl Sending {
         outbound.map_or(Cause::NONE, |it| it.last_block)
     }
 
-    /// Returns whether a task has taken the message.
+    /// Queues `message` for the peer's sending task. Returns `false` if it was dropped.
     pub(super) fn send(
         &mut self,
         env: &mut Env,
@@ -125,13 +125,13 @@ impl Sending {
     ) {
         let link = all.iter().find(|link| link.id == connection);
         let since = link.filter(|_| all.len() > 1).map(|link| link.since);
-        // A new task opens its stream while the first want is on its way, which saves a round trip.
+        // A new task opens its stream while the first want is in flight, which saves a round trip.
         let outbound = self.outbound(env, peer);
         outbound.is_stale |= since.is_some_and(|since| since > outbound.since);
     }
 
     /// Detaches the task of a peer that has moved to a newer connection, and returns whether it
-    /// did. The task still writes what it has, if it can.
+    /// did. The task still tries to write the messages in its queue.
     pub(super) fn retire_stale(&mut self, peer: Peer) -> bool {
         let is_stale = self.queues.get(&peer).is_some_and(|it| it.is_stale);
         is_stale && self.queues.remove(&peer).is_some()

@@ -90,7 +90,8 @@ impl Survey {
         self.blocks.chunks(BATCH).nth(number).unwrap_or_default()
     }
 
-    /// Returns a batch that cancels the one before, which servers would keep on their wantlists.
+    /// Returns the message with batch `number`. It also cancels the previous batch, which servers
+    /// would otherwise keep on their wantlists.
     fn start_batch(&mut self, id: PeerId, number: usize, is_fetching: bool) -> Option<Message> {
         let want = |cid: &Cid, cancel| Want {
             cid: *cid,

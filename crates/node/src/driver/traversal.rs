@@ -19,8 +19,9 @@
 //! later.
 //!
 //! A direct connection counts once the peer has identified itself on it. A handshake is not enough:
-//! the peer may have dialled an earlier node at this address, and hangs up when it sees another id.
-//! A download by code runs two such nodes in a row, one for the code and one for the content.
+//! the peer may have dialled an earlier node at this address, and closes the connection when it
+//! sees another id. A download by code runs two such nodes in a row, one for the code and one for
+//! the content.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -49,15 +50,18 @@ use crate::way::{Way, is_quic};
 
 /// The head start of DCUtR, which needs only a few packets where it works.
 const DCUTR_HEAD_START: Duration = Duration::from_secs(1);
-/// The time until the public address is checked, and then until it is exchanged again.
+/// The delay before the public address is checked, and the further delay before the NAT status is
+/// exchanged again.
 const CHECK_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// A report of our address that is at most this old needs no check.
 const RECENT: Duration = Duration::from_secs(2);
-/// The age up to which a connection shows the current public address, and the pause between checks.
+/// The age up to which a connection shows the current public address, and the minimum interval
+/// between checks.
 const FRESH: Duration = Duration::from_secs(10);
 /// The number of peers that are asked in a check.
 const PEERS_PER_CHECK: usize = 2;
-/// The time after which the connection of a check has reported or failed.
+/// How long the connection of an address check is tracked. By then it has yielded an observed
+/// address or has failed.
 const CHECK_LIFETIME: Duration = Duration::from_secs(60);
 /// The duration of an attempt.
 const ATTEMPT_DURATION: Duration = Duration::from_secs(12);
@@ -71,7 +75,8 @@ pub(super) struct Traversal {
     reports: Reports,
     /// The time of the last report of a public IPv4 address.
     reported: Time,
-    /// The connections that were dialled only for a report, and when.
+    /// The connections that were dialled only to learn our observed address, each with the time of
+    /// its dial.
     checks: Vec<(ConnectionId, Time)>,
     /// The time of the last dial by [`Traversal::check_address`].
     checked: Option<Time>,
@@ -138,7 +143,8 @@ impl Traversal {
         self.nat.status.send_replace(self.reports.status(&local));
     }
 
-    /// Dials connected peers once more, unless the public address was reported or checked lately.
+    /// Opens new connections to connected peers to learn our public address, unless it was reported
+    /// or checked recently.
     pub(super) fn check_address(
         &mut self,
         env: &Env,
@@ -163,7 +169,8 @@ impl Traversal {
         }
     }
 
-    /// Dials `peer` over IPv4 too, if `link` is over IPv6 and few have reported the IPv4 address.
+    /// Dials `peer` over IPv4 too, if `link` is over IPv6 and too few peers have reported our IPv4
+    /// address.
     pub(super) fn check_over_ipv4(
         &mut self,
         env: &Env,
@@ -384,6 +391,6 @@ pub(super) fn dial_from_new_port(swarm: &mut Swarm<Driven>, id: PeerId, addresse
         .condition(PeerCondition::Always)
         .addresses(addresses)
         .allocate_new_port();
-    // The attempt reports a failure when its time is up.
+    // A dial error can be ignored: the attempt reports a failure when it times out.
     let _ = swarm.dial(options.build());
 }

@@ -95,6 +95,7 @@ impl Recorders {
 }
 
 impl Watcher {
+    /// Queues `record`, after a notice of any earlier drops. Returns `false` if it was dropped.
     fn send(&mut self, record: Record) -> bool {
         if self.missed > 0 {
             let until = record.seq.saturating_sub(1);
@@ -113,6 +114,7 @@ impl Watcher {
         }
     }
 
+    /// Counts a dropped record. Returns `false`, as the result of `send`.
     fn miss(&mut self) -> bool {
         self.missed += 1;
         false

@@ -83,7 +83,8 @@ pub(crate) struct Reports(VecDeque<(IpAddr, Report)>);
 impl Reports {
     pub(crate) fn add(&mut self, from: IpAddr, report: Report) {
         if let Some(index) = self.0.iter().position(|(ip, _)| *ip == from) {
-            // Once a peer has listed its addresses, any TCP connection looks like a fallback.
+            // A TCP report does not replace an earlier report: once a peer's QUIC addresses are
+            // known, any TCP connection to it would look like a fallback from QUIC.
             if !matches!(report, Report::Quic(_)) {
                 return;
             }

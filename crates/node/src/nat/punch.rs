@@ -31,11 +31,13 @@ use super::{NatStatus, NatType};
 
 /// Number of sockets on the side with random ports.
 const SOCKETS: usize = 256;
-/// Maximum number of guesses in one punch: 11 s at the full rate. A late timer cannot add to it.
+/// Maximum number of guesses in one punch: 11 s at the full rate. The count is bounded even if the
+/// caller's timeout fires late.
 const GUESSES: usize = 2750;
-/// NATs map to the ports from this one on.
+/// The lowest external port that NATs assign.
 const FIRST_PORT: u16 = 1024;
-/// Too short for a QUIC packet, so a QUIC socket drops it without an answer.
+/// The payload of a probe. It is too short for a QUIC packet, so a QUIC socket drops it without an
+/// answer.
 const PROBE: [u8; 1] = [0];
 /// Token buckets, as the interval between probes and the size of a burst: the first allows 250
 /// probes a second. The second lowers that to 25 after two failed punches in a row.
@@ -60,7 +62,7 @@ impl Puncher {
     /// Guesses or opens ports, if the two NAT types call for either. Returns an address to dial
     /// from a new port.
     ///
-    /// The caller cancels it when the peer has connected, or the time is up.
+    /// The caller cancels it when the peer has connected, or on timeout.
     pub(crate) async fn punch(
         &self,
         ours: NatType,

@@ -25,22 +25,22 @@ pub(crate) const MAX_STREAMS: usize = 24;
 const RESERVED: usize = 8;
 /// The interval between progress reports.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// The pause before a broken stream is replaced.
+/// The delay before a broken stream is replaced.
 const RETRY: Duration = Duration::from_millis(500);
 /// The timeout for an acknowledgement on the stream of the progress reports. Its connection
 /// may be dead, and replaced already.
 const STALE: Duration = Duration::from_secs(3);
 /// The time limit for retransmitting an outcome, which may include finding and dialling the sender.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The same for a sender that the progress reports have reached. If it was killed, its connection
-/// looks alive for longer than that.
+/// Replaces `TIMEOUT` once a progress report has been written. The connection to a killed sender
+/// looks alive for longer than this, so waiting for it to close would be slower.
 const REACHED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sender's reply to an outcome. For a code with several items, the maximum by `Ord` applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Reply {
-    /// The sender has noted the outcome, or takes no reports.
+    /// The sender has recorded the outcome, or does not support reports.
     Noted,
     /// The sender may still be waiting for the outcome.
     Missing,
@@ -120,7 +120,8 @@ impl Task {
             return Reply::Missing;
         };
         self.report.stage = outcome;
-        // A silent sender is a likely cause of a failure, and the user has waited long enough.
+        // A failure gets the shortest timeout: its likely cause is an unresponsive sender, for
+        // which the fetch has already waited.
         let limit = match outcome {
             Stage::Failed => STALE,
             _ if self.was_reached => REACHED_TIMEOUT,

@@ -39,7 +39,7 @@ use crate::swarm::OpenError;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Small frames read ahead of those being stored. One large frame fills the queue alone.
 const READ_AHEAD: usize = 64;
-/// One block is hashed while the disk writes another.
+/// The number of batches processed concurrently: one is hashed while the disk writes another.
 const CONCURRENCY: usize = 2;
 
 /// A frame, and its permit for the queue.
@@ -73,8 +73,8 @@ async fn read<S: AsyncRead + Unpin>(
         };
         match next {
             Ok(Some(frame)) => {
-                let room = room.take(frame.body.len().min(BATCH_BYTES)).await;
-                if queue.send((frame, room)).await.is_err() {
+                let permit = room.take(frame.body.len().min(BATCH_BYTES)).await;
+                if queue.send((frame, permit)).await.is_err() {
                     return;
                 }
             }

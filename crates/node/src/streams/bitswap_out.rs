@@ -124,7 +124,7 @@ impl Writer<'_> {
             }
         }
         self.close_stream().await;
-        // A task that replaces this one does not know these wants.
+        // Keep running while wants are unanswered: a replacement task could not retransmit them.
         while self.unanswered.is_pending() {
             tokio::select! {
                 () = sleep(QUIET_PERIOD) => self.close_stream().await,

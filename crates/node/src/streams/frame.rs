@@ -145,7 +145,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         let is_awaited = is_awaited();
         let slowest = if is_awaited { MIN_RATE / 2 } else { MIN_RATE };
         let deadline = began + BASE_TIMEOUT + Duration::from_millis(length as u64 * 1000 / slowest);
-        // Smaller frames are mostly requests.
+        // Small frames are mostly requests, so they are exempt from the rate limit.
         let pace = Pace::new(limit.filter(|_| length >= READ_BUFFER), deadline);
         let frame = self.body(length, pace, is_awaited, on_progress).await?;
         Ok(Some(frame))
@@ -205,7 +205,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         let mut reported = 0;
         let mut reported_at = Instant::now();
         while received < length {
-            // As long as nothing is read, the remote's window closes.
+            // Waiting for the rate limit pauses reading, so flow control slows the sender down.
             if admitted <= received {
                 admitted += pace.admit(length - admitted).await;
             }

@@ -29,6 +29,7 @@ const QUIET_PERIOD: Duration = Duration::from_secs(60);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// The base write timeout. The time that the frame needs at the slowest rate is added.
 const BASE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The slowest supported link, in bytes per second.
 const MIN_RATE: u64 = 12_500;
 
 /// A queued frame, and its permit for the queue's size limit.

@@ -32,7 +32,7 @@ pub(crate) enum Input {
         arrived: OnWire,
         /// Held until the request is handled.
         memory: Option<OwnedSemaphorePermit>,
-        /// Dropped to refuse.
+        /// The channel for the response. Dropping it refuses the request.
         reply: oneshot::Sender<Reply>,
     },
     /// A response to a Kademlia request.

@@ -33,7 +33,8 @@ use crate::swarm::{OpenError, Substream};
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/members/1.0.0");
 /// The maximum length of an answer in bytes.
 const MAX_LENGTH: usize = 128 << 10;
-/// The pauses between requests. Members leave, and those behind a NAT get their addresses late.
+/// The initial and maximum polling interval. Polling continues because members leave, and those
+/// behind a NAT get their addresses late.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// Number of consecutive failed requests after which a source is no longer asked.
@@ -98,7 +99,7 @@ pub(crate) fn encode(peers: &[Peer], book: &dyn Directory) -> Vec<u8> {
     answer
 }
 
-/// Enters the peers of an answer into the book, and returns them.
+/// Adds the peers of an answer to the address book, and returns them.
 pub(crate) fn decode(answer: &[u8], book: &mut dyn Directory) -> Result<Vec<Peer>, WireError> {
     let mut peers = Vec::new();
     for peer in values(answer, 1)?.into_iter().take(INTRODUCTIONS) {

@@ -57,7 +57,8 @@ fn encode(status: NatStatus) -> [u8; 8] {
 
 fn decode([nat, ipv6, a, b, c, d, high, low]: [u8; 8]) -> NatStatus {
     let at = SocketAddrV4::new([a, b, c, d].into(), u16::from_be_bytes([high, low]));
-    // Probes go there, and a peer must not direct them into the local network.
+    // Hole punching probes are sent to this address, and a peer must not direct them into the local
+    // network.
     let is_valid = is_global((*at.ip()).into()) && at.port() != 0;
     NatStatus {
         nat: TYPES.get(usize::from(nat)).copied().unwrap_or_default(),

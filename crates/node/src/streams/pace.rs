@@ -20,7 +20,8 @@ const MIN_RATE: u64 = 500;
 pub(super) struct Pace<'l> {
     limit: Option<&'l Limit>,
     deadline: Instant,
-    /// The initial time until the deadline. Progress never earns more, so this bounds a stall.
+    /// The initial time until the deadline. Progress never moves the deadline further ahead than
+    /// this, which bounds the duration of a stall.
     timeout: Duration,
 }
 
@@ -33,8 +34,8 @@ impl<'l> Pace<'l> {
         }
     }
 
-    /// Waits until some of `bytes` may pass, and returns how many. The peer is not to blame for
-    /// this wait, so it postpones the deadline.
+    /// Waits until the rate limit admits some of `bytes`, and returns how many. The wait is caused
+    /// locally, so it is added to the deadline.
     pub(super) async fn admit(&mut self, bytes: usize) -> usize {
         let Some(limit) = self.limit else {
             return bytes;

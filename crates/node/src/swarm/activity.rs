@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// The number of written bytes that counts as a sign of life. Writes to a dead peer soon stall,
-/// because the buffers fill up.
+/// The number of written bytes that counts as evidence of liveness. Writes to a dead peer soon
+/// stall, because the buffers fill up.
 const LIVENESS_BYTES: u64 = 64 << 10;
 /// Maximum gap between bursts of traffic on a slow but busy link.
 const MAX_BURST_GAP: Duration = Duration::from_secs(8);

@@ -96,7 +96,8 @@ impl Transport for Admission {
         let mut dial = self.transports.dial(address.clone(), options)?;
         let head_start = self.head_start.clone();
         Ok(async move {
-            // QUIC's lead counts from its first packet, and preparing the first one takes a while.
+            // Poll a QUIC dial once before its head start over TCP begins: the head start should
+            // count from the first packet, which takes a while to prepare.
             if !is_tcp && let Some(result) = poll_immediate(&mut dial).await {
                 return result;
             }

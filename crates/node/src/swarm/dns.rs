@@ -24,7 +24,8 @@ const MAX_ADDRESSES: usize = 16;
 
 pub(super) struct DnsTransport {
     admission: Arc<Mutex<Admission>>,
-    /// Its inner transport cannot dial, so its error lists every address that it has resolved.
+    /// libp2p's DNS transport, used only to resolve names. It wraps a dummy transport that cannot
+    /// dial, so its dial error lists every resolved address.
     resolver: dns::tokio::Transport<DummyTransport<()>>,
 }
 

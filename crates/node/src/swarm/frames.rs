@@ -76,6 +76,7 @@ impl<S> ShortFrames<S> {
         self.cut();
     }
 
+    /// Splits the next piece off the frame, and sets its length and flags in `header`.
     fn cut(&mut self) {
         let piece = self.rest.min(PIECE);
         self.rest -= piece;

@@ -2,8 +2,8 @@
 //!
 //! The first connection of a dial is the one that is used. libp2p starts TCP as little as 30 ms
 //! after QUIC, but QUIC repeats a lost first packet only after 300 ms. So TCP would win on lossy
-//! links, exactly where it can be ten times slower. Where UDP is blocked, a dial takes that much
-//! longer instead.
+//! links, exactly where it can be ten times slower. TCP is therefore delayed, at the cost of a
+//! slower dial where UDP is blocked.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};

@@ -52,7 +52,8 @@ impl HostPort {
                     }
                     (over_tcp, deadline) = (Some(peer_id), Instant::now() + QUIC_GRACE);
                 }
-                // The first failure says most: the later one is usually QUIC's timeout.
+                // Keep the first failure, which is more informative: the later one is usually
+                // QUIC's timeout.
                 Ok(SwarmEvent::OutgoingConnectionError { error, .. }) => {
                     if let DialError::Transport(failures) = error {
                         failure = failure.or(failures.first().map(|(_, why)| innermost(why)));

@@ -154,6 +154,7 @@ fn relay_limits(budget: RelayBudget) -> relay::Config {
 #[derive(Default)]
 pub struct Outside<B> {
     inner: B,
+    /// The dials that `inner` has requested, and whose addresses are still to be checked.
     dials: HashSet<ConnectionId>,
 }
 

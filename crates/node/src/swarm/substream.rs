@@ -81,7 +81,7 @@ impl Substream {
     pub fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut gone = self.connection.gone.clone();
         async move {
-            // Nothing is ever sent: it fails when the connection ends.
+            // No value is ever sent on this channel: `changed` fails when the connection ends.
             while gone.changed().await.is_ok() {}
         }
     }

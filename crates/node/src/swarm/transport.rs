@@ -212,7 +212,7 @@ fn admission(
 /// Limits the unsent bytes that Linux queues for a socket. Its default is megabytes, which take
 /// minutes on a slow link and cannot be cancelled.
 fn with_notsent_lowat(socket: tcp::tokio::TcpStream) -> tcp::tokio::TcpStream {
-    // A system that refuses keeps its default.
+    // If the OS rejects the option, its default applies.
     #[cfg(any(target_os = "linux", target_os = "android"))]
     let _ = socket2::SockRef::from(&socket.0).set_tcp_notsent_lowat(512 << 10);
     socket

@@ -34,6 +34,7 @@ pub(super) struct Search {
     id: u32,
     number: u32,
     words: String,
+    /// Whether the code is a long one that is looked up in the public DHT.
     is_anywhere: bool,
     seed: Seed,
     /// The number of exchanges so far. Each has its own secret, unless it retransmits an OPEN.

@@ -21,7 +21,7 @@ pub struct Ask {
     peer: u64,
     call: Value,
     result: Value,
-    /// Only the order of starts and ends matters.
+    /// The logical time of the invocation. Only the order of all starts and ends matters.
     start: u64,
     end: Option<u64>,
 }
@@ -36,7 +36,8 @@ pub fn recorded_asks(run: &Recorded) -> Result<Vec<Ask>, BoxError> {
         return Err(PARTIAL.into());
     }
     let filter = "kind == command || (kind == event && type == done)".parse()?;
-    // By number and peer: real nodes each count their own asks.
+    // `open` indexes the unfinished asks by number and then by peer, because each real node numbers
+    // its asks independently.
     let mut asks = Vec::new();
     let mut open = BTreeMap::<u64, BTreeMap<u64, usize>>::new();
     for row in run.rows(Some(&filter))? {

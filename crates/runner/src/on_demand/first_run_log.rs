@@ -32,7 +32,7 @@ pub struct FirstRunLog {
 }
 
 impl FirstRunLog {
-    /// Estimates the bytes that it holds.
+    /// Estimates the log's memory use in bytes.
     #[must_use]
     pub fn memory(&self) -> u64 {
         (self.topology.memory() + self.operations.memory()) as u64 + memory(&self.checkpoints)
@@ -86,7 +86,8 @@ impl Checkpointer {
         let (ended, took, earlier) = self.last;
         let events = run.runner.stats().events;
         let may_take = |time: Duration| ended.elapsed() >= time.div_f64(self.share);
-        // The run may have grown since the last copy, which takes at least a nanosecond a byte.
+        // The run may have grown since the last copy, so also estimate the time of this copy from
+        // its size, at one nanosecond per byte.
         let fits =
             |bytes| MARGIN * bytes <= CHECKPOINT_BYTES && may_take(Duration::from_nanos(bytes));
         let is_due = (events - earlier) as f64 * self.share >= MIN_COPY_COST && may_take(took);

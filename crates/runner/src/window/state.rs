@@ -63,7 +63,7 @@ impl State {
         self.held.len()
     }
 
-    /// Takes the next record for which [`is_state`] holds.
+    /// Adds the next record for which [`is_state`] holds.
     pub(super) fn add(&mut self, mut record: Record) {
         if let Some((entry, name)) = entry(&record) {
             let key = (record.peer, entry);

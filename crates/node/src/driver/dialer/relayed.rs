@@ -109,15 +109,15 @@ impl Dialer {
         Some(peer)
     }
 
-    /// Learns our public IPv4 address from `peer`, if it was reached over IPv6. The book must have
-    /// learned its addresses.
+    /// Learns our public IPv4 address from `peer`, if it was reached over IPv6. Call this after the
+    /// peer's listen addresses have been added to the address book.
     pub(in crate::driver) fn check_over_ipv4(&mut self, env: &Env, peer: Peer, link: &Connection) {
         self.traversal
             .check_over_ipv4(env, &mut self.swarm, peer, link);
     }
 
-    /// Advances NAT traversal after `peer` has identified itself on `link`. The book must not have
-    /// learned its addresses yet.
+    /// Advances NAT traversal after `peer` has identified itself on `link`. Call this before the
+    /// addresses in `info` are added to the address book.
     pub(in crate::driver) fn traverse(
         &mut self,
         env: &mut Env,

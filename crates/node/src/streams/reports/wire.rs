@@ -90,7 +90,7 @@ impl Report {
 
     pub(crate) fn frame(&self) -> Vec<u8> {
         let body = self.encode();
-        // The sender rejects what is longer than `MAX_LENGTH`.
+        // Saturating is harmless: the share's sender rejects any report longer than `MAX_LENGTH`.
         let length = u16::try_from(body.len()).unwrap_or(u16::MAX);
         [&length.to_be_bytes()[..], &body].concat()
     }

@@ -2,7 +2,8 @@
 //!
 //! A TCP peer that has exited refuses the next connection at once. Over UDP it is only silent, so
 //! its peers would wait for an idle timeout and then for a handshake timeout. A node that stops
-//! therefore waits for its CONNECTION_CLOSE to leave, and says in it that it will not come back.
+//! therefore waits for its CONNECTION_CLOSE to be sent, with an error code that signals the
+//! shutdown.
 
 use std::io;
 use std::iter::successors;
@@ -17,7 +18,7 @@ use super::congestion::remove_window_limit;
 
 /// libp2p's error code for a node that shuts down.
 const SHUTDOWN: VarInt = VarInt::from_u32(0x1006);
-/// The bounds of the wait for a close to leave, or to be confirmed.
+/// The minimum and maximum timeout for CONNECTION_CLOSE to be sent, or to be answered.
 const WAIT: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
 /// The polling interval for a closing connection. quinn has no event for either condition.
 const POLL: Duration = Duration::from_millis(1);

@@ -158,7 +158,8 @@ impl Compound {
         }
     }
 
-    /// Shortens the queue if a download of this node suffers from it.
+    /// Drains the bottleneck queue if this node is downloading and the queueing delay exceeds
+    /// `TARGET_DELAY`.
     fn yield_to_downloads(&mut self, round: &Round) {
         let before = std::mem::replace(&mut self.read_before, self.read.load(Ordering::Relaxed));
         let is_downloading = self.read_before - before > round.acked / DOWNLOAD_DIVISOR;

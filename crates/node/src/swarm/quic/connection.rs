@@ -211,7 +211,7 @@ impl AsyncWrite for Stream {
         written
     }
 
-    /// quinn sends what is written without being asked.
+    /// Does nothing: quinn transmits written data without a flush.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

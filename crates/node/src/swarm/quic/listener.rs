@@ -79,7 +79,8 @@ impl Listener {
         &self.socket
     }
 
-    /// Diverts the next connection from `remote`, unless the result is dropped before.
+    /// Sends the next inbound connection from `remote` to the returned receiver instead of the
+    /// swarm, unless the receiver has been dropped.
     pub(super) fn divert(&mut self, remote: SocketAddr) -> oneshot::Receiver<Incoming> {
         let (sender, receiver) = oneshot::channel();
         self.expected.retain(|(_, sender)| !sender.is_closed());

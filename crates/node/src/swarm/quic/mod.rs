@@ -69,7 +69,7 @@ pub(super) struct Quic {
     listeners: Vec<Listener>,
     /// The sockets for IPv4 and IPv6 that dials share when no listener suits them.
     dialers: [Option<Endpoint>; 2],
-    /// Listeners whose end is still to be reported.
+    /// Listeners whose closure is still to be reported.
     closed: Vec<ListenerId>,
     waker: Option<Waker>,
 }
@@ -95,7 +95,8 @@ impl Quic {
             IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
             IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
         };
-        // AutoNAT asks for a new port: a NAT must not let its probe in as an answer.
+        // AutoNAT asks for a new port: otherwise the remote NAT would admit the probe through an
+        // existing mapping.
         if port_use == PortUse::New {
             let punched = self.puncher.take_socket(remote);
             return endpoint_on(punched.map_or_else(|| bind(any_port), Ok)?, None);
@@ -250,7 +251,7 @@ fn bind(local: SocketAddr) -> io::Result<UdpSocket> {
 
 /// Creates an endpoint on `socket`. It accepts connections if it has a `server` configuration.
 fn endpoint_on(socket: UdpSocket, server: Option<ServerConfig>) -> io::Result<Endpoint> {
-    // A system that refuses keeps its default, which only costs speed.
+    // If the OS rejects the size, the default buffer stays, which only costs throughput.
     let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER);
     let runtime = Arc::new(TokioRuntime);
     Endpoint::new(config::endpoint(), server, socket, runtime).map_err(|error| {

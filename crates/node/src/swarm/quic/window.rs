@@ -1,7 +1,8 @@
 //! [`Window`]: the receive window of one connection, within a budget for all.
 //!
-//! The window is the most that a peer can make us hold unread. Only bulk data needs a large one,
-//! so it grows once such data is being read, and for a limited number of connections at a time.
+//! The window is the maximum amount of unread data that a peer can make us buffer. Only bulk data
+//! needs a large one, so it grows once such data is being read, and for a limited number of
+//! connections at a time.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -95,7 +95,7 @@ impl Bottleneck {
         while self.now < end {
             self.now += TICK;
             self.deliver();
-            // No flow is always first in the queue.
+            // Start at a random flow, so that none is always first in the queue.
             let (flows, first) = (self.flows.len(), (self.random() * 64.0) as usize);
             (0..flows).for_each(|flow| self.drive((first + flow) % flows));
         }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use peerglass_core::internal::quic::PEAK_ROUNDS;
 
-/// Rounds for which a queue has to last to count as standing. With one, the window oscillates.
+/// Rounds for which a queue must persist to count as standing. With one, the window oscillates.
 const QUEUE_ROUNDS: usize = 4;
 /// Maximum number of snapshots per round trip. `MAX_SNAPSHOTS` is the maximum number kept.
 const SNAPSHOTS_PER_RTT: u32 = 16;
@@ -100,7 +100,7 @@ impl Path {
     }
 
     /// The most bytes that were recently acknowledged ahead of the rate. Wi-Fi and busy receivers
-    /// acknowledge in bursts, and the window has to last through the gaps.
+    /// acknowledge in bursts, and the window has to cover the gaps between them.
     pub(super) fn burst(&self) -> f64 {
         self.peaks.iter().map(|peak| peak.burst).fold(0.0, f64::max)
     }
@@ -119,7 +119,7 @@ impl Path {
         rtt.saturating_sub(self.min_rtt.unwrap_or_default())
     }
 
-    /// Drops the allowance for bursts, because the queue has no room for them.
+    /// Drops the allowance for bursts, because they overflow the bottleneck queue.
     pub(super) fn forget_bursts(&mut self) {
         self.peaks.iter_mut().for_each(|peak| peak.burst = 0.0);
     }
@@ -152,7 +152,7 @@ impl Path {
     }
 
     fn next_round(&mut self, now: Instant) -> Round {
-        // A sender with little to send learns nothing new, and keeps what it knew.
+        // An application-limited round underestimates the path, so it expires no earlier samples.
         if !self.round.is_app_limited() {
             self.peaks.rotate_right(1);
             self.peaks[0] = Peak::default();
