@@ -278,7 +278,7 @@ impl Book {
             known.source = known.source.max(source);
             return false;
         }
-        if row.addresses.len() >= max_addresses && !row.make_room(source) {
+        if row.addresses.len() >= max_addresses && !row.evict_worst(source) {
             return false;
         }
         row.addresses.push(Address {
@@ -463,7 +463,7 @@ impl Book {
 
 impl Row {
     /// Evicts the worst address if one from `source` is preferable. Returns whether it did.
-    fn make_room(&mut self, source: Source) -> bool {
+    fn evict_worst(&mut self, source: Source) -> bool {
         let worst = self.addresses.last().is_some_and(|worst| {
             // Otherwise a peer that moves often would be known only at its old addresses.
             let is_outdated = source > Source::Hearsay && worst.failures >= MAX_FAILURES;

@@ -49,7 +49,7 @@ fn meaning(version: u8, code: u8) -> &'static str {
         (_, 2) => "not authorised",
         (NAT_PMP, 3) | (PCP, 7) => "it has no usable external address",
         (NAT_PMP, 4) | (PCP, 8 | 10) => "it has no room for another mapping",
-        (PCP, 12) => "another NAT lies before it",
+        (PCP, 12) => "there is another NAT between it and this machine",
         _ => "the request is not supported",
     }
 }
@@ -58,7 +58,7 @@ fn meaning(version: u8, code: u8) -> &'static str {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
-    ours: Ipv4Addr,
+    local_ip: Ipv4Addr,
     version: u8,
     nonce: Nonce,
 }
@@ -82,15 +82,15 @@ pub(crate) struct Granted {
 }
 
 impl Server {
-    /// Returns the gateway of `ours`, one of this machine's addresses, if it answers.
-    pub(crate) async fn find(ours: Ipv4Addr, nonce: Nonce) -> Option<Self> {
-        Self::at((gateway_of(ours)?, PORT).into(), ours, nonce).await
+    /// Returns the gateway of `local_ip`, one of this machine's addresses, if it answers.
+    pub(crate) async fn find(local_ip: Ipv4Addr, nonce: Nonce) -> Option<Self> {
+        Self::at((gateway_of(local_ip)?, PORT).into(), local_ip, nonce).await
     }
 
-    async fn at(address: SocketAddr, ours: Ipv4Addr, nonce: Nonce) -> Option<Self> {
+    async fn at(address: SocketAddr, local_ip: Ipv4Addr, nonce: Nonce) -> Option<Self> {
         let mut server = Self {
             address,
-            ours,
+            local_ip,
             version: PCP,
             nonce,
         };
@@ -164,14 +164,14 @@ impl Server {
 
     /// RFC 6887, section 7.1.
     fn header(&self, opcode: u8, seconds: u32) -> Vec<u8> {
-        let client = self.ours.to_ipv6_mapped().octets();
+        let client = self.local_ip.to_ipv6_mapped().octets();
         [&[PCP, opcode, 0, 0][..], &seconds.to_be_bytes(), &client].concat()
     }
 
     /// Sends `request` until it is answered. Returns the response if it reports success.
     async fn exchange(&self, request: &[u8]) -> Result<Vec<u8>, PcpError> {
         // A new, connected socket receives neither late responses nor those of other hosts.
-        let socket = UdpSocket::bind((self.ours, 0)).await?;
+        let socket = UdpSocket::bind((self.local_ip, 0)).await?;
         socket.connect(self.address).await?;
         let mut answer = vec![0; MAX_MESSAGE];
         for wait in WAITS_MS.map(Duration::from_millis) {

@@ -33,7 +33,7 @@ const FOLDER: &str = "/ipfs/";
 const VALIDITY: Duration = Duration::from_secs(7 * 86_400);
 
 /// The interval between lookups of a publisher's record.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of shares announced concurrently.
 const CONCURRENCY: usize = 8;
 /// Maximum number of files listed of a followed peer.
@@ -159,7 +159,7 @@ impl Node {
         let folder = loop {
             match none_if_unanswered(self.publication_of(publisher.id).await)? {
                 Some(publication) => break publication.folder,
-                None => tokio::time::sleep(PAUSE).await,
+                None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
         if known == Some(folder) {

@@ -26,9 +26,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 /// The number of time slices per second.
-const SLICES: u64 = 20;
+const SLICES_PER_SECOND: u64 = 20;
 /// The maximum unused time that is credited to later slices, to compensate for late timers.
-const SLACK: Duration = Duration::from_millis(1000 / SLICES);
+const SLACK: Duration = Duration::from_millis(1000 / SLICES_PER_SECOND);
 
 /// A rate in bytes per second. Peers time out on a sender slower than [`Rate::LEAST`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +133,7 @@ pub struct Rates {
 #[derive(Debug, Default)]
 pub struct Limit {
     /// Admits waiters in FIFO order.
-    turn: tokio::sync::Mutex<()>,
+    queue: tokio::sync::Mutex<()>,
     state: Mutex<LimiterState>,
     changed: Notify,
 }
@@ -176,7 +176,7 @@ impl Limit {
         if self.get().is_none() {
             return bytes;
         }
-        let _turn = self.turn.lock().await;
+        let _guard = self.queue.lock().await;
         let changed = self.changed.notified();
         let free_at = self.lock().free_at;
         if let Some(at) = free_at.filter(|at| *at > Instant::now()) {
@@ -200,7 +200,7 @@ impl LimiterState {
             return bytes;
         };
         let now = Instant::now();
-        let slice = bytes.min(rate / SLICES);
+        let slice = bytes.min(rate / SLICES_PER_SECOND);
         let start = self.free_at.filter(|at| now < *at + SLACK).unwrap_or(now);
         self.free_at = Some(start + Duration::from_secs_f64(slice as f64 / rate as f64));
         slice

@@ -84,7 +84,7 @@ impl Window {
             peers: bounds.peers,
             start: Time::from_nanos(start),
             end: Time::from_nanos(end),
-            last: Time::ZERO + scenario.duration.0,
+            run_end: Time::ZERO + scenario.duration.0,
             capture,
             level: Rc::new(Cell::new(capture)),
             stop: None,
@@ -182,7 +182,7 @@ pub(crate) struct Phases {
     start: Time,
     end: Time,
     /// The end of the run.
-    last: Time,
+    run_end: Time,
     /// The level of the recording.
     capture: Capture,
     /// The level that the current phase needs, shared with the recorder.
@@ -217,7 +217,7 @@ impl Phases {
         controls(run).advance(self.end, 1, progress);
         self.await_outcomes(run, progress);
         self.enter(run, Capture::Off, None);
-        controls(run).advance(self.last, threads, progress);
+        controls(run).advance(self.run_end, threads, progress);
         None
     }
 
@@ -226,8 +226,9 @@ impl Phases {
         self.enter(run, Capture::Summary, None);
         let records = run.stats().records;
         let mut wait = Duration::from_millis(50);
-        while run.now() < self.last && run.is_recorded() && controls(run).carries_any_of(records) {
-            controls(run).advance(self.last.min(self.end + wait), 1, progress);
+        while run.now() < self.run_end && run.is_recorded() && controls(run).carries_any_of(records)
+        {
+            controls(run).advance(self.run_end.min(self.end + wait), 1, progress);
             // Double the interval, because each check scans all pending events.
             wait *= 2;
         }

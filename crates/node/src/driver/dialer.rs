@@ -258,18 +258,18 @@ impl Dialer {
         }
         let address = endpoint.get_remote_address().clone();
         // Both sides dial during hole punching, so it may yield two connections, one inbound.
-        let ours = self.dials.connected(connection);
+        let is_own_dial = self.dials.connected(connection);
         let others = self.connections.of(peer).iter();
         let is_indirect = others.clone().any(|link| link.way != Way::Direct);
-        let punches = (is_indirect || self.traversal.is_punching(id)) && !ours;
+        let is_punched = (is_indirect || self.traversal.is_punching(id)) && !is_own_dial;
         let way = match endpoint.is_relayed() {
             true => Way::Relayed,
-            false if punches && behind_nat => Way::Punched,
+            false if is_punched && behind_nat => Way::Punched,
             false => Way::Direct,
         };
         let are_all_held = others.clone().all(|link| link.held);
         let held = !self.guard.admits(peer) || (way == Way::Relayed && are_all_held);
-        if punches {
+        if is_punched {
             // A punched address is not recorded: it works only while the peer punches too.
         } else if endpoint.is_dialer() {
             env.book.learn(peer, &address, Source::Connection);
@@ -582,8 +582,8 @@ impl Dialer {
     /// other.
     fn dial_later(env: &mut Env, peer: Peer, failures: u32) {
         let base_ms = 100 + env.rng(peer, u64::from(failures)).below(400);
-        let pause = backoff::delay(Duration::from_millis(base_ms), failures, Duration::MAX);
-        env.schedule(pause, DelayedAction::Dial(peer));
+        let delay = backoff::delay(Duration::from_millis(base_ms), failures, Duration::MAX);
+        env.schedule(delay, DelayedAction::Dial(peer));
     }
 
     /// Visits every peer referenced here.

@@ -31,7 +31,7 @@ struct PeerDial {
     /// Relays that must be connected before the peer can be dialled through them.
     relays: BTreeSet<Peer>,
     /// All relays, including those with a dial in flight.
-    through: Vec<Peer>,
+    all_relays: Vec<Peer>,
     /// The errors of the failed paths.
     failures: Vec<DialFailure>,
     /// Set once a path has succeeded. Others may still succeed too.
@@ -43,7 +43,7 @@ impl Dials {
     pub(super) fn begin(&mut self, peer: Peer, relays: &[Peer]) {
         let begun = PeerDial {
             relays: relays.iter().copied().collect(),
-            through: relays.to_vec(),
+            all_relays: relays.to_vec(),
             ..PeerDial::default()
         };
         self.0.insert(peer, begun);
@@ -56,7 +56,7 @@ impl Dials {
 
     /// Returns the relays of all peers that are being dialled.
     pub(super) fn relays(&self) -> impl Iterator<Item = Peer> {
-        self.0.values().flat_map(|entry| &entry.through).copied()
+        self.0.values().flat_map(|entry| &entry.all_relays).copied()
     }
 
     pub(super) fn dial(
@@ -140,7 +140,7 @@ impl Dials {
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
         for (peer, entry) in &self.0 {
             visit(*peer);
-            entry.through.iter().for_each(|relay| visit(*relay));
+            entry.all_relays.iter().for_each(|relay| visit(*relay));
         }
     }
 }

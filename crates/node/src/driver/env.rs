@@ -85,10 +85,10 @@ impl Env {
     }
 
     /// Schedules `action` for the driver after `delay`.
-    pub(super) fn schedule(&mut self, pause: Duration, action: DelayedAction) {
+    pub(super) fn schedule(&mut self, delay: Duration, action: DelayedAction) {
         let inputs = self.inputs.clone();
         self.tasks.spawn(async move {
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(delay).await;
             // If the driver is gone, there is nothing to do.
             let _ = inputs.send(Input::Delayed(action)).await;
         });

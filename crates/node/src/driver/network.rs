@@ -120,7 +120,7 @@ impl Driver {
         let Some(peer) = self.env.book.find(&id) else {
             return;
         };
-        let has_left = why.as_ref().is_some_and(Shutdown::is_cause_of);
+        let has_shut_down = why.as_ref().is_some_and(Shutdown::is_cause_of);
         let detail = why.map_or_else(|| "closed".to_owned(), |why| why.to_string());
         let cause = self.env.log.note(Cause::NONE, |_| What::LinkDown {
             peer,
@@ -139,11 +139,11 @@ impl Driver {
             if let Some(transfer) = self
                 .stack
                 .transfer()
-                .filter(|_| has_left && self.stack.is_fetching())
+                .filter(|_| has_shut_down && self.stack.is_fetching())
             {
                 peerglass_core::Protocol::peers(transfer, &mut |it| is_needed |= it == peer);
             }
-            if has_left && is_needed || awaits_blocks && !self.sending.is_open(peer) {
+            if has_shut_down && is_needed || awaits_blocks && !self.sending.is_open(peer) {
                 self.unreachable(peer, cause);
             }
             self.notify(Notice::Disconnected { peer: id });

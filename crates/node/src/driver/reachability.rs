@@ -171,9 +171,11 @@ impl Reachability {
 fn advertised_addresses(swarm: &Swarm<Driven>, network: Network) -> Vec<Multiaddr> {
     let me = *swarm.local_peer_id();
     let external = swarm.external_addresses();
-    let outside =
+    let is_public_or_relayed =
         |address: &&Multiaddr| is_relayed(address) || ip_of(address).is_none_or(is_global);
-    let all = external.filter(outside).chain(swarm.listeners());
+    let all = external
+        .filter(is_public_or_relayed)
+        .chain(swarm.listeners());
     let mut relayed = BTreeSet::new();
     let mut advertised = Vec::new();
     for address in all.map(|address| without_id(address, me)) {

@@ -300,11 +300,11 @@ impl Relays {
         {
             // Only a relay that never answered is reported as faulty. One that has answered may
             // just have closed an idle connection.
-            let is_silent = relay.state == State::Awaited;
+            let never_answered = relay.state == State::Awaited;
             relay.state = State::Failed;
             if relay.named {
                 self.reserve_later(env, peer);
-                if is_silent {
+                if never_answered {
                     self.failed(&env.book, peer, fault);
                 }
             }
@@ -378,9 +378,9 @@ impl Relays {
 
     fn reserve_later(&mut self, env: &mut Env, peer: Peer) {
         if let Some(relay) = self.known.get_mut(&peer) {
-            let pause = backoff::delay(RETRY_BACKOFF.0, relay.failures, RETRY_BACKOFF.1);
+            let delay = backoff::delay(RETRY_BACKOFF.0, relay.failures, RETRY_BACKOFF.1);
             relay.failures += 1;
-            env.schedule(pause, DelayedAction::Reserve(peer));
+            env.schedule(delay, DelayedAction::Reserve(peer));
         }
     }
 

@@ -68,16 +68,16 @@ impl Surveys {
         let answers: Vec<_> = presences.chain(blocks).collect();
         let mut batches = Vec::new();
         for (tag, survey) in &mut self.0 {
-            let Some((number, open)) = survey.batches.get_mut(&id) else {
+            let Some((number, unanswered)) = survey.batches.get_mut(&id) else {
                 continue;
             };
             let mut next = None;
             for &(cid, have) in &answers {
-                if !open.remove(&cid) {
+                if !unanswered.remove(&cid) {
                     continue;
                 }
                 waiters.answer(*tag, Answer::Presence { id, cid, have });
-                next = open.is_empty().then_some(*number + 1);
+                next = unanswered.is_empty().then_some(*number + 1);
             }
             batches.extend(next.and_then(|next| survey.start_batch(id, next, is_fetching)));
         }
@@ -110,8 +110,8 @@ impl Survey {
             wants: wants.collect(),
             ..Message::default()
         };
-        let open = batch.iter().copied().collect();
-        self.batches.insert(id, (number, open));
+        let unanswered = batch.iter().copied().collect();
+        self.batches.insert(id, (number, unanswered));
         (!message.is_empty()).then_some(message)
     }
 }

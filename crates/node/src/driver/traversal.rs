@@ -54,7 +54,7 @@ const DCUTR_HEAD_START: Duration = Duration::from_secs(1);
 /// exchanged again.
 const CHECK_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// A report of our address that is at most this old needs no check.
-const RECENT: Duration = Duration::from_secs(2);
+const MAX_REPORT_AGE: Duration = Duration::from_secs(2);
 /// The age up to which a connection shows the current public address, and the minimum interval
 /// between checks.
 const FRESH: Duration = Duration::from_secs(10);
@@ -114,8 +114,8 @@ impl Traversal {
             swarm.close_connection(link.id);
         }
         let now = env.log.now();
-        let is_outside = ip_of(observed).is_some_and(is_global);
-        if !(link.dialled && link.way == Way::Direct && is_outside) || now.since(link.since) > FRESH
+        let is_public = ip_of(observed).is_some_and(is_global);
+        if !(link.dialled && link.way == Way::Direct && is_public) || now.since(link.since) > FRESH
         {
             return;
         }
@@ -133,7 +133,8 @@ impl Traversal {
             let is_stable = old.nat == NatType::StablePort;
             let is_other = |old: SocketAddrV4| old.ip() != new.ip() || is_stable && old != new;
             // Otherwise the earlier reports would outvote the new address.
-            if now.since(self.reported) > RECENT && old.public_address.is_some_and(is_other) {
+            if now.since(self.reported) > MAX_REPORT_AGE && old.public_address.is_some_and(is_other)
+            {
                 self.reports.forget_ipv4();
             }
             self.reported = now;
@@ -152,7 +153,7 @@ impl Traversal {
         all: &Connections,
     ) {
         let now = env.log.now();
-        if now.since(self.reported) <= RECENT
+        if now.since(self.reported) <= MAX_REPORT_AGE
             || self.checked.is_some_and(|it| now.since(it) <= FRESH)
         {
             return;

@@ -117,8 +117,8 @@ impl Reports {
         }));
         let votes = |address: &SocketAddrV4| seen.iter().filter(|it| *it == address).count();
         let same_ip = |at: &SocketAddrV4| seen.iter().filter(|it| it.ip() == at.ip()).count();
-        let is_kept = |at: &SocketAddrV4| local.iter().any(|it| it.port() == at.port());
-        let rank = |at: &SocketAddrV4| (same_ip(at), votes(at), is_kept(at));
+        let is_port_preserved = |at: &SocketAddrV4| local.iter().any(|it| it.port() == at.port());
+        let rank = |at: &SocketAddrV4| (same_ip(at), votes(at), is_port_preserved(at));
         let public_address = seen.iter().copied().max_by_key(rank);
         let has_udp = reports().any(|it| matches!(it, Report::Quic(_)));
         let udp = (has_udp || reports().any(|it| it == Report::TcpFallback)).then_some(has_udp);
@@ -126,7 +126,9 @@ impl Reports {
             None if udp == Some(false) => NatType::UdpBlocked,
             None => NatType::Unknown,
             Some(at) if local.iter().any(|it| it.ip() == *at.ip()) => NatType::Public,
-            Some(at) if is_kept(&at) && votes(&at) * 2 >= same_ip(&at) => NatType::PortPreserving,
+            Some(at) if is_port_preserved(&at) && votes(&at) * 2 >= same_ip(&at) => {
+                NatType::PortPreserving
+            }
             Some(at) if same_ip(&at) == 1 => NatType::ChangedPort,
             Some(at) if votes(&at) * 2 > same_ip(&at) => NatType::StablePort,
             Some(_) => NatType::RandomPort,

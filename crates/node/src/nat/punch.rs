@@ -121,7 +121,7 @@ impl Puncher {
 
     /// Returns the first of many sockets that receives a packet from `remote`.
     async fn open_ports(&self, remote: SocketAddrV4) -> Option<UdpSocket> {
-        let _turn = self.opening.lock().await;
+        let _guard = self.opening.lock().await;
         let bind = |_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok();
         let mut sockets = Vec::from_iter((0..SOCKETS).map_while(bind));
         if sockets.len() < SOCKETS {

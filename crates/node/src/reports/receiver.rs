@@ -26,10 +26,10 @@ const RESERVED: usize = 8;
 /// The interval between progress reports.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The delay before a broken stream is replaced.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The timeout for an acknowledgement on the stream of the progress reports. Its connection
 /// may be dead, and replaced already.
-const STALE: Duration = Duration::from_secs(3);
+const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time limit for retransmitting an outcome, which may include finding and dialling the sender.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Replaces `TIMEOUT` once a progress report has been written. The connection to a killed sender
@@ -123,7 +123,7 @@ impl Task {
         // A failure gets the shortest timeout: its likely cause is an unresponsive sender, for
         // which the fetch has already waited.
         let limit = match outcome {
-            Stage::Failed => STALE,
+            Stage::Failed => ACK_TIMEOUT,
             _ if self.was_reached => REACHED_TIMEOUT,
             _ => TIMEOUT,
         };
@@ -137,12 +137,12 @@ impl Task {
     async fn send_progress(&mut self) {
         loop {
             sleep(INTERVAL).await;
-            let has_room = self.node.inner.report_streams.available_permits() > RESERVED;
-            if self.stream.is_some() || has_room && self.is_connected().await {
+            let has_spare_stream = self.node.inner.report_streams.available_permits() > RESERVED;
+            if self.stream.is_some() || has_spare_stream && self.is_connected().await {
                 match self.write().await {
                     Ok(()) => {}
                     Err(OpenError::Unsupported) => return,
-                    Err(_) => sleep(RETRY).await,
+                    Err(_) => sleep(RETRY_DELAY).await,
                 }
             }
         }
@@ -150,7 +150,7 @@ impl Task {
 
     async fn send_outcome(&mut self) -> Reply {
         if self.stream.is_some()
-            && let Ok(Ok(reply)) = timeout(STALE, self.exchange()).await
+            && let Ok(Ok(reply)) = timeout(ACK_TIMEOUT, self.exchange()).await
         {
             return reply;
         }
@@ -161,7 +161,7 @@ impl Task {
                 Ok(reply) => return reply,
                 Err(OpenError::Unsupported) => return Reply::Noted,
                 Err(OpenError::Unreachable(_)) => break,
-                Err(_) => sleep(RETRY).await,
+                Err(_) => sleep(RETRY_DELAY).await,
             }
         }
         Reply::Missing
@@ -191,7 +191,7 @@ impl Task {
         let mut byte = [0];
         let read = stream.read_exact(&mut byte).await;
         // If closing fails, the sender's wait for it times out.
-        let _ = timeout(RETRY, stream.close()).await;
+        let _ = timeout(RETRY_DELAY, stream.close()).await;
         match (read, byte) {
             (Ok(()), [ACK_SHARE_ENDED]) => Ok(Reply::Ended),
             (Ok(()), _) => Ok(Reply::Noted),

@@ -60,7 +60,7 @@ async fn read<S: AsyncRead + Unpin>(
     disk: &Disk,
     queue: mpsc::Sender<Queued>,
 ) {
-    let room = Budget::new(BATCH_BYTES);
+    let queue_budget = Budget::new(BATCH_BYTES);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
     let is_awaited = || disk.wants().has_outstanding(link.peer);
     // A progress report is dropped if the driver's queue is full. The next follows soon.
@@ -73,7 +73,7 @@ async fn read<S: AsyncRead + Unpin>(
         };
         match next {
             Ok(Some(frame)) => {
-                let permit = room.take(frame.body.len().min(BATCH_BYTES)).await;
+                let permit = queue_budget.take(frame.body.len().min(BATCH_BYTES)).await;
                 if queue.send((frame, permit)).await.is_err() {
                     return;
                 }

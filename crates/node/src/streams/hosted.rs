@@ -91,7 +91,7 @@ pub(crate) async fn send(
             }
         };
         let frame = match next {
-            Ok(Some((frame, _room))) => frame,
+            Ok(Some((frame, _permit))) => frame,
             Ok(None) => break,
             Err(_) => {
                 // Frames queued just before the close are still sent.
@@ -137,7 +137,7 @@ pub(crate) async fn send_to_self(
     of: &'static str,
     mut frames: mpsc::Receiver<QueuedFrame>,
 ) {
-    while let Some((frame, _room)) = frames.recv().await {
+    while let Some((frame, _permit)) = frames.recv().await {
         receive(&frame[..], link.clone(), of).await;
     }
 }

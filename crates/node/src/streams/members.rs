@@ -35,8 +35,8 @@ pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/memb
 const MAX_LENGTH: usize = 128 << 10;
 /// The initial and maximum polling interval. Polling continues because members leave, and those
 /// behind a NAT get their addresses late.
-const FIRST_PAUSE: Duration = Duration::from_secs(2);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const MIN_POLL_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of consecutive failed requests after which a source is no longer asked.
 const MAX_TRIES: u32 = 3;
 
@@ -57,7 +57,7 @@ pub(crate) async fn request(link: Link, peer_pair: PeerPair, tag: Tag, cid: Cid)
         if is_unsupported || failures == MAX_TRIES {
             return;
         }
-        sleep(backoff::delay(FIRST_PAUSE, round, LONGEST_PAUSE)).await;
+        sleep(backoff::delay(MIN_POLL_INTERVAL, round, MAX_POLL_INTERVAL)).await;
     }
 }
 

@@ -47,8 +47,8 @@ impl<'l> Pace<'l> {
     }
 
     pub(super) fn on_progress(&mut self, bytes: usize) {
-        let earned = Duration::from_millis(bytes as u64 * 1000 / MIN_RATE);
-        self.deadline = (self.deadline + earned).min(Instant::now() + self.timeout);
+        let extension = Duration::from_millis(bytes as u64 * 1000 / MIN_RATE);
+        self.deadline = (self.deadline + extension).min(Instant::now() + self.timeout);
     }
 
     /// Runs `operation` until the deadline.

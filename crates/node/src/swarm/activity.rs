@@ -30,14 +30,14 @@ impl Activity {
     }
 
     pub(super) fn read(&self, bytes: usize) {
-        self.moved(&self.read, bytes);
+        self.add_bytes(&self.read, bytes);
     }
 
     pub(super) fn written(&self, bytes: usize) {
-        self.moved(&self.written, bytes);
+        self.add_bytes(&self.written, bytes);
     }
 
-    fn moved(&self, count: &AtomicU64, bytes: usize) {
+    fn add_bytes(&self, count: &AtomicU64, bytes: usize) {
         count.fetch_add(bytes as u64, Ordering::Relaxed);
         let now = self.began.elapsed().as_millis() as u64;
         self.last.store(now, Ordering::Relaxed);

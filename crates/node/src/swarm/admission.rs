@@ -161,7 +161,7 @@ impl Handshakes {
                 result = timeout(HANDSHAKE_TIMEOUT, handshake) => {
                     result.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
                 }
-                _ = evicted => Err(io::Error::other("others needed its place")),
+                _ = evicted => Err(io::Error::other("evicted: too many pending handshakes")),
             }
         }
         .boxed()

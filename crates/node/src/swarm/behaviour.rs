@@ -240,11 +240,11 @@ impl Streams {
         // The list may have changed since the handler was created.
         let served = Arc::clone(&self.served);
         self.notify(peer, connection, ToHandler::Serve(served));
-        self.make_room(peer);
+        self.evict_over_limit(peer);
     }
 
     /// Evicts a connection if a new one exceeds the per-peer or the total limit.
-    fn make_room(&mut self, newcomer: PeerId) {
+    fn evict_over_limit(&mut self, newcomer: PeerId) {
         let last_used = |known: &Connection| known.activity.last_used();
         let of_peer: Vec<_> = self
             .connections

@@ -189,8 +189,9 @@ impl Handler {
             return self.pending_opens.push_back((token, protocol));
         }
         self.opening += 1;
-        let moved = self.connection.activity.bytes();
-        self.first_tries.insert(token, (protocol.clone(), moved));
+        let bytes_at_start = self.connection.activity.bytes();
+        self.first_tries
+            .insert(token, (protocol.clone(), bytes_at_start));
         self.push(Self::request(
             protocol,
             Some(token),
@@ -251,9 +252,10 @@ impl Handler {
             StreamUpgradeError::Io(error) => OpenError::Io(error.to_string()),
             StreamUpgradeError::Apply(never) => match never {},
         };
-        if let Some((protocol, moved)) = requester.and_then(|token| self.first_tries.remove(&token))
+        if let Some((protocol, bytes_at_start)) =
+            requester.and_then(|token| self.first_tries.remove(&token))
             && error == OpenError::Timeout
-            && self.connection.activity.is_busy_since(moved)
+            && self.connection.activity.is_busy_since(bytes_at_start)
         {
             // The connection is congested, not dead. Abandoning it would lose the block in flight.
             let timeout = self.limits.negotiation * CONGESTED_TIMEOUT_FACTOR;

@@ -150,11 +150,11 @@ impl Pings {
             }
         }
         while self.timer.as_mut().poll(cx).is_ready() {
-            let signs = self.activity.liveness_counter();
-            let more = signs - std::mem::replace(&mut self.seen, signs);
-            if more > 0 {
+            let counter = self.activity.liveness_counter();
+            let increase = counter - std::mem::replace(&mut self.seen, counter);
+            if increase > 0 {
                 self.reset();
-                if more < BULK_BYTES {
+                if increase < BULK_BYTES {
                     continue;
                 }
             }

@@ -160,7 +160,7 @@ pub struct Outside<B> {
 
 /// The error for a dial of a non-global address on another peer's behalf.
 #[derive(Clone, Copy, Debug, Error)]
-#[error("only addresses that are meant to be reached from everywhere are tried for others")]
+#[error("only global addresses are dialled on another peer's behalf")]
 struct NotGlobal;
 
 fn is_global_address(address: &Multiaddr) -> bool {

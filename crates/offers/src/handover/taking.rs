@@ -100,9 +100,11 @@ impl Search {
         }
     }
 
-    /// Returns whether the stage of any peer satisfies `holds`.
-    fn any(&self, holds: impl Fn(&Stage) -> bool) -> bool {
-        self.sessions.values().any(|session| holds(&session.stage))
+    /// Returns whether the stage of any peer satisfies `predicate`.
+    fn any(&self, predicate: impl Fn(&Stage) -> bool) -> bool {
+        self.sessions
+            .values()
+            .any(|session| predicate(&session.stage))
     }
 
     /// Returns the event that ends an unsuccessful search.

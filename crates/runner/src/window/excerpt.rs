@@ -12,7 +12,7 @@ use super::state::{State, is_state};
 
 /// The maximum number of records buffered before the window. Beyond it they are written although
 /// they may still be superseded, which costs disk space instead of memory.
-const MAX_HELD: usize = 1 << 21;
+const MAX_BUFFERED: usize = 1 << 21;
 
 pub(super) struct Excerpt {
     phases: Phases,
@@ -69,10 +69,10 @@ impl Excerpt {
             || view.is_correction() && view.other.is_some_and(|to| filter.matches(&receipt(to)))
     }
 
-    fn hold(&mut self, record: &Record) {
+    fn buffer(&mut self, record: &Record) {
         if let (Some(state), Some(record)) = (&mut self.earlier, self.phases.capture.of(record)) {
             state.add(record);
-            if state.len() >= MAX_HELD {
+            if state.len() >= MAX_BUFFERED {
                 self.write_state();
             }
         }
@@ -146,7 +146,7 @@ impl Recorder for Excerpt {
     fn record(&mut self, record: &Record) {
         if record.time < self.phases.start {
             if self.is_needed(record) {
-                self.hold(record);
+                self.buffer(record);
             }
             return;
         }

@@ -36,7 +36,7 @@ pub(super) fn is_state(record: &Record) -> bool {
 #[derive(Default)]
 pub(super) struct State {
     /// The buffered records, by their sequence number in the simulator.
-    held: BTreeMap<u64, Record>,
+    buffered: BTreeMap<u64, Record>,
     /// For each entry, the number of the record that the next one supersedes.
     latest: HashMap<(Peer, Entry), u64>,
     /// The last admitted contact: the admitting peer and the time, the contact, and its protocol.
@@ -60,7 +60,7 @@ enum Entry {
 
 impl State {
     pub(super) fn len(&self) -> usize {
-        self.held.len()
+        self.buffered.len()
     }
 
     /// Adds the next record for which [`is_state`] holds.
@@ -68,7 +68,7 @@ impl State {
         if let Some((entry, name)) = entry(&record) {
             let key = (record.peer, entry);
             if let Some(superseded) = self.latest.remove(&key) {
-                self.held.remove(&superseded);
+                self.buffered.remove(&superseded);
             }
             if matches!(name, "evict" | "gone") {
                 if !self.pinned.remove(&key) && !self.was_taken {
@@ -85,7 +85,7 @@ impl State {
             // its own operation would never seem to end.
             operation.number = 0;
         }
-        self.held.insert(record.seq, record);
+        self.buffered.insert(record.seq, record);
     }
 
     /// Returns whether `record` must stay because it decides how later ones are read. There are
@@ -115,7 +115,7 @@ impl State {
     pub(super) fn take(&mut self) -> std::collections::btree_map::IntoValues<u64, Record> {
         self.latest.clear();
         self.was_taken = true;
-        std::mem::take(&mut self.held).into_values()
+        std::mem::take(&mut self.buffered).into_values()
     }
 }
 
