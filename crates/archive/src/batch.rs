@@ -152,14 +152,15 @@ fn word<K: ArrowPrimitiveType<Native: TryInto<usize>>>(
 pub struct RowRef<'a> {
     batch: &'a Batch,
     row: usize,
-    /// Looked up once, like the next five fields: a replay reads them a dozen times.
+    /// The parsed kind, or `None` if it is unknown. It and the next five fields are cached, because
+    /// a replay reads them a dozen times.
     which: Option<Kind>,
     seq: u64,
     peer: Peer,
     other: Option<Peer>,
     protocol: Option<&'a str>,
     name: Option<&'a str>,
-    /// Parsed on first use.
+    /// The record's contents, parsed on first use.
     fields: OnceCell<Vec<(String, Value)>>,
 }
 

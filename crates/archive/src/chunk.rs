@@ -65,14 +65,14 @@ impl Texts {
 pub(crate) struct Packed {
     pub(crate) seq: u64,
     pub(crate) time: u64,
-    /// -1 for none.
+    /// The sequence number of the record that caused this one, or -1 for none.
     pub(crate) cause: i64,
-    /// Meaningful where [`has_bytes`].
+    /// The size of the message. Valid only if [`has_bytes`] is true for `kind`.
     pub(crate) bytes: u64,
     pub(crate) peer: u32,
     /// The other peer involved, such as a message's receiver or sender.
     pub(crate) other: u32,
-    /// Meaningful where the kind is a step.
+    /// The number of the operation. Valid only if the record is a step.
     pub(crate) operation: u32,
     /// The number of its shape.
     pub(crate) shape: u32,

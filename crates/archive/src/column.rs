@@ -52,7 +52,7 @@ impl Column {
         }
     }
 
-    /// Adds a page of `rows` rows, whose values `put` appends. Without `levels` all rows have one.
+    /// Adds a page of `rows` rows, whose values `put` appends. Without `levels` no row is null.
     pub(crate) fn add(
         &mut self,
         rows: usize,

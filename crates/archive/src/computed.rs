@@ -11,8 +11,8 @@
 //! ```
 //!
 //! The *first pass* computes each segment for the first time. It goes one segment further than a
-//! query needs, and indexes what it passes. A segment that has left the cache is computed again
-//! from the nearest checkpoint, or the start.
+//! query needs, and indexes each segment that it computes. A segment that has left the cache is
+//! computed again from the nearest checkpoint, or the start.
 //!
 //! A source runs outside the lock, so a thread waits only while another indexes a segment or copies
 //! a checkpoint. Two threads may compute the same segment; the first to finish indexes it.
@@ -60,15 +60,16 @@ pub trait Source: Send {
     /// Estimates the bytes that it holds.
     fn memory(&self) -> u64;
 
-    /// Returns the first record that can still cause anything but a timer. Only a source that runs
-    /// to trace one operation (a `Walk`) has a value, once the operation has taken its last step.
-    /// The walk then does not need the rest of the run.
+    /// Returns the sequence number of the earliest record that can still cause a record other than
+    /// a timer. This is `None` unless the source runs to trace one operation (a `Walk`), and that
+    /// operation has taken its last step. It lets the trace end without computing the rest of the
+    /// run.
     fn first_pending_cause(&self) -> Option<u64> {
         None
     }
 }
 
-/// Returns a source at its start.
+/// A function that creates a source at the start of the run.
 pub type Start = Box<dyn Fn() -> Result<Box<dyn Source>, String> + Send + Sync + RefUnwindSafe>;
 
 pub(crate) struct Computed {
@@ -141,7 +142,7 @@ impl Computed {
         Ok(None)
     }
 
-    /// Continues the first pass until it is complete, or has gone far enough.
+    /// Continues the first pass until it is complete, or `is_enough` returns true.
     fn pass_until(
         &self,
         is_enough: impl Fn(&Progress) -> bool,
@@ -165,12 +166,14 @@ impl Computed {
         Ok(progress.operations.find(wanted))
     }
 
+    /// Returns a sequence number, at least `seq`, after which no record has a cause up to `seq`.
     pub(crate) fn last_effect(&self, seq: u64) -> Result<u64, ReadError> {
         let progress = self.pass_until(|progress| progress.first_pending_cause > Some(seq))?;
         Ok(groups::last_effect(progress.groups(), seq))
     }
 
-    /// Continues the first pass as far as a segment of the index. `None` beyond the last.
+    /// Continues the first pass until index segment `number` exists, and returns that segment, or
+    /// `None` if the run has fewer.
     pub(crate) fn index(&self, number: usize) -> Result<Option<Arc<index::Segment>>, ReadError> {
         let progress = self.pass_until(|progress| number < progress.index.len())?;
         Ok(progress.index.get(number).cloned())
@@ -252,6 +255,7 @@ impl Computed {
         source.advance(segment).map_err(failed)
     }
 
+    /// Fails if the computation has been interrupted.
     fn poll(&self) -> Result<(), ReadError> {
         match (self.is_interrupted)() {
             true => Err(failed("the computation of the records was interrupted")),

@@ -34,8 +34,8 @@ pub(crate) struct Files {
     /// The number of the open file, or of the next.
     number: u32,
     open: Option<OpenFile>,
-    /// The writer of the replay index, which only a simulation has. If it cannot be written, the
-    /// records go on without it.
+    /// The writer of the replay index, which only a simulation has. If it cannot be written,
+    /// recording continues without an index.
     index: Option<IndexWriter>,
     /// Number of records in complete files.
     kept: u64,

@@ -57,12 +57,14 @@ impl Run {
 
 struct Source<'a> {
     run: &'a Run,
-    /// `None` if its files are missing or invalid.
+    /// The index on disk, or `None` if its files are missing or invalid.
     stored: Option<Stored>,
+    /// The latest read error. The methods of `Indexed` can only return `None`.
     error: Cell<Option<ReadError>>,
 }
 
 impl Source<'_> {
+    /// Converts `result` to an `Option`, and saves its error for `Run::with_index`.
     fn ok<T>(&self, result: Result<T, ReadError>) -> Option<T> {
         result.map_err(|error| self.error.set(Some(error))).ok()
     }

@@ -155,7 +155,8 @@ struct Written<'a> {
 /// The keys that only some runs have.
 #[derive(Serialize, Deserialize)]
 struct Extras {
-    /// The first unused ids, from which a restarted node continues. The key is in stored runs.
+    /// The first unused ids, from which a restarted node continues. The field's name is a key in
+    /// the `run.json` of existing runs, so it cannot change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     free_names: Option<NextIds>,
     /// The filter that selected the records, if not all were recorded.

@@ -138,7 +138,7 @@ impl Recorded {
             Recorded::Run(run) if run.manifest().rest.state == State::Finished => {
                 manifest::partial(run.dir())
             }
-            // An export or a killed run says so only in its first record.
+            // An export or a killed run stores the filter only in its first record.
             _ => {
                 let first = self.rows(None).ok()?.next()?.ok()?;
                 peerglass_trace::partial::selection(&first).map(|it| it.to_string())
@@ -318,7 +318,8 @@ impl Recorded {
                 });
                 let last = reached.unwrap_or(last);
                 let has_same_cause = |row: &&Row| (row.peer, row.cause) == (at.peer, last.cause);
-                // Steps may follow the end: a get emits its result, and then corrects other peers.
+                // Steps may follow the end: a get emits its result, and then repairs the replicas
+                // at other peers.
                 let before = outputs.range(..=at.last).rev().map(|(_, row)| row);
                 let is_end =
                     |row: &&Row| row.operation == last.operation && Outline::ends_with(row);

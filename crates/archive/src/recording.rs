@@ -45,7 +45,8 @@ pub struct Recording {
 enum DirState {
     /// An earlier run, which is removed when the first records arrive.
     HasEarlierRun,
-    /// Only what this run has created; `folder` is whether that includes the directory.
+    /// The directory has no records, and this run created its files. `folder` is whether it also
+    /// created the directory.
     Created { folder: bool },
     /// There are records.
     HasRecords,

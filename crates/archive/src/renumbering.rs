@@ -41,6 +41,7 @@ pub(crate) struct NextIds {
 pub(crate) struct Renumbering {
     /// The first ids of this start of the node.
     first: NextIds,
+    /// The first ids that no record has used so far.
     next: NextIds,
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct Scan {
     filter: Option<Filter>,
     bounds: Bounds,
     projection: Projection,
-    /// The next file.
+    /// The index of the next record file to consider.
     next: usize,
     file: Option<(RecordFile, Readable)>,
     /// The next row group of `file`. Each has its own reader, because a reader evaluates the filter
@@ -62,7 +62,7 @@ impl Scan {
         }
     }
 
-    /// Reads only the row groups that have some of these records.
+    /// Reads only the row groups that overlap the sequence numbers `first..=last`.
     pub(crate) fn around(mut self, first: u64, last: u64) -> Self {
         self.bounds.seq = Ranges::between(first, last);
         self
@@ -169,6 +169,7 @@ fn needed(expr: &Expr, columns: &mut Vec<usize>) {
     }
 }
 
+/// Returns the Parquet columns that are needed to evaluate one operand of a filter.
 fn of_place(place: &Place) -> &'static [usize] {
     match place {
         Place::Column(Column::Seq) => &[at::SEQ],

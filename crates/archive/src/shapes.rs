@@ -65,8 +65,9 @@ impl Shape {
 #[derive(Debug)]
 pub(crate) struct Shapes {
     all: Arc<Vec<Shape>>,
-    /// A hash table of them and their numbers, with linear probing. Its length is a power of two,
-    /// and at least half of it is free. It holds copies, which saves each lookup a dependent load.
+    /// A hash table of the shapes and their numbers, with linear probing. Its length is a power of
+    /// two, and at least half of it is free. It holds copies, which saves each lookup a dependent
+    /// load.
     slots: Vec<Option<(Shape, u32)>>,
 }
 

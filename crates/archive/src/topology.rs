@@ -15,7 +15,8 @@ use crate::{Recorded, RecordedError};
 
 impl Recorded {
     /// Advances an empty `topology` to the time `at`, or to the end, and records its changes in
-    /// `history`. The index replaces most records, unless a history or traffic is wanted.
+    /// `history`. With the run's index most records need not be read, unless a history or traffic
+    /// is wanted.
     ///
     /// # Errors
     ///

@@ -48,7 +48,7 @@ impl WholeFile {
     /// it. The message gives the remedy.
     pub fn replacing(path: &Path) -> io::Result<Self> {
         let out = match fs::metadata(path) {
-            // `NUL` and its like have no metadata.
+            // Windows devices such as `NUL` have no metadata.
             _ if cfg!(windows) && is_device_path(path) => {
                 Out::Direct(OpenOptions::new().write(true).open(path)?)
             }

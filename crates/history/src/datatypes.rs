@@ -21,7 +21,7 @@ pub(crate) struct Builtin {
 pub(crate) enum Request<'h> {
     Read,
     Write(&'h Value),
-    /// Also enqueues, or adds to a set.
+    /// Appends to a register, enqueues, or adds to a set.
     Append(&'h Value),
     Cas {
         from: &'h Value,

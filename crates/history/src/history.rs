@@ -12,6 +12,7 @@ use serde_json::Value;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     pub(crate) operations: Vec<Operation>,
+    /// The number of invocations and completions so far, which is the position of the next.
     events: usize,
     /// Whether a check fails if the history has nothing to check.
     pub(crate) needs_evidence: bool,

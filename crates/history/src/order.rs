@@ -22,7 +22,7 @@ use crate::history::{Operation, Outcome};
 use crate::search::{Entry, Machine, Order, Search};
 use crate::verdict::Verdict;
 
-/// The number of steps that a search runs before the next one gets its turn.
+/// The number of steps that a search runs in each round of the round robin.
 const TURN: u64 = 4096;
 
 pub(crate) fn linearizable<M: Machine>(

@@ -79,7 +79,7 @@ struct Frame<U> {
     /// The undo data and previous fingerprint; `None` if neither this operation nor any before it
     /// had an alternative.
     previous: Option<(U, Fingerprint)>,
-    /// The candidate to try next in its place.
+    /// The index of the candidate to try next, after backtracking over this operation.
     next: usize,
 }
 

@@ -98,7 +98,8 @@ impl<'h> Updates<'h> {
         };
         let own = self.by_process.get(&read.process)?;
         let own = &own[..own.partition_point(|it| it.entry.operation.start < read.start)];
-        // Both searches begin where a correct store has the answer, so that they take linear time.
+        // The scans of `own` and of `writes` both run backwards from the start of the read. In a
+        // valid history the match is near there, so the check takes linear time.
         let (older, newer) =
             writes.split_at(writes.partition_point(|it| it.entry.operation.start < read.start));
         let mut end = usize::MAX;

@@ -1,7 +1,8 @@
 //! [`Contact`]: one entry of a k-bucket, in eight bytes.
 //!
 //! A peer of a million-peer network holds about 330 contacts, and a simulation holds a million such
-//! peers, so each byte of a contact costs a third of a gigabyte. An entry is a handle and a stamp:
+//! peers, so each byte of a contact costs a third of a gigabyte. An entry is a peer handle and a
+//! `Stamp`, which packs the last-seen time and the failure count:
 //!
 //! ```text
 //!   ┌──────────── 32 bits ───────────┐   ┌──────────── 30 bits ──────────┬─ 2 bits ─┐

@@ -27,11 +27,11 @@
 //! A network that is partitioned while its peers join becomes two networks, with full tables and no
 //! contacts in common. After the partition heals, no lookup crosses between them. Only the peers
 //! whose bootstrap peers are on the other side know any peer there. At each refresh, a peer
-//! therefore sends a *knock*, a FIND_NODE for its own key, to each bootstrap peer that is not a
-//! contact. It then probes the unknown peers in the response.
+//! therefore sends a FIND_NODE for its own key to each bootstrap peer that is not a contact. Traces
+//! record this query as `knock`. It then probes the unknown peers in the response.
 //!
 //! ```text
-//!   one half   ● ● ● ● ── knock ──▶ ○ ○ ○ ○   the other
+//!   one half   ● ● ● ● ── query ──▶ ○ ○ ○ ○   the other
 //!                    ◀── closest to ● ── ○
 //!                    ── probe ──▶ ○ ○          and both know each other
 //! ```
@@ -331,7 +331,7 @@ impl Kad {
         }
     }
 
-    /// Handles the response to a knock: probes the unknown peers whose buckets have room.
+    /// Handles the response to `query_bootstrap`: probes the unknown peers whose buckets have room.
     pub(crate) fn probe_neighbours(&mut self, closer: &[Peer], cx: &mut Cx<'_, Self>) {
         for peer in closer {
             // Being listed in a response does not prove liveness, so skip `see` for contacts.

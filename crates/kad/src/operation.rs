@@ -34,6 +34,7 @@ pub(crate) enum Job {
     Find,
     Join {
         contacts: Vec<Peer>,
+        /// The first bucket that may still need a refresh. `None` during the lookup of the own key.
         next_bucket: Option<usize>,
     },
     Refresh,

@@ -2,11 +2,11 @@
 //!
 //! A lookup trusts its responses, so one malicious peer on its path can misdirect it. S/Kademlia
 //! (Baumgart and Mies, 2007, section 4.4) therefore follows `d` paths at once and uses each peer on
-//! only one of them, so that such a peer can spoil only one path:
+//! only one of them, so that such a peer (`m`) can misdirect only one path:
 //!
 //! ```text
 //!                ┌─▶ s1 ─▶ a ─▶ b ─┐
-//!   me (seeds) ──┼─▶ s2 ─▶ liar ✗  ├─▶ merged: the k closest that answered on any path
+//!   me (seeds) ──┼─▶ s2 ─▶ m ✗     ├─▶ merged: the k closest that answered on any path
 //!                └─▶ s3 ─▶ c ─▶ d ─┘
 //! ```
 //!

@@ -85,6 +85,8 @@ impl Providers {
         true
     }
 
+    /// Returns whether a new record for `key` fits, after removing expired records or evicting the
+    /// key farthest from `own` if necessary.
     fn make_room(&mut self, own: Key, key: &Name, now: Time, config: &Config) -> bool {
         if let Some(list) = self.held.get(key) {
             if list.len() >= config.providers_per_key

@@ -96,6 +96,7 @@ impl Kad {
         }
     }
 
+    /// Creates the state of a running operation, whose lookup has no seeds yet.
     fn prepare(&self, queued: Queued, cx: &Cx<'_, Self>) -> Running {
         let Queued {
             number,

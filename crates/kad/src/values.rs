@@ -147,7 +147,7 @@ impl Values {
     }
 
     /// Returns whether a value of `length` bytes fits beside the records that are closer to `own`
-    /// than `key`. It may replace all others.
+    /// than `key`. All farther records may be evicted for it.
     fn fits_beside_closer(&self, own: Key, key: &Name, length: usize, config: &Config) -> bool {
         let distance = key.key() ^ own;
         let closer = (self.held.iter()).filter(|(name, _)| (name.key() ^ own) < distance);
@@ -169,6 +169,7 @@ impl Values {
     }
 }
 
+/// Checks a value's length, and runs the validator of its key's namespace.
 fn check(key: &Name, value: &[u8], now: Time, config: &Config) -> Result<(), PutError> {
     if value.len() > config.value_bytes {
         return Err(PutError::TooLong {

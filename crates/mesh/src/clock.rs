@@ -19,6 +19,7 @@ const MAX_LEAD: u64 = 30_000;
 pub(crate) struct Clock {
     /// Unix time minus the driver's time, in milliseconds.
     offset: i64,
+    /// The timestamp of the latest packet that this peer created, in Unix milliseconds.
     last_stamp: u64,
 }
 

@@ -33,7 +33,7 @@ pub enum Command {
     },
     /// Saves text in the outbox, and sends it encrypted until it is acknowledged or expires.
     Private {
-        /// The caller's number for the message, which events repeat. The recipient sees it.
+        /// The caller's id for the message, which all events about it carry. The recipient sees it.
         id: u64,
         /// The recipient, who need not be present.
         to: PeerId,

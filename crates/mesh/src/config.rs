@@ -70,7 +70,8 @@ pub struct Config {
     pub max_received: usize,
     /// The maximum number of envelopes carried for others.
     pub max_envelopes: usize,
-    /// The maximum number of envelopes carried for one depositor (the peer that handed them in).
+    /// The maximum number of envelopes carried for one depositor (the peer that sent them to this
+    /// courier).
     pub max_envelopes_per_peer: usize,
     /// Lets the peers of a simulation share the results of signature checks.
     pub signatures: Option<SignatureCache>,

@@ -1,12 +1,13 @@
 //! Couriers: store-and-forward by binary spray and wait.
 //!
 //! A message that cannot be delivered is encrypted to the recipient's static key (Noise X) and
-//! deposited with a few neighbours. Each deposit is worth four copies. A courier gives half of its
-//! copies to each courier that it meets (spray), and keeps the last until it meets the recipient
-//! (wait). See Spyropoulos, Psounis and Raghavendra, *Spray and Wait*, WDTN 2005.
+//! deposited with a few neighbours. Each deposit has a budget of four copies. A courier gives half
+//! of its copies to each courier that becomes its neighbour (spray), and keeps the last until the
+//! recipient becomes its neighbour (wait). See Spyropoulos, Psounis and Raghavendra, *Spray and
+//! Wait*, WDTN 2005.
 //!
 //! An envelope names its recipient by a tag that changes daily. Nothing acknowledges an envelope,
-//! so deposits and handovers are repeated a few times.
+//! so deposits and deliveries to the recipient are repeated a few times.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -21,16 +22,17 @@ use crate::seen::first_u64;
 use crate::wire::{Envelope, Packet, Plaintext, kind};
 use crate::{Mesh, PeerId, stored};
 
-/// The number of copies that one deposit is worth.
+/// The copy budget of one deposit.
 const COPIES: u8 = 4;
 
-/// The number of times that a deposit or a handover is sent.
+/// The number of times that an envelope is sent to a chosen courier, or to its recipient.
 const REPEATS: u8 = 3;
 
 /// The minimum interval between copies for a recipient that is present but not a neighbour.
 const FORWARD_INTERVAL: Duration = Duration::from_secs(120);
 
-/// The time by which an envelope may outlive this peer's own limit, in milliseconds.
+/// The time by which the expiry of an accepted envelope may exceed `Config::lifetime`, in
+/// milliseconds.
 const EXPIRY_TOLERANCE: u64 = 3600 * 1000;
 
 /// The envelope of one of this peer's messages, and how often each courier has been sent it.
@@ -46,11 +48,13 @@ pub(crate) struct Envelopes(BTreeMap<u64, Carried>);
 
 struct Carried {
     envelope: Envelope,
+    /// The peer from which this courier received the envelope.
     depositor: PeerId,
     /// The couriers that have had a share of the copies.
     sprayed: Vec<PeerId>,
     /// The number of times that the envelope was sent to its recipient as a neighbour.
     handovers: u8,
+    /// The earliest time for the next copy to a recipient that is reachable only through relays.
     next_forward: Time,
 }
 
@@ -122,7 +126,7 @@ impl Carried {
 }
 
 impl Mesh {
-    /// Deposits, hands over and sprays envelopes among the current neighbours.
+    /// Deposits, delivers and sprays envelopes among the current neighbours.
     pub(crate) fn exchange_envelopes(&mut self, cx: &mut Cx<'_, Self>) {
         let now = self.clock.read(cx.now());
         let mut couriers = self.couriers();

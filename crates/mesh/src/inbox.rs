@@ -1,6 +1,6 @@
 //! [`Inbox`]: the ids of received private messages.
 //!
-//! A sender retransmits until it has a receipt, and couriers bring further copies. The id of each
+//! A sender retransmits until it has a receipt, and couriers deliver further copies. The id of each
 //! message is saved before the application or the sender learns of its arrival, so a copy is
 //! recognised after a crash too.
 

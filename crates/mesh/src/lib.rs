@@ -48,8 +48,9 @@
 //!
 //! # Private text: end-to-end retransmission
 //!
-//! Two peers run a Noise XX handshake across the mesh, and encrypt with its keys. Relays see who
-//! writes to whom, but not what. They store nothing for sync, so reliability is up to the ends:
+//! Two peers run a Noise XX handshake across the mesh, and encrypt with its keys. Relays see the
+//! sender and the recipient, but not the text. They store nothing for sync, so the endpoints
+//! provide reliability:
 //!
 //! ```text
 //!   sender                                         recipient
@@ -71,15 +72,16 @@
 //! links and no second path, 4 % of round trips succeed, and a receipt takes minutes.
 //!
 //! [Frames](Command::Frame) use the same sessions without retransmission. They carry the `ble`
-//! transport, which has its own. Other BitChat clients relay them like any ciphertext.
+//! transport, which retransmits by itself. Other BitChat clients relay them like any ciphertext.
 //!
 //! # Partitions: couriers
 //!
 //! If the recipient is out of reach, the sender encrypts the message to the recipient's long-term
-//! key and gives this *envelope* to three neighbours (*couriers*). They share it with peers that
-//! they meet, up to 12 copies, and the first to meet the recipient hands it over. Sender and
-//! recipient need never be connected at the same time. The price is forward secrecy: an attacker
-//! who later obtains the recipient's key can read a recorded envelope, but not a recorded session.
+//! key and gives this *envelope* to three neighbours (*couriers*). They replicate it to the peers
+//! that they connect to, up to 12 copies, and the first courier that connects to the recipient
+//! delivers it. Sender and recipient need never be connected at the same time. The price is forward
+//! secrecy: an attacker who later obtains the recipient's key can read a recorded envelope, but not
+//! a recorded session.
 //!
 //! # What the mesh does not hide or prevent
 //!

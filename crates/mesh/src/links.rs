@@ -34,7 +34,7 @@ pub(crate) struct Link {
     /// The exchange of announces that identifies the neighbour.
     pub(crate) greeting: Greeting,
     pub(crate) sync: SyncState,
-    /// The limit that the radio has reported.
+    /// The maximum size of a write on this link, as reported by the radio.
     capacity: usize,
     /// The maximum size of a write. It is below `capacity` if writes also reach a narrower link.
     limit: usize,
@@ -42,9 +42,11 @@ pub(crate) struct Link {
     broadcast: VecDeque<Bytes>,
     /// The pieces of large packets, which wait until the other two queues are empty.
     pieces: VecDeque<Bytes>,
+    /// Whether the radio is applying backpressure (`Command::Busy`).
     is_busy: bool,
     /// The end of the current pacing interval, and the number of writes in it.
     interval: (Time, usize),
+    /// Whether the pacing timer is armed.
     has_timer: bool,
 }
 
@@ -266,7 +268,7 @@ impl Link {
     }
 }
 
-/// Returns `packet` in parts of at most `limit` bytes. `None`: there would be too many.
+/// Returns `packet` in parts of at most `limit` bytes, or `None` if that needs too many fragments.
 ///
 /// Without a salt every peer derives the same fragment id, so a receiver can combine the fragments
 /// of several neighbours and of retransmissions.

@@ -1,11 +1,11 @@
 //! [`Outbox`]: private messages that await a receipt.
 //!
 //! A message is saved, then retransmitted with exponential backoff until it is acknowledged or
-//! expires. A new session, or the recipient's return, restarts the backoff.
+//! expires. A new session, or the recipient becoming present again, restarts the backoff.
 //!
 //! Some clients send no receipts and would show every copy. A *basic* client, which states no
 //! capabilities, may be one of them. A basic client that has never sent a receipt therefore gets a
-//! message again only after a new session or its return.
+//! message again only in those two cases.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -37,9 +37,10 @@ pub(crate) struct Outbox(BTreeMap<u64, Pending>);
 pub(crate) struct Pending {
     /// Makes the message's id unique, whatever numbers the caller uses.
     nonce: u64,
+    /// The caller's id for the message.
     id: u64,
     pub(crate) to: PeerId,
-    /// Unix time in milliseconds.
+    /// The expiry, as Unix time in milliseconds.
     pub(crate) expires: u64,
     text: String,
     pub(crate) queued: Time,
@@ -49,7 +50,8 @@ pub(crate) struct Pending {
     due: Time,
     /// The number of attempts since the backoff restarted.
     attempts: u32,
-    /// Whether one of those attempts had a session, and so sent the message.
+    /// Whether the message has been sent since the backoff restarted. An attempt without a session
+    /// only starts a handshake.
     is_in_flight: bool,
     has_reported_sent: bool,
 }
@@ -73,6 +75,7 @@ impl Outbox {
         self.0.values_mut()
     }
 
+    /// Returns the sequence numbers of the messages that match `is_chosen`.
     fn numbers(&self, is_chosen: &dyn Fn(&Pending) -> bool) -> Vec<u64> {
         let chosen = self.0.iter().filter(|(_, pending)| is_chosen(pending));
         chosen.map(|(&number, _)| number).collect()

@@ -5,7 +5,8 @@
 //! Noise session shows otherwise.
 //!
 //! Only two kinds of peer are saved: authors of stored public messages, whose keys let other peers
-//! verify them, and contacts, to which this peer has written. Other peers leave no trace on disk.
+//! verify them, and contacts, to which this peer has sent a private message. Other peers leave no
+//! trace on disk.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +24,13 @@ const PREKEYS: u64 = 1;
 
 /// A peer whose announce has been verified.
 pub(crate) struct KnownPeer {
-    /// The latest announce, to pass on.
+    /// The packet of the latest announce, kept for sync and for new neighbours.
     pub(crate) packet: Packet,
     pub(crate) announce: Announce,
     /// The time of the last packet that showed the peer to be in range.
     pub(crate) last_seen: Option<Time>,
-    /// The timestamp of the peer's last leave. Earlier packets do not make it present again.
+    /// The timestamp of the peer's last `LEAVE` packet. Earlier packets do not make it present
+    /// again.
     pub(crate) left: u64,
     /// The presence last reported to the application.
     pub(crate) presence: Presence,
@@ -144,6 +146,8 @@ impl Peers {
         }
     }
 
+    /// Evicts the least recently seen peer if the table is full. Contacts, and then neighbours, are
+    /// evicted last.
     fn make_room(&mut self, cx: &mut Cx<'_, Mesh>) {
         if self.0.len() < cx.config().max_peers {
             return;

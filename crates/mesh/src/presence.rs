@@ -40,6 +40,7 @@ pub(crate) struct Greeting {
     count: u8,
     /// The earliest time for the next greeting.
     next: Time,
+    /// Whether `Event::WrongClock` has been emitted for this link.
     has_reported_clock: bool,
 }
 
@@ -138,7 +139,7 @@ impl Mesh {
         if !is_current && packet.ttl == MAX_TTL {
             self.report_clock(link, packet, cx);
         }
-        // An old announce from sync or an introduction gives the keys, but is no sign of life.
+        // An old announce from sync or an introduction gives the keys, but does not prove liveness.
         let is_old_copy = packet.ttl <= 1 && packet.timestamp < self.clock.read(now);
         let is_requested =
             (self.links.get(link)).is_some_and(|link| link.sync.awaits_announces(now));
@@ -236,7 +237,7 @@ impl Mesh {
         }
     }
 
-    /// Records an authenticated packet as a sign of life.
+    /// Records an authenticated packet as proof that its sender is present.
     pub(crate) fn mark_seen(&mut self, id: PeerId, timestamp: u64, cx: &mut Cx<'_, Self>) {
         if let Some(known) = self.peers.get_mut(id)
             && timestamp >= known.left

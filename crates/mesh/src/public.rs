@@ -103,7 +103,8 @@ impl Mesh {
             let length = packet.payload().len();
             return self.report_unsupported_packet(packet, &Content::LongPost { id, length }, cx);
         }
-        // A message whose author is unknown is dropped too: sync brings it again, with the key.
+        // A message whose author is unknown is dropped too: sync delivers it again, with the
+        // author's announce.
         let is_valid =
             self.history.is_new(packet, cx.config()) && self.peers.verify(packet, cx.config());
         let Some(author) = self.peers.get(from).filter(|_| is_valid) else {

@@ -56,8 +56,8 @@ pub trait Radio: Send {
     /// Returns the next event. The caller polls again immediately after each event.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<RadioEvent>;
 
-    /// Returns whether `link` has room for another write. If not, the radio wakes `cx` when it has.
-    /// A link that has ended always has room.
+    /// Returns whether `link` is writable. If not, the radio wakes `cx` when it becomes writable. A
+    /// link that has ended is always reported as writable.
     fn poll_ready(&mut self, link: LinkId, cx: &mut Context<'_>) -> Poll<()>;
 
     /// Writes one packet of at most the link's limit. It may be lost.

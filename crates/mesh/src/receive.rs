@@ -4,9 +4,9 @@
 //!   echo? ─▶ reassemble ─▶ duplicate? ─▶ timestamp ─▶ signature ─▶ remember ─▶ deliver, relay
 //! ```
 //!
-//! The order matters twice. Most packets of a flood are duplicates, so they are dropped before the
-//! expensive signature check. A signed packet is remembered only after that check, or a forgery
-//! that arrives first would suppress the original.
+//! The order matters for two reasons. Most packets of a flood are duplicates, so they are dropped
+//! before the expensive signature check. A signed packet is remembered only after that check, or a
+//! forgery that arrives first would suppress the original.
 //!
 //! A relay reassembles fragments instead of forwarding them. It can then verify what it relays, and
 //! split it anew for links with other limits.

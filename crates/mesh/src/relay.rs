@@ -1,6 +1,6 @@
 //! Relaying: controlled flooding.
 //!
-//! A broadcast waits for a random delay, and is then sent on the links that have not brought a copy
+//! A broadcast waits for a random delay, and is then sent on the links on which no copy has arrived
 //! meanwhile. The more links a peer has, the less it adds to a flood:
 //!
 //! | links | ttl cut to | delay |
@@ -10,9 +10,9 @@
 //! | 6 to 9 | 5 | 80 to 180 ms |
 //! | 10 or more | 5 | 100 to 220 ms |
 //!
-//! Public messages are thinned further: they go to a subset of the links, and a second copy cancels
-//! the relay. Sync repairs the gaps that this leaves. Not every other client syncs, so only links
-//! to Peerglass peers are left out.
+//! Public messages have a smaller fanout: they go to a subset of the links, and a second copy
+//! cancels the relay. Sync repairs the gaps that this leaves. Not every other client syncs, so only
+//! links to Peerglass peers are left out.
 //!
 //! A directed packet goes straight to its recipient if that is a neighbour, and is flooded
 //! otherwise. It is not delayed: the last handshake message must stay ahead of the first
@@ -163,7 +163,7 @@ impl Mesh {
         packet.route.get(own.map_or(0, |index| index + 1)).copied()
     }
 
-    /// Hands a new neighbour the packets that have waited for it.
+    /// Sends a new neighbour the spooled packets that are addressed to it.
     pub(crate) fn flush_spool(&mut self, link: Peer, neighbour: PeerId, cx: &mut Cx<'_, Self>) {
         self.relays.spool.retain(|(arrived, packet)| {
             let is_alive = cx.now().since(*arrived) < SPOOL_LIFETIME;

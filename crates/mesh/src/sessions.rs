@@ -44,11 +44,11 @@ struct Channel {
     previous: Option<Session>,
     /// The handshake that this peer began. A `SentMessage` keeps a sent message for retransmission.
     initiating: Option<SentMessage<Handshake>>,
-    /// The handshake, with the message 1 that it answers.
+    /// The handshake that the remote peer began, with that peer's message 1.
     responding: Option<SentMessage<(Handshake, Bytes)>>,
     /// Message 3 of the current session, until the responder is known to have it.
     unconfirmed: Option<SentMessage<()>>,
-    /// Plaintexts with their deadlines.
+    /// The plaintexts that wait for a session, with their deadlines.
     waiting: VecDeque<(Time, Plaintext)>,
     /// Ciphertexts that may have overtaken the last handshake message.
     early: Vec<Bytes>,
@@ -207,7 +207,8 @@ impl Mesh {
             Some(Plaintext::Frame(frame)) => cx.emit(Event::Frame { from, frame }),
             Some(Plaintext::PeerState { signing_key, .. }) => {
                 channel.signing_key = Some(signing_key);
-                // An impostor announced first. The peer's next announce takes its place.
+                // If the pinned key differs, an impostor announced first. Remove that entry, so
+                // that the real peer's next announce is accepted.
                 let known = self.peers.get(from);
                 if known.is_some_and(|known| known.announce.signing_key != signing_key) {
                     self.peers.remove(from, cx);

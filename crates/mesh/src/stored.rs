@@ -2,7 +2,7 @@
 //!
 //! Every record starts with a format version. A record of another version is skipped. Numbers are
 //! big-endian, and parentheses give lengths in bytes. A *contact* is a peer to which this one has
-//! written privately, and a *depositor* is the peer that handed in an envelope.
+//! sent a private message, and a *depositor* is the peer from which an envelope was received.
 //!
 //! | name | number | contents |
 //! |---|---|---|

@@ -168,8 +168,8 @@ impl Client {
     }
 
     /// Stores a descriptor. A node that has restarted cannot decrypt the reply blocks that this
-    /// client has handed out. Their holders (*repliers*) cannot ask for more without a working
-    /// block, so they are sent new ones.
+    /// client has issued. Their holders (*repliers*) cannot ask for more without a working block,
+    /// so they are sent new ones.
     fn learn(&mut self, descriptor: &Descriptor, cx: &mut Context<'_>) {
         let epoch = cx.config().directory.epoch_at(cx.now());
         let is_same = |known: &Descriptor| {
@@ -198,7 +198,8 @@ impl Client {
 
     fn push(&mut self, outgoing: Outgoing, cx: &mut Context<'_>) -> Result<(), Reason> {
         if self.queue.len() >= cx.config().queue {
-            // Replies whose blocks may never arrive must not keep other messages out.
+            // Evict a reply that has no reply block: none may ever arrive, and such replies must
+            // not fill the queue.
             let blocked = self.queue.iter().position(|(it, _)| !self.can_send(it));
             self.queue.remove(blocked.ok_or(Reason::Full)?);
             cx.emit(Reason::Full.into());

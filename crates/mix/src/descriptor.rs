@@ -90,6 +90,7 @@ impl Descriptor {
         .concat()
     }
 
+    /// Returns the bytes that the signature covers.
     fn signed(&self, directory: &Directory) -> Vec<u8> {
         let traffic = directory.traffic();
         let durations = [

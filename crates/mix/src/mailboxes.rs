@@ -1,7 +1,7 @@
 //! [`Mailboxes`]: a provider's clients, and the packets that wait for those that are offline.
 //!
-//! A mailbox exists once its owner has attached, so a sender cannot create any. When there is no
-//! room for another, the one whose owner has been offline for longest is deleted.
+//! A mailbox exists once its owner has attached, so a sender cannot create any. At the limit on
+//! mailboxes, the one whose owner has been offline for longest is deleted.
 
 use std::collections::BTreeMap;
 

@@ -26,9 +26,9 @@ pub(crate) struct Node {
     rng: SecretRng,
     keys: EpochKeys,
     topology: Topology,
-    /// The packets that wait, by their number, each with its next hop.
+    /// The packets that are being delayed, by arrival number, each with its next hop.
     pool: BTreeMap<u64, (Peer, Packet)>,
-    /// The number of the latest packet in the pool.
+    /// The arrival number of the latest packet in the pool.
     arrivals: u64,
     mailboxes: Mailboxes,
     /// A mix's layer, counted from 1. Only shown in replays of a run.
@@ -166,6 +166,7 @@ impl Node {
         Ok(())
     }
 
+    /// Adds a packet to the pool, to be forwarded to the node with the key `next` after `delay`.
     fn hold(
         &mut self,
         next: &[u8; 32],
@@ -201,7 +202,7 @@ impl Node {
         let Some(waiting) = self.mailboxes.attach(client, mailbox, cx)? else {
             return Ok(());
         };
-        // The provider's own descriptor goes last: it tells the client that it has them all.
+        // The provider's own descriptor is sent last, and so marks the end of the list.
         let me = self.identity.public().to_bytes();
         for is_own in [false, true] {
             let descriptors = self.topology.descriptors();
@@ -241,6 +242,7 @@ impl Node {
         self.learn(&descriptor, cx);
     }
 
+    /// Stores a descriptor and, if it is new and valid, forwards it to the attached clients.
     fn learn(&mut self, descriptor: &Descriptor, cx: &mut Context<'_>) {
         if self.topology.insert(descriptor, cx.now(), cx.config()) {
             for client in self.clients() {

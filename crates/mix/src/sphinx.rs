@@ -13,7 +13,7 @@
 //! decrypts to noise, so a hop cannot tag it for a colluding hop to recognize.
 //!
 //! The format is version 260 of the crate `sphinx-packet`, against which the tests run in both
-//! directions. That crate draws from the system's generator; this one takes a [`SecretRng`].
+//! directions. That crate uses the operating system's RNG; this one takes a [`SecretRng`].
 
 mod header;
 mod keys;

@@ -131,7 +131,8 @@ impl Topology {
         }
     }
 
-    /// Draws a mix of each layer and its delay. Returns `None` if a layer or `provider` is down.
+    /// Picks a random mix from each layer, and samples a delay for each. Returns `None` if a layer
+    /// or `provider` is down.
     pub(crate) fn route(
         &self,
         provider: Peer,

@@ -484,7 +484,7 @@ impl Client {
             }
         }
         for session in self.sessions.values_mut() {
-            // Also wake when the fetch stops passing over slow offers.
+            // Also wake when the fetch starts to accept offers from slow sources.
             let selective = Some(session.selective_until()).filter(|at| !is_endgame && *at > now);
             let at = session.due(config).min(selective.unwrap_or(Time::MAX));
             session.alarm.set(at, Timer::Fetch(session.number), env.cx);

@@ -63,8 +63,8 @@ pub(crate) struct Link {
     sent: u32,
     /// The maximum number of outstanding want-blocks.
     window: u32,
-    /// Whether the window is being refilled. Set when a message's worth of room is free, and
-    /// cleared when the window is full.
+    /// Whether the window is being refilled. Set when the window has enough free slots for a whole
+    /// message, and cleared when the window is full.
     filling: bool,
     /// The last time that the window was full. Only responses to wants sent by then grow it.
     filled: Option<Time>,

@@ -12,9 +12,9 @@
 //!              └── CANCEL, full list, client gone
 //! ```
 //!
-//! The members of a swarm wait for their turn instead: see [`swarm`]. The uplink is *contended* if
-//! there are at least two. A *slot* (`SLOT`) is the amount offered to one member at once, and a
-//! peer's *upload time* is how long it takes to upload that much.
+//! The members of a swarm wait for an offer instead: see [`swarm`]. The uplink is *contended* if
+//! there are at least two members. A *slot* (`SLOT`) is the amount offered to one member at once,
+//! and a peer's *upload time* is how long it takes to upload that much.
 //!
 //! `Config` limits the wants per client, the total wants, the clients and the pending lookups. A
 //! want that exceeds a limit is refused as if the block were missing.
@@ -48,14 +48,16 @@ pub(crate) struct Server {
     backlog: VecDeque<Cid>,
     /// The number of wants in all wantlists.
     entries: usize,
-    /// Clients with a new block in their queue, or new room on their stream.
+    /// Clients with a new block in their queue, or whose stream has become writable.
     sendable: BTreeSet<Peer>,
     offers: Offers,
     /// Clients outside a swarm that recently requested a leaf, with the expiry of each entry. Their
-    /// wantlists are empty between two windows, and so do not show that they need more.
+    /// wantlists are empty between two windows, and so do not show that these clients are still
+    /// downloading.
     readers: BTreeMap<Peer, Time>,
-    /// Blocks announced to a sole member, which it has neither requested nor cancelled. They are
-    /// not offers and have left its wantlist, so nothing else shows that it needs more.
+    /// Blocks announced to a sole member, which it has neither requested nor cancelled. These HAVEs
+    /// are not tracked as offers, and their wants were removed from the wantlist, so nothing else
+    /// shows that the member is still downloading.
     announced: BTreeSet<(Cid, Peer)>,
     /// The driver's upload limit, in bytes per second.
     limit: Option<u64>,
@@ -67,9 +69,10 @@ pub(crate) struct Server {
 struct Wanted {
     /// The clients that want the block.
     by: SmallVec<[Peer; 2]>,
-    /// The clients in `by` that have not had the last lookup result, which is `is_stored`. In a
+    /// The clients in `by` that have not yet been answered with the latest lookup result. In a
     /// swarm, hundreds may wait for one block.
     unanswered: SmallVec<[Peer; 2]>,
+    /// Whether the latest lookup found the block.
     is_stored: bool,
     in_backlog: bool,
 }

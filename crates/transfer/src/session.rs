@@ -327,7 +327,8 @@ impl Session {
     }
 
     fn failure(&self, now: Time) -> FetchError {
-        // Other receivers are not to blame if there is a source that should have everything.
+        // The error does not count other receivers if there is a source that should have
+        // everything.
         let has_seeder = (self.sources.iter()).any(|it| !it.is_neighbour() && !it.is_fetching());
         let is_blamed = |it: &&Source| !(it.is_neighbour() || has_seeder && it.is_fetching());
         let blamed = || self.sources.iter().filter(is_blamed);
@@ -336,7 +337,7 @@ impl Session {
         let count = |why| blamed().filter(|it| it.state == State::Lost(why)).count() as u32;
         match self.sourceless_since {
             _ if blamed().next().is_none() => FetchError::NoSources,
-            // If all sources answer DONT_HAVE, the connection is not to blame.
+            // If all sources answer DONT_HAVE, the error reports missing blocks and not a timeout.
             None if !has_lost_seeders && !blamed().all(Source::lacks_blocks) => {
                 FetchError::TimedOut {
                     idle: now.since(self.progress),

@@ -176,7 +176,7 @@ impl Source {
         }
     }
 
-    /// Gives a lost source another chance, unless it has sent corrupt blocks.
+    /// Makes a lost source active again, unless it has sent corrupt blocks.
     pub(crate) fn revive(&mut self) {
         if matches!(self.state, State::Lost(why) if why != LossReason::Misbehaved) {
             self.state = State::Unconfirmed;

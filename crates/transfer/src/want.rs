@@ -200,8 +200,8 @@ impl Wants {
         self.ready.values().chain(self.stuck.values())
     }
 
-    /// Like `waiting`, but of the other fetches' queues it has only the first `others` wants, which
-    /// `fetch` may share.
+    /// Like `waiting`, but returns the ready queue of `fetch` first, and at most `others` wants
+    /// from the other fetches' queues. Those are included because `fetch` may share them.
     pub(crate) fn waiting_for(&self, fetch: u32, others: usize) -> impl Iterator<Item = &Cid> {
         let own = self.ready.range((fetch, 0)..=(fetch, u64::MAX));
         let before = self.ready.range(..(fetch, 0));

@@ -30,7 +30,7 @@ impl Cursor {
         }
     }
 
-    /// Copies a cursor whose source is not ahead.
+    /// Copies a cursor that has no segment in `ahead`.
     fn checkpoint(&self) -> Option<Self> {
         Some(Self::new(self.next, self.source.checkpoint()?))
     }
@@ -42,7 +42,7 @@ pub(super) struct Cache {
     budget: u64,
     /// The cached segments with their numbers and sizes, least recently used first.
     segments: VecDeque<(usize, RecordFile, u64)>,
-    /// In the order of their positions.
+    /// Copies of the source from which a computation can resume, in segment order.
     checkpoints: Vec<Cursor>,
     /// The size of the segments between two checkpoints, as a multiple of a checkpoint's size.
     spacing: u64,
@@ -69,7 +69,8 @@ impl Cache {
 
     /// Keeps a segment, and evicts others until `reserved` bytes of the budget are free.
     pub(super) fn insert(&mut self, number: usize, file: RecordFile, bytes: u64, reserved: u64) {
-        // Segments keep a quarter however large the run is, because a view returns to the last few.
+        // Cap the reservation, so that a quarter of the budget remains for segments however large
+        // the run is. Queries often read the last few segments again.
         let reserved = reserved.min(self.budget / 4);
         self.segments.retain(|(it, ..)| *it != number);
         self.segments.push_back((number, file, bytes));
@@ -91,12 +92,13 @@ impl Cache {
         self.parked = Some(cursor).filter(|it| it.ahead.is_some() || !it.source.is_over());
     }
 
-    /// Notes a segment of this size in the first pass.
+    /// Counts a new segment of the first pass towards the next checkpoint.
     pub(super) fn pass(&mut self, bytes: u64) {
         self.bytes_since_checkpoint += bytes;
     }
 
-    /// Notes that the first pass has reached `cursor`.
+    /// Saves a copy of the first pass's `cursor`, if enough bytes of segments have been computed
+    /// since the last checkpoint.
     pub(super) fn checkpoint_if_due(&mut self, cursor: &Cursor) {
         let is_due = self.bytes_since_checkpoint / self.spacing >= cursor.memory;
         if !is_due || cursor.memory > self.budget / 2 || cursor.source.is_over() {

@@ -77,7 +77,7 @@ impl Segment {
     }
 }
 
-/// Room for the dictionaries and the footer of a file, in bytes.
+/// The capacity reserved for the dictionaries and the footer of a file, in bytes.
 const FOOTER: usize = 16 << 10;
 
 impl Recorder for Segment {

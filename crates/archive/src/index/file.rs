@@ -30,7 +30,8 @@ fn path(dir: &Path, number: u32) -> PathBuf {
     dir.join(FOLDER).join(format!("{number:06}.index"))
 }
 
-/// Removes the index in `dir`. What cannot be removed does no harm, because it loses its seal.
+/// Removes the index in `dir`. A file that cannot be removed is harmless, because its seal
+/// (checksum) will not match the new records.
 pub(crate) fn remove(dir: &Path) {
     for entry in fs::read_dir(dir.join(FOLDER))
         .into_iter()
@@ -89,7 +90,7 @@ impl IndexWriter {
     }
 }
 
-/// The index of a stored run, all of whose files have their seals.
+/// The index of a stored run, all of whose files have valid seals.
 pub(super) struct Stored {
     pub(super) version: u32,
     dir: PathBuf,

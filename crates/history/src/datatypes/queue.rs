@@ -23,7 +23,8 @@ struct Item<'h> {
     dequeue: Option<Entry<'h>>,
 }
 
-/// For each end of an enqueue, in order: the item that stays longest of those enqueued so far.
+/// A running maximum. Each enqueue's completion position, in ascending order, is paired with the
+/// item whose dequeue starts last among those enqueued by then.
 struct LongestStays<'h>(Vec<(usize, Item<'h>)>);
 
 /// Checks a queue history. Returns `None` if an item is null or is enqueued twice.
@@ -94,7 +95,8 @@ impl<'h> LongestStays<'h> {
         Self(stays)
     }
 
-    /// Returns the item that stays longest of those whose enqueue ended before `moment`.
+    /// Returns the item whose dequeue starts last, among those whose enqueue ended before the
+    /// position `moment`.
     fn longest(&self, moment: usize) -> Option<Item<'h>> {
         let ended = self.0.partition_point(|(end, _)| *end < moment);
         self.0[..ended].last().map(|(_, item)| *item)

@@ -87,7 +87,8 @@ impl<'h> Set<'h> {
         }
     }
 
-    /// Returns a read with an element that was not added in time, and a sentence that names it.
+    /// Returns a read with an element that was not added before the read ended, and the
+    /// explanation.
     fn unexpected(&self) -> Option<(Entry<'h>, String)> {
         self.reads.iter().find_map(|read| {
             let is_later = |add: &Entry<'_>| read.entry.operation.precedes(add.operation);

@@ -31,7 +31,7 @@ pub(super) struct Edge<'h> {
     pub(super) from: usize,
     pub(super) to: usize,
     pub(super) kind: Kind,
-    /// The key and the written value that show the dependency, unless it is one of order.
+    /// The key and the written value that show the dependency, unless its kind is `Precedes`.
     pub(super) key: usize,
     pub(super) value: &'h Value,
 }
@@ -79,8 +79,8 @@ impl<'h> Graph<'h> {
         let mut indirect = Vec::new();
         direct.dedup();
         if direct.len() > 1 && writes.len() > 1 {
-            // The hub would lead a reader that is also a writer back to itself. Two of those make a
-            // lost update, so more cannot change the verdict.
+            // The hub would lead a reader that is also a writer back to itself. Two such
+            // transactions already form a lost update, so more cannot change the verdict.
             let writers: HashSet<_> = writes.iter().map(|(txn, _)| *txn).collect();
             (direct, indirect) = direct.iter().partition(|txn| writers.contains(txn));
             direct.truncate(2);

@@ -41,6 +41,7 @@ impl Level {
             Nonadjacent, WriteSkew,
         };
         use Consistency as C;
+        /// The classes in the order in which successively stronger levels forbid them.
         const CHAIN: &[Class] = &[
             DirtyWrite,
             DirtyRead,

@@ -47,6 +47,8 @@ fn longest<'r, 'h>(reads: &[&'r Read<'h>]) -> Option<&'r Read<'h>> {
     reads.max_by_key(|read| elements(read.value).len())
 }
 
+/// Derives the version order of one key from its `reads`, and adds the write-write edges and
+/// anti-dependencies that follow from it.
 fn order_key<'h>(
     table: &Table<'h>,
     reads: &[&Read<'h>],

@@ -88,6 +88,7 @@ pub(super) fn analyze<'h>(
     reads
 }
 
+/// Appends the reads of `txn` to `all`, and reports those that contradict its own accesses.
 fn collect<'h>(
     table: &Table<'h>,
     txn: usize,
@@ -132,6 +133,7 @@ fn collect<'h>(
 }
 
 impl Known<'_> {
+    /// Returns whether reading `value` is consistent with the last read and the writes since.
     fn allows(&self, value: &Value, is_list: bool) -> bool {
         if !is_list {
             let expected = self.written.last().copied().or(self.read);

@@ -116,6 +116,7 @@ impl<'h> Table<'h> {
         Ok(accesses)
     }
 
+    /// Indexes the writes of `txn`. Fails if a value is not unique for its key.
     fn note_writes(&mut self, txn: usize, accesses: &[Access<'h>]) -> Result<(), String> {
         let writes = || accesses.iter().filter(|access| access.is_write);
         let last: HashMap<_, _> = writes().map(|it| (it.key, it.value)).collect();

@@ -1,14 +1,15 @@
 //! [`Contacts`]: the contacts and sketches of all buckets, in one allocation.
 //!
 //! ```text
-//!   ├ sketch 0 ┼ sketch 1 ┼ … ┤ room ├ p4 ┼ p17 ┼ p9 ┼ … ┤ room ├ stamp of p4 ┼ stamp of p17 ┼ … ┤ room ┤
+//!   ├ sketch 0 ┼ sketch 1 ┼ … ┤ free ├ p4 ┼ p17 ┼ p9 ┼ … ┤ free ├ stamp of p4 ┼ stamp of p17 ┼ … ┤ free ┤
 //!     8 words each                     a word each                  a word each
 //! ```
 //!
 //! When a simulated network exceeds the CPU cache, each memory location that a request reads is a
 //! cache miss, and the first read of a page costs most. Everything that a request reads from a
-//! table is therefore contiguous. Every request reads the handles, but few read the last-seen
-//! stamps. Storing the two separately halves the cache lines that a request touches.
+//! table is therefore contiguous. Every request reads the handles, but few read the `Stamp`s
+//! (last-seen time and failure count). Storing the two separately halves the cache lines that a
+//! request touches.
 
 use core::ops::Range;
 

@@ -27,7 +27,7 @@ pub const FORMAT: Format = Format(&[
     Known(15, "role", Holds::Choice(&["ASKS", "ANSWERS", "REFUSES"])),
 ]);
 
-// A `static`, so that both fields refer to the same address.
+// A `static`, so that the fields `closer` and `provider` point to the same `Format`.
 static PEER: Format = Format(&[
     Known(1, "id", Holds::Bytes(Kind::PeerId)),
     Known(2, "address", Holds::Bytes(Kind::Address)),

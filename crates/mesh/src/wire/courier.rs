@@ -1,4 +1,4 @@
-//! [`Envelope`]: a private message that other peers carry until they meet its recipient.
+//! [`Envelope`]: a private message that other peers store until they can reach its recipient.
 //!
 //! The recipient is absent, so the message is encrypted with the one-way pattern X of Noise
 //! (revision 34, section 7.4). It has no forward secrecy, and it can be replayed: the recipient

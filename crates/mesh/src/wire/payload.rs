@@ -211,6 +211,7 @@ impl Plaintext {
     }
 }
 
+/// Returns `text` if it has at most [`MAX_TEXT`] bytes.
 fn short(text: &[u8]) -> Option<&[u8]> {
     (text.len() <= MAX_TEXT).then_some(text)
 }

@@ -27,7 +27,7 @@ pub struct Stream {
 impl Stream {
     /// Adds one write or notification, and returns the valid packets that it completes.
     pub fn push(&mut self, now: Time, bytes: Bytes) -> Vec<Packet> {
-        // A whole packet also ends a pending one whose rest was lost.
+        // A write that is one whole packet discards any pending bytes, whose remainder was lost.
         if is_one_packet(&bytes) {
             self.pending = Vec::new();
             return Packet::decode(&bytes).into_iter().collect();

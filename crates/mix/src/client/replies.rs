@@ -21,7 +21,7 @@ use crate::sphinx::{Hop, Payload, ReplyBlock, ReplyKey};
 /// The maximum number of repliers that get new blocks after a node's restart. Each takes a packet.
 const MAX_RESUPPLIED: usize = 16;
 
-/// The keys of the reply blocks that a client has handed out, the oldest first.
+/// The keys of the reply blocks that a client has issued, the oldest first.
 #[derive(Default)]
 pub(super) struct ReplyKeys {
     /// The identifier of the latest reply block.

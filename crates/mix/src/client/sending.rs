@@ -22,7 +22,7 @@ const BLOCKS_ALONE: usize = 5;
 /// A replier asks for more blocks when it would have fewer than this to spare.
 const RESERVE: usize = 2;
 
-/// A packet that is ready to leave.
+/// A packet that is ready to send.
 struct RoutedPacket(Kind, Route, Packet);
 
 impl Client {
@@ -160,7 +160,7 @@ impl Client {
         Some(RoutedPacket(kind, route, packet))
     }
 
-    /// Draws a route whose last hop is the owner of a mailbox.
+    /// Picks a random route whose last hop is the owner of a mailbox.
     fn route(&mut self, to: Mailbox, cx: &Context<'_>) -> Option<Route> {
         let config = cx.config();
         let provider = config.directory.find(&to.provider);

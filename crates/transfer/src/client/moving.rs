@@ -11,7 +11,7 @@ use crate::link::{Link, LinkStats};
 use crate::schedule::{Outstanding, Review, review};
 
 /// While more than this many wants are unassigned, only this many of each source's oldest requests
-/// are reviewed. Its other blocks arrive after them.
+/// are reviewed. The source's other blocks arrive later anyway.
 const MAX_REVIEWED: usize = 8;
 
 impl Client {
@@ -48,7 +48,7 @@ impl Client {
     }
 
     /// Describes the `index`-th want at a source to the scheduler, unless it was assigned just now
-    /// or is certain to stay.
+    /// or the scheduler would certainly leave it at that source.
     fn outstanding(
         &self,
         source: Peer,

@@ -16,7 +16,7 @@ use crate::want::{self, Want};
 use crate::{Config, WantKind};
 
 /// The maximum number of a fetch's ready wants that `assign` passes over. It only matters when
-/// none of them has a source with room in its window.
+/// none of them has a source with a free slot in its window.
 const MAX_PASSED_OVER: usize = 128;
 /// The number of waiting wants that are probed with want-have.
 const MAX_PROBED: usize = 64;
@@ -38,9 +38,9 @@ struct Allocation {
 }
 
 impl Client {
-    /// Assigns ready wants to sources with room, in DAG order. A source gets as many consecutive
-    /// wants as fit in one response. One message each way then carries them, whereas round-robin
-    /// would take a message per want.
+    /// Assigns ready wants to sources whose windows are not full, in DAG order. A source gets as
+    /// many consecutive wants as fit in one response. One message each way then carries them,
+    /// whereas round-robin would take a message per want.
     ///
     /// Sources answer in order, so the fetch with the fewest outstanding bytes goes first.
     pub(super) fn assign(&mut self, stats: &LinkStats<'_>, env: &mut Env<'_, '_>) {
@@ -88,8 +88,8 @@ impl Client {
     }
 
     /// Returns how many wants a fetch may have outstanding even if other fetches fill the windows.
-    /// Together they match one block of the fetch with the largest blocks. The number grows as in
-    /// slow start, because sizes are estimates.
+    /// Their blocks total the size of one block of the fetch with the largest blocks. The number
+    /// grows as in slow start, because sizes are estimates.
     pub(super) fn quota(&self, session: &Session, config: &Config) -> u64 {
         let largest = self.sessions.values().map(Session::block_size).max();
         let limit = u64::from(config.window_small) / self.sessions.len() as u64;

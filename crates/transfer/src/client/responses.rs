@@ -334,7 +334,8 @@ impl Client {
             if let Some(want) = self.wants.get_mut(&cid) {
                 want::add(&mut want.late, peer);
                 if want.is_swarm_leaf && !is_sole_source {
-                    // Otherwise a lying peer could offer it again before any other member gets it.
+                    // Otherwise a peer that makes false offers could offer the block again before
+                    // any other member receives the want.
                     want.sent_to.retain(|sent_to| *sent_to != peer);
                 }
             }

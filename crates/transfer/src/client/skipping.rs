@@ -3,7 +3,8 @@
 //! A fetch looks only a window ahead. If a sender has deleted some files of a folder, their wants
 //! fill that window, and the intact files behind them are never requested. A fetch that skips
 //! therefore keeps only a few refused wants open, and defers the others until its walk has ended.
-//! Each retry then goes through them again, so it still completes if a source turns up.
+//! Each retry then requests the deferred blocks again, so the fetch still completes if a source
+//! appears.
 
 use peerglass_store::Cid;
 
@@ -39,8 +40,9 @@ impl Client {
     }
 }
 
-/// Marks the sources that have refused all open wants, so that a timeout blames them and not the
-/// connection. `stuck` holds the wants of `session` for which no source can be asked.
+/// Marks the sources that have refused all open wants, so that a timeout is reported as missing
+/// blocks and not as a connection failure. `stuck` holds the wants of `session` for which no source
+/// can be asked.
 pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants) {
     if !session.skips || stuck.is_empty() || stuck.len() < session.open {
         return;

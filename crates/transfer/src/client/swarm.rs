@@ -173,8 +173,8 @@ impl Client {
             let limit = stats
                 .leaf
                 .map_or(MAX_MEMBERS, |size| (size / BYTES_PER_MEMBER) as usize);
-            // Seeders get every want, and the other members rotate. This uses 64 bits, because an
-            // order can exceed `usize` in a browser.
+            // Seeders get every want, and the other members rotate. This uses 64 bits, because
+            // `Want::order` can exceed `usize` in a browser.
             let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
             sources.rotate_left(turn as usize);
             sources.sort_by_key(|source| source.is_fetching());
@@ -211,7 +211,7 @@ impl Client {
     }
 
     /// Returns whether asking `peer` would begin a trial while a slow one is running. The wait is
-    /// limited, or a member that sends very slowly could keep the others out.
+    /// limited, or a member that sends very slowly could block the trials of all others.
     pub(super) fn is_second_trial(&self, peer: Peer, stats: &LinkStats<'_>) -> bool {
         let is_unknown = |it: &Link| it.leaf().is_none() && it.upload_time.is_none();
         let mut requests = self.slow_trials(stats.config).flat_map(Link::requests);

@@ -20,8 +20,8 @@
 //! another source ([`Link::is_overdue`]). A smaller margin would move wants whose response is in
 //! transit, and each of those causes a duplicate.
 //!
-//! A stream is reliable and reports its progress, so there a want is overdue only after two missed
-//! reports. If a block stalls midway for [`STALL`], all wants are overdue, whatever their
+//! A stream is reliable and reports its progress, so with streams a want is overdue only after two
+//! missed reports. If a block stalls midway for [`STALL`], all wants are overdue, whatever their
 //! estimates. Both rules wait longer while several other blocks arrive slowly: the downlink may be
 //! saturated, and a second copy would then gain nothing.
 

@@ -19,8 +19,9 @@ pub(super) struct Offers {
     members: BTreeMap<Peer, Member>,
     /// The members that can be offered a block.
     waiting: BTreeSet<Peer>,
-    /// The offers that count towards the limit, oldest first, and their bytes.
+    /// The offers that have neither ended nor timed out, by sequence number.
     open: BTreeMap<u64, (Peer, Cid)>,
+    /// The total size of the `open` offers, which `Uplink::limit` bounds.
     open_bytes: u64,
     /// The number of offers so far.
     issued: u64,
@@ -38,7 +39,7 @@ pub(super) struct Member {
     offers: BTreeMap<Cid, Offer>,
     /// The number of offers that have timed out.
     overdue: usize,
-    /// The number of the member's latest offer.
+    /// The sequence number of the latest offer to this member.
     turn: u64,
     /// The time of the member's latest offer, or of joining.
     served: Time,
@@ -134,7 +135,8 @@ impl Offers {
         self.uplink.is_seeder && time.is_some_and(|it| Some(2 * it) < self.uplink.upload_time())
     }
 
-    /// Returns whether an upload of `cid` has timed out, but is on time by the current timeout.
+    /// Returns whether an upload of `cid` has timed out, but would not have with the current,
+    /// longer timeout.
     pub(super) fn is_in_flight(&self, cid: &Cid, now: Time) -> bool {
         let mut offers = self.members.values().filter_map(|it| it.offers.get(cid));
         offers.any(|it| !self.open.contains_key(&it.number) && now < it.at + self.uplink.timeout)
@@ -228,9 +230,9 @@ impl Offers {
         Some((self.next_at().max(self.paused_until), peer))
     }
 
-    /// Stops waiting for the offers that have timed out. Their members get no others meanwhile.
-    /// In a fetch of few blocks (`is_short`), our first upload gets more time instead, because a
-    /// second one could end as a duplicate too.
+    /// Stops waiting for the offers that have timed out. A member gets no new offer while it has an
+    /// overdue one. In a fetch of few blocks (`is_short`), our first upload gets more time instead,
+    /// because a second one could end as a duplicate too.
     pub(super) fn expire(&mut self, now: Time, is_short: bool) {
         let is_late = |it: Offer| it.is_sent && it.at + self.uplink.timeout <= now;
         let is_trial = is_short && !self.uplink.is_measured();

@@ -62,7 +62,7 @@ impl Server {
         }
     }
 
-    /// Offers blocks while the uplink has room. A member that `must_wait` is passed over.
+    /// Offers blocks while the uplink has spare capacity. A member that `must_wait` is passed over.
     /// `is_short` is true if this peer is fetching a DAG of few blocks in a swarm.
     pub(crate) fn offer(
         &mut self,
@@ -102,10 +102,10 @@ impl Server {
         }
     }
 
-    /// Returns the member whose turn it is: the one that has waited longest, weighted by the
-    /// number of blocks that it lacks, so that latecomers catch up. A member comes last if
+    /// Returns the member that gets the next offer: the one that has waited longest, weighted by
+    /// the number of blocks that it lacks, so that latecomers catch up. A member comes last if
     ///
-    /// - it is slow to upload, while we have a block that has yet to spread;
+    /// - it is slow to upload, while we have a rare block (see `is_rare`);
     /// - it has an offer already;
     /// - it has not shown how fast it uploads, while we have such a block, for at most one round.
     fn next(&self, must_wait: impl Fn(Peer) -> bool, now: Time, config: &Config) -> Option<Peer> {
@@ -140,7 +140,7 @@ impl Server {
         blocks.filter(move |(it, _)| !(is_fast && self.offers.is_in_flight(&it.cid, now)))
     }
 
-    /// Returns whether a block has yet to spread: most members want it, and we have rarely sent it.
+    /// Returns whether a block is still rare: most members want it, and we have rarely sent it.
     fn is_new(&self, (cid, wanted): (&Cid, &Wanted)) -> bool {
         wanted.is_stored
             && wanted.by.len() > self.offers.members().len() / 2

@@ -53,7 +53,7 @@ pub(super) struct Uplink {
     pub(super) timeout: Duration,
     /// The shortest time from an offer to its want.
     round_trip: Duration,
-    /// The acknowledged bytes of the latest offers.
+    /// The acknowledged bytes of the latest offers, by offer time and recipient.
     samples: BTreeMap<(Time, Peer), u64>,
     measured: Option<Measured>,
     /// A counter that rises when a member gets a block from us, and falls when it uses another
@@ -191,15 +191,15 @@ impl Uplink {
         ((1.0 + uploads) * SLOT as f64) as u64
     }
 
-    /// Returns whether the pace is doubled: in a seeder's startup, and if members hardly pass
-    /// blocks on. Finishing a block early then gains nothing, and only a full uplink counts.
+    /// Returns whether the pace is doubled: in a seeder's startup, and if members forward hardly
+    /// any blocks. Finishing a block early then gains nothing, and only a full uplink counts.
     fn is_boosted(&self) -> bool {
         self.reliance >= HIGH_RELIANCE
             || self.is_seeder && self.measured.is_some_and(|it| it.is_growing)
     }
 
     /// Returns whether a member with this upload time has less than half our rate. It is not
-    /// compared with other members, so that one that lies cannot make the others look slow.
+    /// compared with other members, so that a false report cannot make the others look slow.
     pub(super) fn is_slow_member(&self, upload_time: Duration) -> bool {
         (self.upload_time()).is_some_and(|ours| upload_time > 2 * ours)
     }

@@ -111,6 +111,7 @@ fn put_field_head(out: &mut Vec<u8>, number: u64, length: usize) {
     put_varint(out, length as u64);
 }
 
+/// Appends the field that precedes the blocks: the wantlist.
 fn put_before(out: &mut Vec<u8>, message: &Message) {
     if !has_wantlist(message) {
         return;
@@ -134,6 +135,7 @@ fn put_block_head(out: &mut Vec<u8>, cid: &Cid, version: Version, data_len: usiz
     put_field_head(out, 2, data_len);
 }
 
+/// Appends the fields that follow the blocks: the presences and the pending bytes.
 fn put_after(out: &mut Vec<u8>, message: &Message) {
     for presence in &message.presences {
         put_field_head(out, 4, presence_len(presence));

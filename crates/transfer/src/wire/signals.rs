@@ -11,6 +11,7 @@ const MEMBER: Range<i32> = 1 << 29..1 << 30;
 /// The priorities that report an upload time, in milliseconds. On the wire, a cancel without a
 /// priority has the default, 1.
 const UPLOAD_TIMES: Range<i32> = 2..MEMBER.start;
+/// The reserved value of `pendingBytes` that marks a busy message.
 const BUSY: u32 = i32::MAX.unsigned_abs();
 
 /// The meaning of a want's priority.
@@ -37,8 +38,8 @@ impl Signal {
         }
     }
 
-    /// Returns the priority of a want after `sent` others. It falls, so that blocks come in the
-    /// order of the wants.
+    /// Returns the priority of a want after `sent` others. Priorities decrease with each want, so
+    /// that blocks come in the order of the wants.
     pub(crate) fn want_priority(self, sent: u32) -> i32 {
         let highest = match self {
             Self::Member => MEMBER.end - 1,
