@@ -198,7 +198,7 @@ impl Computed {
 
     /// Returns the file of segment `number`, which must be indexed already or be the next to index.
     fn file(&self, number: usize) -> Result<RecordFile, ReadError> {
-        self.poll()?;
+        self.check_interrupt()?;
         let mut progress = self.progress()?;
         if let Some(file) = progress.cache.get(number) {
             return Ok(file);
@@ -211,10 +211,10 @@ impl Computed {
         };
         loop {
             let file = self.advance(&mut cursor)?;
-            let polled = self.poll();
-            if cursor.next > number || polled.is_err() {
+            let checked = self.check_interrupt();
+            if cursor.next > number || checked.is_err() {
                 self.progress()?.cache.park(cursor);
-                return polled.map(|()| file);
+                return checked.map(|()| file);
             }
         }
     }
@@ -256,7 +256,7 @@ impl Computed {
     }
 
     /// Fails if the computation has been interrupted.
-    fn poll(&self) -> Result<(), ReadError> {
+    fn check_interrupt(&self) -> Result<(), ReadError> {
         match (self.is_interrupted)() {
             true => Err(failed("the computation of the records was interrupted")),
             false => Ok(()),
@@ -290,7 +290,7 @@ impl Progress {
                     encoded.chunks.iter().for_each(|it| self.indexer.add(it));
                     self.index.push(self.indexer.cut());
                 }
-                self.cache.pass(bytes);
+                self.cache.count_segment(bytes);
             }
         }
         let reserved = self.index_memory() + position.source_memory;

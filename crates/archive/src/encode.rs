@@ -151,14 +151,14 @@ impl Page {
                 .iter()
                 .map(|row| indices.of(row.shape, words, || of(&chunk.shapes[row.shape as usize]))),
         );
-        let gaps = self.indices.contains(&DictionaryIndices::NONE);
-        if gaps {
+        let has_nulls = self.indices.contains(&DictionaryIndices::NONE);
+        if has_nulls {
             self.levels
                 .of(&self.indices, |index| *index != DictionaryIndices::NONE);
             self.indices
                 .retain(|index| *index != DictionaryIndices::NONE);
         }
-        column.add(chunk.len(), gaps.then_some(&self.levels), |out| {
+        column.add(chunk.len(), has_nulls.then_some(&self.levels), |out| {
             put_indices(out, &self.indices)
         })
     }

@@ -14,7 +14,7 @@ const ACCESS_DENIED: i32 = 5;
 const SHARING_VIOLATION: i32 = 32;
 /// Maximum number of retries of a refused rename, and the interval between them.
 const RETRIES: u32 = 100;
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Whether a thread can be started.
 pub(crate) const HAS_THREADS: bool = !cfg!(target_family = "wasm");
@@ -69,7 +69,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
         |code| cfg!(windows) && matches!(code, Some(ACCESS_DENIED | SHARING_VIOLATION));
     for _ in 0..RETRIES {
         match fs::rename(from, to) {
-            Err(error) if may_be_open(error.raw_os_error()) => std::thread::sleep(PAUSE),
+            Err(error) if may_be_open(error.raw_os_error()) => std::thread::sleep(RETRY_INTERVAL),
             other => return other,
         }
     }

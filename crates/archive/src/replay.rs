@@ -82,11 +82,11 @@ impl Run {
             // would delay that, so filtered scans use no thread.
             let decode = move || scan().all(|batch| decoded.send(batch).is_ok());
             // A computed run must notice an interrupt, which only the calling thread can.
-            let is_ahead = HAS_THREADS
+            let has_decoder_thread = HAS_THREADS
                 && filter.is_none()
                 && !self.is_computed()
                 && thread::Builder::new().spawn_scoped(scope, decode).is_ok();
-            let batches: &mut dyn Iterator<Item = _> = match is_ahead {
+            let batches: &mut dyn Iterator<Item = _> = match has_decoder_thread {
                 true => &mut received.iter(),
                 false => &mut scan(),
             };

@@ -279,7 +279,7 @@ impl Run {
         }
         let mut files = self.files.iter().enumerate().skip(from);
         let found = files.find(|(_, file)| file.groups.iter().any(|it| it.may_pass(bounds)));
-        Ok(found.map(|(place, file)| (place, file.clone())))
+        Ok(found.map(|(index, file)| (index, file.clone())))
     }
 
     /// Returns a sequence number, at least `seq`, after which no record has a cause up to `seq`.

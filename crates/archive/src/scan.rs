@@ -81,12 +81,12 @@ impl Scan {
                     continue;
                 }
             }
-            let Some((place, file)) = self.run.find(self.next, &self.bounds)? else {
+            let Some((index, file)) = self.run.find(self.next, &self.bounds)? else {
                 return Ok(None);
             };
             let contents = file.open()?;
             self.file = Some((file, contents));
-            (self.next, self.group, self.reader) = (place + 1, 0, None);
+            (self.next, self.group, self.reader) = (index + 1, 0, None);
         }
     }
 

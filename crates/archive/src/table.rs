@@ -37,7 +37,7 @@ pub(crate) struct Table<W: Write = File> {
 pub(crate) struct RunMetadata {
     schema: SchemaDescPtr,
     /// The run's header, and the Arrow schema that the columns are read with.
-    texts: Vec<KeyValue>,
+    key_values: Vec<KeyValue>,
 }
 
 impl RunMetadata {
@@ -49,7 +49,7 @@ impl RunMetadata {
         );
         Ok(Self {
             schema: Arc::new(ArrowSchemaConverter::new().convert(&records)?),
-            texts: vec![schema::run(header), types],
+            key_values: vec![schema::run(header), types],
         })
     }
 }
@@ -106,13 +106,13 @@ impl<W: Write> Table<W> {
 
     /// Writes the footer, without which the file cannot be read.
     pub(crate) fn close(mut self) -> io::Result<W> {
-        let RunMetadata { schema, texts } = self.metadata;
+        let RunMetadata { schema, key_values } = self.metadata;
         let rows = self.groups.iter().map(RowGroupMetaData::num_rows).sum();
         let metadata = FileMetaData::new(
             1,
             rows,
             Some(schema::CREATED_BY.to_owned()),
-            Some(texts),
+            Some(key_values),
             schema,
             None,
         );

@@ -36,7 +36,8 @@ pub(crate) fn check(
             let balances = read.operation.result().and_then(balances);
             let balances = balances.unwrap_or_default();
             let mut report = |kind: (&str, &str), why: &str, others: &[Entry<'_>]| {
-                if anomalies.iter().all(|it| it.name != kind.0) {
+                let (name, _) = kind;
+                if anomalies.iter().all(|it| it.name != name) {
                     anomalies.push(Anomaly::at(kind, read, why, others));
                 }
             };

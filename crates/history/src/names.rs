@@ -286,10 +286,13 @@ impl FromStr for Consistency {
 
     fn from_str(name: &str) -> Result<Self, UnknownName> {
         let plain = name.to_ascii_lowercase().replace('_', "-");
-        if let Some((_, level)) = SYNONYMS.iter().find(|it| it.0 == plain) {
+        if let Some((_, level)) = SYNONYMS.iter().find(|(synonym, _)| *synonym == plain) {
             return Ok(*level);
         }
-        if let Some((_, stronger, weaker)) = UNCHECKED.iter().find(|it| it.0.contains(&&*plain)) {
+        if let Some((_, stronger, weaker)) = UNCHECKED
+            .iter()
+            .find(|(names, ..)| names.contains(&&*plain))
+        {
             let message = format!(
                 "the level `{name}` cannot be checked: it holds if `{stronger}` does, and is \
                  violated if `{weaker}` is, so check those"

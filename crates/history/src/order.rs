@@ -23,7 +23,7 @@ use crate::search::{Entry, Machine, Order, Search};
 use crate::verdict::Verdict;
 
 /// The number of steps that a search runs in each round of the round robin.
-const TURN: u64 = 4096;
+const QUANTUM: u64 = 4096;
 
 pub(crate) fn linearizable<M: Machine>(
     operations: &[Operation],
@@ -78,10 +78,10 @@ pub(crate) fn sequential<M: Machine>(
 /// Runs the searches until one fails, all succeed, or the budget is spent.
 fn round_robin<M: Machine>(mut searches: VecDeque<Search<'_, M>>, budget: &mut Budget) -> Verdict {
     while let Some(mut search) = searches.pop_front() {
-        let granted = TURN.min(budget.0);
-        let mut turn = Budget(granted);
-        let has_order = search.run(&mut turn);
-        budget.0 -= granted - turn.0;
+        let granted = QUANTUM.min(budget.0);
+        let mut quantum = Budget(granted);
+        let has_order = search.run(&mut quantum);
+        budget.0 -= granted - quantum.0;
         match has_order {
             Some(true) => {}
             Some(false) => {

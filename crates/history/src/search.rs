@@ -96,8 +96,8 @@ pub(crate) struct Search<'h, M: Machine> {
     /// The index in `candidates` of the next one to try.
     next: usize,
     /// The XOR of a hash for each placed operation and for each object's state.
-    position: u128,
-    /// The values of `position` that the search has reached.
+    configuration: u128,
+    /// The values of `configuration` that the search has reached.
     visited: HashSet<u128, BuildHasherDefault<Hasher128>>,
     pub(crate) dead_end: DeadEnd,
 }
@@ -119,7 +119,7 @@ impl<'h, M: Machine> Search<'h, M> {
             stack: Vec::new(),
             candidates: Vec::new(),
             next: 0,
-            position: 0,
+            configuration: 0,
             visited: HashSet::default(),
             dead_end: DeadEnd::default(),
         };
@@ -161,14 +161,15 @@ impl<'h, M: Machine> Search<'h, M> {
         }
         let after = of_object(candidate.object, self.model.fingerprint(state));
         let cost = candidate.cost.max(after.cost);
-        let position = self.position ^ Fingerprint::of(&entry).hash ^ before.hash ^ after.hash;
+        let configuration =
+            self.configuration ^ Fingerprint::of(&entry).hash ^ before.hash ^ after.hash;
         // An operation with an unknown outcome need not be placed where it changes nothing.
         let is_useless = candidate.operation.end.is_none() && after.hash == before.hash;
-        if is_useless || !self.visited.insert(position) {
+        if is_useless || !self.visited.insert(configuration) {
             self.model.undo(state, undo);
             return cost;
         }
-        (self.position, *fingerprint) = (position, after);
+        (self.configuration, *fingerprint) = (configuration, after);
         let can_backtrack =
             self.candidates.len() > 1 || self.stack.last().is_some_and(|it| it.previous.is_some());
         self.stack.push(Frame {
@@ -188,7 +189,7 @@ impl<'h, M: Machine> Search<'h, M> {
         let (undo, before) = frame.previous?;
         let (state, fingerprint) = &mut self.states[self.entries[frame.entry].object];
         self.model.undo(state, undo);
-        self.position ^= Fingerprint::of(&frame.entry).hash ^ fingerprint.hash ^ before.hash;
+        self.configuration ^= Fingerprint::of(&frame.entry).hash ^ fingerprint.hash ^ before.hash;
         (*fingerprint, self.next) = (before, frame.next);
         self.dead_end.shared = self.dead_end.shared.min(self.stack.len());
         self.unplaced.restore(frame.entry);

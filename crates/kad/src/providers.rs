@@ -44,7 +44,7 @@ struct Provider {
 }
 
 impl Provider {
-    fn is_alive(&self, now: Time, config: &Config) -> bool {
+    fn is_unexpired(&self, now: Time, config: &Config) -> bool {
         now.since(self.since) < config.provider_lifetime
     }
 }
@@ -55,7 +55,7 @@ impl Providers {
             .get(key)
             .into_iter()
             .flatten()
-            .filter(move |provider| provider.is_alive(now, config))
+            .filter(move |provider| provider.is_unexpired(now, config))
             .map(|provider| provider.peer)
     }
 
@@ -90,7 +90,9 @@ impl Providers {
     fn make_room(&mut self, own: Key, key: &Name, now: Time, config: &Config) -> bool {
         if let Some(list) = self.held.get(key) {
             if list.len() >= config.providers_per_key
-                && list.iter().any(|provider| !provider.is_alive(now, config))
+                && list
+                    .iter()
+                    .any(|provider| !provider.is_unexpired(now, config))
             {
                 self.expire(now, config);
             }
@@ -123,9 +125,9 @@ impl Providers {
         let keys_of = &mut self.keys_of;
         self.held.retain(|_, list| {
             list.iter()
-                .filter(|provider| !provider.is_alive(now, config))
+                .filter(|provider| !provider.is_unexpired(now, config))
                 .for_each(|provider| release(keys_of, provider.peer));
-            list.retain(|provider| provider.is_alive(now, config));
+            list.retain(|provider| provider.is_unexpired(now, config));
             !list.is_empty()
         });
         self.held.len()

@@ -72,20 +72,20 @@ pub(crate) struct Get {
 /// The locally stored values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Values {
-    held: BTreeMap<Name, Held>,
+    held: BTreeMap<Name, StoredValue>,
     /// The total length of the values in `held`.
     bytes: usize,
 }
 
 #[derive(Clone, Debug)]
-struct Held {
+struct StoredValue {
     value: Arc<[u8]>,
     /// The time of receipt on the local clock, so that no sender can extend a record's lifetime.
     received: Time,
 }
 
-impl Held {
-    fn is_alive(&self, now: Time, config: &Config) -> bool {
+impl StoredValue {
+    fn is_unexpired(&self, now: Time, config: &Config) -> bool {
         now.since(self.received) < config.value_lifetime
     }
 }
@@ -95,7 +95,7 @@ impl Values {
         let held = self
             .held
             .get(key)
-            .filter(|held| held.is_alive(now, config))?;
+            .filter(|held| held.is_unexpired(now, config))?;
         // Some values carry their own expiry (IPNS), so validate again on every read.
         config
             .validators
@@ -134,7 +134,7 @@ impl Values {
         self.bytes += value.len();
         self.held.insert(
             key,
-            Held {
+            StoredValue {
                 value,
                 received: now,
             },
@@ -163,7 +163,7 @@ impl Values {
 
     /// Removes expired values, and returns the number of remaining ones.
     pub(crate) fn expire(&mut self, now: Time, config: &Config) -> usize {
-        self.held.retain(|_, held| held.is_alive(now, config));
+        self.held.retain(|_, held| held.is_unexpired(now, config));
         self.bytes = self.held.values().map(|held| held.value.len()).sum();
         self.held.len()
     }

@@ -20,7 +20,7 @@ pub(crate) struct Clock {
     /// Unix time minus the driver's time, in milliseconds.
     offset: i64,
     /// The timestamp of the latest packet that this peer created, in Unix milliseconds.
-    last_stamp: u64,
+    last_timestamp: u64,
 }
 
 impl Clock {
@@ -35,11 +35,15 @@ impl Clock {
 
     /// Returns a unique timestamp for a new packet. Receivers would treat two equal texts with the
     /// same timestamp as duplicates.
-    pub(crate) fn stamp(&mut self, now: Time) -> u64 {
+    pub(crate) fn next_timestamp(&mut self, now: Time) -> u64 {
         let time = self.read(now);
-        let is_taken = (time..time + MAX_LEAD).contains(&self.last_stamp);
-        self.last_stamp = if is_taken { self.last_stamp + 1 } else { time };
-        self.last_stamp
+        let is_taken = (time..time + MAX_LEAD).contains(&self.last_timestamp);
+        self.last_timestamp = if is_taken {
+            self.last_timestamp + 1
+        } else {
+            time
+        };
+        self.last_timestamp
     }
 
     /// Returns whether `timestamp`, in Unix milliseconds, is within `WINDOW` of this clock.

@@ -53,7 +53,7 @@ struct Carried {
     /// The couriers that have had a share of the copies.
     sprayed: Vec<PeerId>,
     /// The number of times that the envelope was sent to its recipient as a neighbour.
-    handovers: u8,
+    deliveries: u8,
     /// The earliest time for the next copy to a recipient that is reachable only through relays.
     next_forward: Time,
 }
@@ -97,7 +97,7 @@ impl Carried {
             envelope,
             depositor,
             sprayed: Vec::new(),
-            handovers: 0,
+            deliveries: 0,
             next_forward: Time::ZERO,
         }
     }
@@ -138,7 +138,7 @@ impl Mesh {
             let recipient =
                 neighbours.find(|known| carried.envelope.is_for(&known.announce.noise_key, now));
             if let Some(recipient) = recipient {
-                carried.handovers += 1;
+                carried.deliveries += 1;
                 due.push((recipient.id(), carried.with_copies(1)));
             } else {
                 for &courier in &couriers {
@@ -148,7 +148,7 @@ impl Mesh {
                     }
                 }
             }
-            let is_kept = carried.handovers < REPEATS && now < carried.envelope.expires;
+            let is_kept = carried.deliveries < REPEATS && now < carried.envelope.expires;
             if !is_kept {
                 cx.unsave((stored::ENVELOPE, key));
             }

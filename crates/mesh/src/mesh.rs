@@ -137,7 +137,12 @@ impl Mesh {
 
     /// Returns a new broadcast packet from this peer.
     pub(crate) fn packet(&mut self, kind: u8, payload: Vec<u8>, cx: &Cx<'_, Self>) -> Packet {
-        let mut packet = Packet::new(kind, self.id(), self.clock.stamp(cx.now()), payload);
+        let mut packet = Packet::new(
+            kind,
+            self.id(),
+            self.clock.next_timestamp(cx.now()),
+            payload,
+        );
         packet.ttl = cx.config().ttl.clamp(1, MAX_TTL);
         packet
     }

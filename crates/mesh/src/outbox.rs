@@ -210,10 +210,10 @@ impl Mesh {
             return;
         }
         // Every attempt is a flood, so only the oldest message probes for an absent peer.
-        let is_behind = || (self.outbox.0.range(..number)).any(|(_, earlier)| earlier.to == to);
-        let is_held =
-            self.links.degree() == 0 || !is_present && pending.attempts > 0 && is_behind();
-        let is_sent = !is_held && self.send_encrypted(to, &pending.plaintext(), cx);
+        let has_earlier = || (self.outbox.0.range(..number)).any(|(_, earlier)| earlier.to == to);
+        let is_deferred =
+            self.links.degree() == 0 || !is_present && pending.attempts > 0 && has_earlier();
+        let is_sent = !is_deferred && self.send_encrypted(to, &pending.plaintext(), cx);
         let Some(pending) = self.outbox.0.get_mut(&number) else {
             return;
         };

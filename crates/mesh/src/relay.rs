@@ -166,12 +166,12 @@ impl Mesh {
     /// Sends a new neighbour the spooled packets that are addressed to it.
     pub(crate) fn flush_spool(&mut self, link: Peer, neighbour: PeerId, cx: &mut Cx<'_, Self>) {
         self.relays.spool.retain(|(arrived, packet)| {
-            let is_alive = cx.now().since(*arrived) < SPOOL_LIFETIME;
-            let is_due = is_alive && packet.addressee() == Some(neighbour);
+            let is_unexpired = cx.now().since(*arrived) < SPOOL_LIFETIME;
+            let is_due = is_unexpired && packet.addressee() == Some(neighbour);
             if is_due {
                 self.links.send_on(link, packet, cx);
             }
-            is_alive && !is_due
+            is_unexpired && !is_due
         });
     }
 }

@@ -164,7 +164,7 @@ impl Mesh {
             .collect();
         // Choose at random, so that messages which the requester refuses cannot block the others.
         if self.peers.get(requester).is_some_and(KnownPeer::is_ios) {
-            thin_for_ios(&mut messages, cx);
+            limit_for_ios(&mut messages, cx);
         }
         while messages.len() > MAX_REPLY {
             messages.remove(cx.rng().index(messages.len()));
@@ -191,7 +191,7 @@ impl Mesh {
 }
 
 /// Keeps a few random messages of each author, newest first.
-fn thin_for_ios(messages: &mut Vec<&Packet>, cx: &mut Cx<'_, Mesh>) {
+fn limit_for_ios(messages: &mut Vec<&Packet>, cx: &mut Cx<'_, Mesh>) {
     let mut counts = BTreeMap::new();
     cx.rng().shuffle(messages);
     messages.retain(|packet| {

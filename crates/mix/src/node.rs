@@ -155,7 +155,7 @@ impl Node {
         if is_provider {
             self.mailboxes.deliver(&address, packet, cx)?;
         } else {
-            self.hold(&address, delay, packet, cx)?;
+            self.add_to_pool(&address, delay, packet, cx)?;
         }
         cx.emit(Event::Mixed {
             input,
@@ -167,7 +167,7 @@ impl Node {
     }
 
     /// Adds a packet to the pool, to be forwarded to the node with the key `next` after `delay`.
-    fn hold(
+    fn add_to_pool(
         &mut self,
         next: &[u8; 32],
         delay: Duration,

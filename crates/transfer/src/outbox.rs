@@ -144,9 +144,9 @@ impl Outbox {
         config: &Config,
     ) -> &mut Message {
         let batch = self.open.entry(peer).or_default();
-        let is_unfit =
+        let needs_new_message =
             batch.bytes + bytes > config.message_target || batch.message.is_busy() != is_busy;
-        if batch.bytes > 0 && is_unfit {
+        if batch.bytes > 0 && needs_new_message {
             self.ready.push((peer, core::mem::take(batch).message));
         }
         if is_busy {

@@ -49,7 +49,7 @@ pub(crate) struct Session {
     /// The time of the last progress.
     progress: Time,
     /// The last time that a busy source deferred one of our wants.
-    queued: Time,
+    last_deferred: Time,
     /// The last time that the wantlist was resent to all members.
     wantlist_resent: Time,
     sourceless_since: Option<Time>,
@@ -85,7 +85,7 @@ impl Session {
             alarm: Alarm::default(),
             started: now,
             progress: now,
-            queued: now,
+            last_deferred: now,
             wantlist_resent: now,
             sourceless_since: Some(now),
             check: now + config.retry,
@@ -216,7 +216,8 @@ impl Session {
 
     /// Postpones the timeout, because a source has the blocks but serves other peers first.
     pub(crate) fn on_deferred(&mut self, now: Time, config: &Config) {
-        self.queued = now.min(self.progress + config.patience.saturating_mul(MAX_POSTPONEMENT));
+        self.last_deferred =
+            now.min(self.progress + config.patience.saturating_mul(MAX_POSTPONEMENT));
     }
 
     /// Records a HAVE or a block from `from`.
@@ -281,7 +282,7 @@ impl Session {
 
     /// Returns the time at which the fetch fails, unless it makes progress.
     fn deadline(&self, config: &Config) -> Time {
-        let progress = self.progress.max(self.queued);
+        let progress = self.progress.max(self.last_deferred);
         let sourceless = self.sourceless_since.map_or(Time::MAX, |since| {
             since.max(progress) + config.patience_alone
         });
@@ -330,25 +331,25 @@ impl Session {
         // The error does not count other receivers if there is a source that should have
         // everything.
         let has_seeder = (self.sources.iter()).any(|it| !it.is_neighbour() && !it.is_fetching());
-        let is_blamed = |it: &&Source| !(it.is_neighbour() || has_seeder && it.is_fetching());
-        let blamed = || self.sources.iter().filter(is_blamed);
+        let is_reported = |it: &&Source| !(it.is_neighbour() || has_seeder && it.is_fetching());
+        let reported = || self.sources.iter().filter(is_reported);
         let has_members = self.sources.iter().any(Source::is_fetching);
-        let has_lost_seeders = has_members && blamed().all(|it| it.state != State::Confirmed);
-        let count = |why| blamed().filter(|it| it.state == State::Lost(why)).count() as u32;
+        let has_lost_seeders = has_members && reported().all(|it| it.state != State::Confirmed);
+        let count = |why| reported().filter(|it| it.state == State::Lost(why)).count() as u32;
         match self.sourceless_since {
-            _ if blamed().next().is_none() => FetchError::NoSources,
+            _ if reported().next().is_none() => FetchError::NoSources,
             // If all sources answer DONT_HAVE, the error reports missing blocks and not a timeout.
-            None if !has_lost_seeders && !blamed().all(Source::lacks_blocks) => {
+            None if !has_lost_seeders && !reported().all(Source::lacks_blocks) => {
                 FetchError::TimedOut {
                     idle: now.since(self.progress),
                 }
             }
             _ => FetchError::AllSourcesFailed {
-                sources: blamed().count() as u32,
-                without: blamed().filter(|source| source.lacks_blocks()).count() as u32,
+                sources: reported().count() as u32,
+                without: reported().filter(|source| source.lacks_blocks()).count() as u32,
                 unreachable: count(LossReason::Unreachable),
                 silent: count(LossReason::Silent)
-                    + blamed()
+                    + reported()
                         .filter(|source| source.is_active() && !source.lacks_blocks())
                         .count() as u32,
                 misbehaved: count(LossReason::Misbehaved),

@@ -62,9 +62,9 @@ impl Cache {
 
     pub(super) fn get(&mut self, number: usize) -> Option<RecordFile> {
         let at = self.segments.iter().position(|(it, ..)| *it == number)?;
-        let used = self.segments.remove(at)?;
-        self.segments.push_back(used.clone());
-        Some(used.1)
+        let (_, file, bytes) = self.segments.remove(at)?;
+        self.segments.push_back((number, file.clone(), bytes));
+        Some(file)
     }
 
     /// Keeps a segment, and evicts others until `reserved` bytes of the budget are free.
@@ -93,7 +93,7 @@ impl Cache {
     }
 
     /// Counts a new segment of the first pass towards the next checkpoint.
-    pub(super) fn pass(&mut self, bytes: u64) {
+    pub(super) fn count_segment(&mut self, bytes: u64) {
         self.bytes_since_checkpoint += bytes;
     }
 

@@ -19,8 +19,10 @@ impl Indexer {
     pub(crate) fn add(&mut self, chunk: &Chunk) {
         let mut reasons = chunk.why.iter();
         let mut reason = reasons.next();
-        for (place, row) in chunk.rows.iter().enumerate() {
-            let why = reason.filter(|(own, _)| *own == place).map(|(_, why)| why);
+        for (position, row) in chunk.rows.iter().enumerate() {
+            let why = reason
+                .filter(|(own, _)| *own == position)
+                .map(|(_, why)| why);
             if why.is_some() {
                 reason = reasons.next();
             }
@@ -95,8 +97,8 @@ impl Look for InChunk<'_> {
         Some(format!("{}#{}", self.protocol()?, self.operation_number()?).into())
     }
     fn field(&self, name: &str) -> Option<Cow<'_, Value>> {
-        let place = self.names().fields.iter().position(|own| *own == name)?;
-        Some(Cow::Owned(self.values().nth(place)?.1.to_value()))
+        let position = self.names().fields.iter().position(|own| *own == name)?;
+        Some(Cow::Owned(self.values().nth(position)?.1.to_value()))
     }
     fn fields(&self, visitor: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.values()

@@ -25,7 +25,7 @@ struct Item<'h> {
 
 /// A running maximum. Each enqueue's completion position, in ascending order, is paired with the
 /// item whose dequeue starts last among those enqueued by then.
-struct LongestStays<'h>(Vec<(usize, Item<'h>)>);
+struct LatestExits<'h>(Vec<(usize, Item<'h>)>);
 
 /// Checks a queue history. Returns `None` if an item is null or is enqueued twice.
 pub(super) fn linearizable(entries: &[Entry<'_>]) -> Option<Verdict> {
@@ -42,12 +42,12 @@ pub(super) fn linearizable(entries: &[Entry<'_>]) -> Option<Verdict> {
         items.push(Item { enqueue, dequeue });
     }
     let anomaly = pair(&mut items, &indices, &dequeues).or_else(|| {
-        let stays = LongestStays::of(&items, &dequeues);
+        let exits = LatestExits::of(&items, &dequeues);
         dequeues
             .iter()
             .find_map(|dequeue| match indices.get(dequeue.operation.result()?) {
-                Some(index) => stays.fifo_violation(&items[*index].enqueue, dequeue),
-                None => stays.false_empty(dequeue),
+                Some(index) => exits.fifo_violation(&items[*index].enqueue, dequeue),
+                None => exits.false_empty(dequeue),
             })
     });
     Some(Verdict::of(anomaly))
@@ -77,34 +77,34 @@ fn pair<'h>(
     None
 }
 
-impl<'h> LongestStays<'h> {
+impl<'h> LatestExits<'h> {
     fn of(items: &[Item<'h>], dequeues: &[Entry<'h>]) -> Self {
         let ended = |item: &Item<'h>| Some((item.enqueue.operation.end?, *item));
-        let mut stays: Vec<_> = items.iter().filter_map(ended).collect();
-        stays.sort_unstable_by_key(|(end, _)| *end);
+        let mut exits: Vec<_> = items.iter().filter_map(ended).collect();
+        exits.sort_unstable_by_key(|(end, _)| *end);
         // A dequeue without a result may have taken an item that no other returned. The most
         // lenient assignment gives the oldest such item to the earliest such dequeue.
         let mut unknown = dequeues.iter().filter(|it| it.operation.end.is_none());
-        let mut longest: Option<Item<'h>> = None;
-        for (_, item) in &mut stays {
+        let mut latest: Option<Item<'h>> = None;
+        for (_, item) in &mut exits {
             item.dequeue = item.dequeue.or_else(|| unknown.next().copied());
-            let longer = longest.filter(|it| it.earliest_exit() >= item.earliest_exit());
-            *item = longer.unwrap_or(*item);
-            longest = Some(*item);
+            let later = latest.filter(|it| it.earliest_exit() >= item.earliest_exit());
+            *item = later.unwrap_or(*item);
+            latest = Some(*item);
         }
-        Self(stays)
+        Self(exits)
     }
 
     /// Returns the item whose dequeue starts last, among those whose enqueue ended before the
     /// position `moment`.
-    fn longest(&self, moment: usize) -> Option<Item<'h>> {
+    fn latest(&self, moment: usize) -> Option<Item<'h>> {
         let ended = self.0.partition_point(|(end, _)| *end < moment);
         self.0[..ended].last().map(|(_, item)| *item)
     }
 
     /// Detects violation 3.
     fn fifo_violation(&self, enqueue: &Entry<'h>, dequeue: &Entry<'h>) -> Option<Anomaly> {
-        let older = self.longest(enqueue.operation.start)?;
+        let older = self.latest(enqueue.operation.start)?;
         (older.earliest_exit() > dequeue.operation.end?).then(|| {
             let others: Vec<_> = older.entries().chain([*enqueue]).collect();
             let why = "An older item was still in the queue:";
@@ -118,7 +118,7 @@ impl<'h> LongestStays<'h> {
         let mut others = Vec::new();
         while moment < dequeue.operation.end? {
             let item = self
-                .longest(moment)
+                .latest(moment)
                 .filter(|it| it.earliest_exit() > moment)?;
             others.extend(item.entries());
             moment = item.earliest_exit();

@@ -69,16 +69,18 @@ impl Machine for Builtin {
         let result = operation.result();
         let change = match self.request(operation).ok()? {
             Request::Read => {
-                let is_right = result.is_none_or(|seen| self.shows(state, seen));
+                let is_right = result.is_none_or(|seen| self.can_read(state, seen));
                 is_right.then_some(Change::Nothing)
             }
             Request::Write(value) => state.replace(value.clone()),
             Request::Append(value) => state.append(value),
-            Request::Cas { from, to } => match (self.shows(state, from), is_refused(operation)) {
-                (true, false) => state.replace(to.clone()),
-                (false, true) => Some(Change::Nothing),
-                _ => None,
-            },
+            Request::Cas { from, to } => {
+                match (self.can_read(state, from), is_refused(operation)) {
+                    (true, false) => state.replace(to.clone()),
+                    (false, true) => Some(Change::Nothing),
+                    _ => None,
+                }
+            }
             Request::Add(amount) => {
                 let sum = state.value()?.as_i64()?.wrapping_add(amount);
                 state.replace(sum.into())
@@ -115,7 +117,7 @@ impl Machine for Builtin {
         match (self.request(operation).ok()?, &state.contents) {
             (Request::Read, Contents::Value(value)) => Some(value.clone()),
             (Request::Read, Contents::Set(items, _)) => Some(items.clone().into()),
-            (Request::Cas { from, .. }, _) => Some(self.shows(state, from).into()),
+            (Request::Cas { from, .. }, _) => Some(self.can_read(state, from).into()),
             (Request::Dequeue, Contents::Queue(items, _)) => {
                 Some(items.front().cloned().unwrap_or_default())
             }
@@ -142,7 +144,7 @@ impl Machine for Builtin {
 
 impl Builtin {
     /// Returns whether a read of `state` can return `seen`.
-    fn shows(&self, state: &State, seen: &Value) -> bool {
+    fn can_read(&self, state: &State, seen: &Value) -> bool {
         match &state.contents {
             Contents::Value(value) => self.matches(value, seen),
             Contents::Set(items, _) => {

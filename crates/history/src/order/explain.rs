@@ -17,7 +17,11 @@ const SHORT: usize = 6;
 
 pub(super) fn anomaly(entries: &[Entry<'_>], order: Order, end: &DeadEnd) -> Anomaly {
     let placed: Vec<_> = end.order.iter().map(|entry| entries[*entry]).collect();
-    let mut stuck: Vec<_> = end.rejected.iter().map(|it| entries[it.0]).collect();
+    let mut stuck: Vec<_> = end
+        .rejected
+        .iter()
+        .map(|(entry, _)| entries[*entry])
+        .collect();
     stuck.dedup_by_key(|entry| entry.index);
     let context = context(&placed, &stuck, order);
     let (name, mut lines) = match order {
@@ -74,7 +78,10 @@ fn in_real_time(
         return vec!["Not linearizable.".to_owned()];
     };
     let label = &next.operation.label;
-    let results = end.rejected.iter().filter_map(|it| it.1.as_ref());
+    let results = end
+        .rejected
+        .iter()
+        .filter_map(|(_, result)| result.as_ref());
     let mut results: Vec<_> = results.map(shown).collect();
     results.extend((results.len() == MAX_REJECTED).then(|| "…".to_owned()));
     let is_long = results.iter().map(String::len).sum::<usize>() > 60;

@@ -75,7 +75,7 @@ impl Unplaced {
                 node = self.next[node];
             }
             if node != head {
-                self.first_end = self.first_end.min(self.ranks[node / 2].1);
+                self.first_end = self.first_end.min(self.end_of(node / 2));
             }
         }
         candidates.sort_unstable_by_key(|entry| (self.ranks[*entry], *entry));
@@ -84,7 +84,7 @@ impl Unplaced {
 
     pub(super) fn remove(&mut self, entry: usize) {
         self.unlink(2 * entry);
-        if self.ranks[entry].1 != NEVER {
+        if self.end_of(entry) != NEVER {
             self.unlink(2 * entry + 1);
             self.completed -= 1;
         }
@@ -92,11 +92,17 @@ impl Unplaced {
 
     /// Puts back the entry that was removed last.
     pub(super) fn restore(&mut self, entry: usize) {
-        if self.ranks[entry].1 != NEVER {
+        if self.end_of(entry) != NEVER {
             self.link(2 * entry + 1);
             self.completed += 1;
         }
         self.link(2 * entry);
+    }
+
+    /// Returns the position of an entry's completion, or [`NEVER`].
+    fn end_of(&self, entry: usize) -> usize {
+        let (_, end) = self.ranks[entry];
+        end
     }
 
     fn unlink(&mut self, node: usize) {

@@ -54,7 +54,8 @@ pub(super) fn find(graph: &Graph<'_>, findings: &mut Findings<'_>) -> bool {
     let mut is_complete = true;
     let mut shortest: BTreeMap<_, Cycle<'_>> = BTreeMap::new();
     for pattern in PATTERNS.iter().filter(|it| it.is_needed(level)) {
-        let is_exhaustive = pattern.0 == GSingle && !level.forbids(Nonadjacent);
+        let Pattern(class, ..) = pattern;
+        let is_exhaustive = *class == GSingle && !level.forbids(Nonadjacent);
         let steps = if is_exhaustive { graph.budget.0 } else { 0 };
         let cycles = Walk { graph, pattern }.cycles(steps);
         is_complete &= cycles.is_some() || !is_exhaustive;
@@ -164,8 +165,9 @@ impl<'h> Walk<'_, 'h> {
         let mut path = Vec::new();
         let mut node = to;
         while node != from {
-            path.push(*reached[&node].1);
-            node = reached[&node].0;
+            let (previous, edge) = reached[&node];
+            path.push(*edge);
+            node = previous;
         }
         Some(path)
     }

@@ -62,7 +62,7 @@ fn order_key<'h>(
     let key = longest.key;
     let list = elements(longest.value);
     let (order, seen) = appends(table, longest, findings);
-    let (fitting, others): (Vec<&Read<'h>>, Vec<_>) = reads
+    let (prefixes, others): (Vec<&Read<'h>>, Vec<_>) = reads
         .iter()
         .partition(|read| list.starts_with(elements(read.value)));
     for other in &others {
@@ -85,14 +85,14 @@ fn order_key<'h>(
             None => graph.add_all(*txn, &unread, Kind::WriteWrite, key),
         }
     }
-    let mut complete = Vec::new();
-    for read in fitting.iter().filter(|read| read.is_external) {
+    let mut full_readers = Vec::new();
+    for read in prefixes.iter().filter(|read| read.is_external) {
         match next(elements(read.value).len()) {
             Some((at, to)) => graph.add(read.txn, *to, Kind::ReadWrite, key, &list[*at]),
-            None => complete.push(read.txn),
+            None => full_readers.push(read.txn),
         }
     }
-    graph.add_anti_dependencies(&complete, &unread, key);
+    graph.add_anti_dependencies(&full_readers, &unread, key);
 }
 
 /// Checks the elements of a read. Returns the positions and writers of the valid elements, and the

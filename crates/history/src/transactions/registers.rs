@@ -30,7 +30,7 @@ pub(super) fn analyze<'h>(
     for read in external() {
         let version = (read.key, table.version(read.value));
         readers.entry(version).or_default().push(read.txn);
-        if let (Some(_), Some(own)) = (version.1, read.own_write) {
+        if let ((_, Some(_)), Some(own)) = (version, read.own_write) {
             later.entry(version).or_default().push((read.txn, own));
         }
     }
@@ -71,8 +71,10 @@ fn find_stale_reads<'h>(
         let mut writes: Vec<_> = key.versions.iter().filter_map(ended).collect();
         writes.sort_unstable();
         for at in 1..writes.len() {
-            if group(writes[at].1) == group(writes[at - 1].1) {
-                writes[at].1 = writes[at].1.max(writes[at - 1].1);
+            let (_, previous) = writes[at - 1];
+            let (completion, writer) = writes[at];
+            if group(writer) == group(previous) {
+                writes[at] = (completion, writer.max(previous));
             }
         }
         newest.push(writes);
@@ -82,7 +84,7 @@ fn find_stale_reads<'h>(
         let start = (group(read.txn), operations[read.txn].start);
         let ended = &writes[..writes.partition_point(|(end, _)| *end < start)];
         if let (Some(old), Some(&(_, new))) = (table.write(read.key, read.value), ended.last())
-            && [old.txn, new].map(group) == [start.0; 2]
+            && [old.txn, new].map(group) == [group(read.txn); 2]
             && !table.has_failed(old.txn)
             && operations[old.txn].precedes(&operations[new])
         {

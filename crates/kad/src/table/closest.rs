@@ -43,9 +43,9 @@ impl Table {
         let end = out.len() + n;
         for index in self.nearest_first(target) {
             let bucket = self.range_of(index);
-            let room = end - out.len();
+            let needed = end - out.len();
             if bucket.len() > SKETCHED {
-                self.closest_in_large_bucket(bucket, target, room, skip.peer, acquaintances, out);
+                self.closest_in_large_bucket(bucket, target, needed, skip.peer, acquaintances, out);
             } else if let Some(sketch) = self.contacts.sketch(index) {
                 let skipped = skip
                     .at
@@ -53,10 +53,10 @@ impl Table {
                     .map_or(0, |at| bit(at - bucket.start));
                 let eligible = sketch.healthy & !skipped;
                 let at = |slot: usize| self.contacts.peer(bucket.start + slot);
-                if eligible.count_ones() as usize > room {
+                if eligible.count_ones() as usize > needed {
                     let (closest, undecided, left) = sketch.closest(
                         target.high() << self.shared_bits(index),
-                        room as u32,
+                        needed as u32,
                         eligible,
                     );
                     out.extend(set_bits(closest).map(at));

@@ -41,8 +41,8 @@ impl Packet {
             return Some(vec![whole.into()]);
         }
         let overhead = self.fragment(Vec::new()).len() + HEADER_LEN;
-        let room = limit.min(u16::MAX.into()).checked_sub(overhead);
-        let pieces = whole.chunks(room.filter(|&room| room > 0)?);
+        let data_len = limit.min(u16::MAX.into()).checked_sub(overhead);
+        let pieces = whole.chunks(data_len.filter(|&data_len| data_len > 0)?);
         let total = Some(pieces.len()).filter(|&total| total <= MAX_FRAGMENTS)? as u16;
         let fragments = (0..total).zip(pieces).map(|(index, data)| {
             let id = fragment_id.to_be_bytes();

@@ -47,8 +47,8 @@ pub(super) struct Fields<'a>(Vec<(u8, &'a [u8])>);
 impl<'a> Fields<'a> {
     /// Returns the value of a field. If the field repeats, the last one wins, as in the apps.
     pub(super) fn get(&self, tag: u8) -> Option<&'a [u8]> {
-        let field = self.0.iter().rfind(|field| field.0 == tag);
-        field.map(|field| field.1)
+        let field = self.0.iter().rfind(|(other, _)| *other == tag);
+        field.map(|(_, value)| *value)
     }
 
     /// Returns the value of a field if it has exactly `N` bytes.
@@ -62,7 +62,7 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn tags(&self) -> impl Iterator<Item = u8> {
-        self.0.iter().map(|field| field.0)
+        self.0.iter().map(|(tag, _)| *tag)
     }
 }
 

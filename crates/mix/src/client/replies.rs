@@ -65,7 +65,8 @@ impl ReplyKeys {
         identifier: u128,
         payload: Payload,
     ) -> Option<(Mailbox, Vec<u8>)> {
-        let message = self.keys.get(&identifier)?.1.open(payload).ok()?;
+        let (_, key) = self.keys.get(&identifier)?;
+        let message = key.open(payload).ok()?;
         let (replier, _) = self.keys.remove(&identifier)?;
         Some((replier, message))
     }

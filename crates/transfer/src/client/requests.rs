@@ -237,9 +237,9 @@ impl Client {
         let Some(want) = (self.wants.get(&session.root)).filter(|it| it.asked.is_some()) else {
             return Vec::new();
         };
-        let room = (config.root_probes + 1).saturating_sub(want.sent_to.len());
+        let free_probes = (config.root_probes + 1).saturating_sub(want.sent_to.len());
         let others = (session.active()).filter(|it| !want.sent_to.contains(&it.peer));
-        Vec::from_iter(others.take(room).map(|it| (session.root, it.peer)))
+        Vec::from_iter(others.take(free_probes).map(|it| (session.root, it.peer)))
     }
 
     /// Sends want-haves for the waiting wants to sources that may lack blocks, and for roots to a
@@ -271,9 +271,9 @@ impl Client {
                 .collect();
             for source in session.active().filter(is_partial) {
                 let link = self.links.get_mut(&source.peer);
-                let room = link.map_or(0, |it| it.free_probes(now, config));
+                let free_probes = link.map_or(0, |it| it.free_probes(now, config));
                 let unsent = wants.iter().filter(|(_, it)| it.is_new_to(source.peer));
-                probes.extend(unsent.take(room).map(|(cid, _)| (*cid, source.peer)));
+                probes.extend(unsent.take(free_probes).map(|(cid, _)| (*cid, source.peer)));
             }
         }
         for (cid, peer) in probes {

@@ -73,7 +73,7 @@ impl Client {
         sent_to.retain(|peer| *peer != from);
         want.asked = None;
         let fetches = want.fetches.clone();
-        let mut revived = Vec::new();
+        let mut to_requeue = Vec::new();
         self.withdraw(&cid, &sent_to, env);
         for fetch in &fetches {
             let Some(session) = self.sessions.get_mut(fetch) else {
@@ -84,7 +84,7 @@ impl Client {
             session.progressed(now);
             let is_swarming = session.is_swarming();
             if let Some(source) = session.source(from) {
-                revived
+                to_requeue
                     .extend((is_swarming && source.state == State::Unconfirmed).then_some(*fetch));
                 source.has_delivered = true;
             }
@@ -103,7 +103,7 @@ impl Client {
             });
         }
         // The source has answered a speculative want, so it can be asked for the other blocks too.
-        revived
+        to_requeue
             .into_iter()
             .for_each(|fetch| self.requeue_stuck(fetch));
         if cid.codec() == RAW {
@@ -238,13 +238,13 @@ impl Client {
             return;
         };
         want::add(&mut want.tried, from);
-        let had_promised = want.haves.contains(&from);
+        let had_sent_have = want.haves.contains(&from);
         want.haves.retain(|have| *have != from);
         let was_asked = want.asked == Some(from);
         let fetches = want.fetches.clone();
         if was_asked {
             if let Some(link) = self.links.get_mut(&from) {
-                if had_promised {
+                if had_sent_have {
                     // The source would repeat its HAVE at once and keep the want from other
                     // sources.
                     want.sent_to.retain(|sent_to| *sent_to != from);
@@ -263,10 +263,11 @@ impl Client {
             let Some(session) = self.sessions.get_mut(&fetch) else {
                 continue;
             };
-            if let Some((source, theirs)) = session.source(from).zip(env.server.want_of(from, &cid))
+            if let Some((source, peer_want)) =
+                session.source(from).zip(env.server.want_of(from, &cid))
             {
                 // The peer's wants may have arrived before we knew that the block is in our DAG.
-                source.on_want(theirs.is_of_member());
+                source.on_want(peer_want.is_of_member());
             }
             let misses = session.source(from).map_or(0, Source::on_miss);
             env.cx.step(session.operation(), |step| {

@@ -175,8 +175,9 @@ impl Client {
                 .map_or(MAX_MEMBERS, |size| (size / BYTES_PER_MEMBER) as usize);
             // Seeders get every want, and the other members rotate. This uses 64 bits, because
             // `Want::order` can exceed `usize` in a browser.
-            let turn = want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
-            sources.rotate_left(turn as usize);
+            let rotation =
+                want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
+            sources.rotate_left(rotation as usize);
             sources.sort_by_key(|source| source.is_fetching());
             sources.truncate(limit.clamp(MIN_MEMBERS, MAX_MEMBERS));
         }

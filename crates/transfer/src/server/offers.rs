@@ -40,7 +40,7 @@ pub(super) struct Member {
     /// The number of offers that have timed out.
     overdue: usize,
     /// The sequence number of the latest offer to this member.
-    turn: u64,
+    last_offer: u64,
     /// The time of the member's latest offer, or of joining.
     served: Time,
     /// The time to upload 1 MiB, as reported by the member.
@@ -95,8 +95,8 @@ impl Offers {
     }
 
     /// Returns how many offers were made since the latest to `member`, and at least 1.
-    pub(super) fn turns_since(&self, member: &Member) -> u64 {
-        1 + self.issued - member.turn
+    pub(super) fn offers_since(&self, member: &Member) -> u64 {
+        1 + self.issued - member.last_offer
     }
 
     /// Returns whether `member` can be passed over without starving it.
@@ -188,7 +188,7 @@ impl Offers {
             is_sent: false,
             until: start + self.uplink.spacing(size),
         };
-        member.turn = offer.number;
+        member.last_offer = offer.number;
         member.served = now;
         member.offers.insert(block.cid, offer);
         self.open.insert(offer.number, (peer, block.cid));

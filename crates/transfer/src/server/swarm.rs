@@ -52,8 +52,9 @@ impl Server {
         let Some(list) = self.clients.get_mut(&peer) else {
             return;
         };
-        let is_early = |want: &Want| want.is_of_member() && !self.offers.contains(peer, &want.cid);
-        for want in list.withdraw_queued(is_early) {
+        let is_unoffered =
+            |want: &Want| want.is_of_member() && !self.offers.contains(peer, &want.cid);
+        for want in list.withdraw_queued(is_unoffered) {
             self.offers.forget_overdue(peer);
             let cid = want.cid;
             let kind = WantKind::Have;
@@ -110,14 +111,14 @@ impl Server {
     /// - it has not shown how fast it uploads, while we have such a block, for at most one round.
     fn next(&self, must_wait: impl Fn(Peer) -> bool, now: Time, config: &Config) -> Option<Peer> {
         let members = self.offers.members().len() as u64;
-        let has_new = LazyCell::new(|| self.wanted.iter().any(|it| self.is_new(it)));
+        let has_rare = LazyCell::new(|| self.wanted.iter().any(|it| self.is_rare(it)));
         let rank = |(peer, member): &(Peer, &Member)| {
-            let turns = self.offers.turns_since(member);
+            let offers_waited = self.offers.offers_since(member);
             (
-                self.offers.is_slow(member) && *has_new,
+                self.offers.is_slow(member) && *has_rare,
                 member.has_offers(),
-                member.upload_time.is_none() && turns < members && *has_new,
-                Reverse(turns * self.wantlist_len(*peer) as u64),
+                member.upload_time.is_none() && offers_waited < members && *has_rare,
+                Reverse(offers_waited * self.wantlist_len(*peer) as u64),
             )
         };
         let candidates = self.offers.candidates(now, config.wantlist);
@@ -141,7 +142,7 @@ impl Server {
     }
 
     /// Returns whether a block is still rare: most members want it, and we have rarely sent it.
-    fn is_new(&self, (cid, wanted): (&Cid, &Wanted)) -> bool {
+    fn is_rare(&self, (cid, wanted): (&Cid, &Wanted)) -> bool {
         wanted.is_stored
             && wanted.by.len() > self.offers.members().len() / 2
             && self.offers.uploads(cid) < FIRST_UPLOADS
