@@ -19,7 +19,7 @@ use crate::policy::{CONNECT_TIMEOUT, DIAL_INTERVAL, MAX_DIALLED, Outcome, Policy
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One write in this many asks for a response. BlueZ queues writes without response without a
-/// limit; a response shows that those before it have left, which gives back-pressure.
+/// limit; a response shows that all earlier writes were transmitted, which gives back-pressure.
 const CONFIRM_EVERY: usize = 8;
 
 /// Failed scans in a row that are tolerated. After a daemon has crashed, its scan blocks new ones

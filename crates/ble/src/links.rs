@@ -36,6 +36,7 @@ impl Links {
 #[derive(Default)]
 pub(crate) struct Table {
     links: BTreeMap<LinkId, Link>,
+    /// The most recently assigned link id.
     next: LinkId,
     events: VecDeque<RadioEvent>,
     /// Wakes the task that waits in `poll_event`.

@@ -169,6 +169,7 @@ impl Account {
         self.people.details(contact)
     }
 
+    /// Emits a presence event (`Here` or `Gone`) for a known peer.
     fn report(&mut self, who: &Who, event: fn(Contact) -> Event) {
         let person = self.people.get(who);
         let contact = person.map(|person| self.people.contact(who, person));

@@ -184,6 +184,7 @@ impl Chat {
         }
     }
 
+    /// Builds the group update that removes the member `gone`.
     fn removal(&self, id: &str, group: &Group, gone: &Who) -> Message {
         let update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
         self.with_members(update, id, "REMOVE", &BTreeSet::from([gone.clone()]))

@@ -301,6 +301,7 @@ impl Chat {
         }
     }
 
+    /// Sends an ACK with `status` on the path by which `message` arrived, if the message has an id.
     fn answer(&mut self, sender: &Sender, message: &Message, status: &str, cx: &mut Cx<'_, Self>) {
         match message.get("MESSAGE_ID") {
             Some(id) if sender.is_by_mail => self.mail_ack(&sender.who, id, status, cx),

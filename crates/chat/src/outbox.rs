@@ -213,7 +213,7 @@ impl Chat {
         }
     }
 
-    /// Returns whether the outbox has room, and refuses the current command if it has none.
+    /// Returns whether the outbox has capacity, and refuses the current command if it is full.
     pub(crate) fn require_room(&self, cx: &mut Cx<'_, Self>) -> bool {
         let limit = cx.config().outbox;
         let has_room = self.outbox.pending.len() < limit;

@@ -188,7 +188,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Evicts the longest-absent follower if it has been away for `FOLLOWER_TIMEOUT`. Returns
+    /// Evicts the longest-absent follower if it has been offline for `FOLLOWER_TIMEOUT`. Returns
     /// whether it did.
     fn make_room_to_follow(&mut self, cx: &mut Cx<'_, Self>) -> bool {
         // A remote contact can read posts without ever being present.

@@ -47,7 +47,7 @@ pub enum Request {
         entry: Option<u64>,
         /// The idempotency key.
         key: String,
-        /// The time until it expires.
+        /// The remaining lifetime (TTL) of the message.
         life: Duration,
         /// The message, neither signed nor encrypted.
         message: Message,
@@ -132,7 +132,7 @@ impl Chat {
     }
 
     /// Makes the owner of `key` a remote contact, or gives a saved one its handle. `name` is used
-    /// until the contact announces itself. Returns false if there is no room.
+    /// until the contact announces itself. Returns false if the contact table is full.
     pub fn add_remote(
         &mut self,
         (key, name): (Public, &str),
@@ -217,8 +217,8 @@ impl Chat {
         });
     }
 
-    /// Reports that the mail service had no room for a message. The next announcement repeats the
-    /// request.
+    /// Reports that the mail service rejected a message because its outbox was full. The request is
+    /// retried when the announcement timer next fires.
     pub fn on_mail_rejected(&mut self, entry: u64, to: Public) {
         self.mail_outbox.open.remove(&(entry, to));
     }

@@ -1,4 +1,4 @@
-//! Messages as files, for peers that never meet. Such a file is a *bundle*.
+//! Messages as files, for peers that have no network path to each other. Such a file is a *bundle*.
 //!
 //! ```
 //! use peerglass_net::{State, World};

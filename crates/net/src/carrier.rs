@@ -80,8 +80,8 @@ pub trait Carrier: Send {
         false
     }
 
-    /// Returns the number of peers among which this one hides, if the transport can tell. It is
-    /// shown by [`Net::transports`](crate::Net::transports) and in the metric `anonymity_set`.
+    /// Returns the size of this peer's anonymity set, if the transport knows it. It is shown by
+    /// [`Net::transports`](crate::Net::transports) and in the metric `anonymity_set`.
     fn anonymity_set(&self) -> Option<usize> {
         None
     }

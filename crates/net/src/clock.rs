@@ -8,7 +8,9 @@ use peerglass_core::Time;
 /// the system clock is set back, this one keeps advancing, because timers would otherwise stall.
 #[derive(Debug)]
 pub(crate) struct Clock {
+    /// The last reading of this clock.
     now: Time,
+    /// The monotonic time of that reading.
     at: Instant,
 }
 

@@ -98,7 +98,7 @@ pub struct TransportStatus {
     pub about: Option<About>,
     /// The reason why it cannot be used now. `None`: it is up.
     pub problem: Option<String>,
-    /// The number of peers among which this one hides, if the transport can tell.
+    /// The size of this peer's anonymity set, if the transport knows it.
     pub anonymity_set: Option<usize>,
 }
 

@@ -95,7 +95,8 @@ pub enum TicketError {
 
 impl Net {
     /// Limits a resource: [`FORWARDED`], [`HELD`], [`CALLS`], or a name that the application
-    /// [charges](Self::charge) itself. The allowance is stored, and what was used stays used.
+    /// [charges](Self::charge) itself. The allowance is stored, and earlier usage still counts
+    /// against it.
     pub fn set_allowance(&self, resource: impl Into<String>, allowance: Allowance) {
         let request = Request::SetAllowance(resource.into(), Some(allowance));
         self.notify(endpoint::Request::Credits(request));
@@ -123,8 +124,8 @@ impl Net {
         }
     }
 
-    /// Charges `who` for `amount` units of a resource. When this returns, no restart gives them
-    /// back. A resource without an allowance is free.
+    /// Charges `who` for `amount` units of a resource. When this returns, the charge is durable. A
+    /// resource without an allowance is free.
     ///
     /// # Errors
     ///
@@ -234,7 +235,7 @@ impl Net {
     /// # Errors
     ///
     /// Fails if the issuer refuses it, or does not answer within `timeout`. Trying again is safe:
-    /// if the first attempt has counted, the error is [`InvalidTicket::AlreadyCredited`].
+    /// if the first attempt succeeded, the error is [`InvalidTicket::AlreadyCredited`].
     pub async fn redeem_ticket(
         &self,
         ticket: &AccessTicket,

@@ -86,7 +86,8 @@ impl Net {
                 }
             };
             self.notify_dialling(request);
-            // Waiting for the peer keeps a discovery that is always ready from flooding it.
+            // This round trip to the driver provides back-pressure, so that a discovery that is
+            // always ready cannot flood the driver.
             self.transports().await?;
         }
     }

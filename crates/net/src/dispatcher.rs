@@ -148,7 +148,7 @@ pub(crate) enum Action {
     Wake(Duration, oneshot::Sender<()>),
     Now(oneshot::Sender<Duration>),
     Metrics(oneshot::Sender<String>),
-    /// Reports for each transport the number of peers among which this one hides, if known.
+    /// Reports the size of each transport's anonymity set, if known.
     AnonymitySets(oneshot::Sender<Vec<Option<usize>>>),
     /// Reports why this contact could not be dialled.
     Failures(Public, oneshot::Sender<Vec<DialFailure>>),
@@ -397,6 +397,7 @@ impl Dispatcher {
         self.replaced.insert(old, new);
     }
 
+    /// Answers the caller of `send` with the message's id and a receiver of its delivery state.
     fn queued(&mut self, tag: u64, key: (Public, Id), state: State) {
         if self.watched.len() >= self.next_sweep {
             self.watched.retain(|_, sender| !sender.is_closed());
@@ -432,7 +433,8 @@ impl Dispatcher {
         }
     }
 
-    /// Queues an item for the application. If that has ended, messages return at the next start.
+    /// Queues an item for the application. If the application has ended, messages are redelivered
+    /// at the next start.
     fn enqueue(&self, item: Incoming) {
         let kind = match self.queues.upgrade().and_then(|queues| queues.push(item)) {
             Some(Incoming::Request(request)) => {

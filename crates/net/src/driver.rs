@@ -83,7 +83,8 @@ pub(crate) struct Parts {
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
     pub(crate) dispatcher: Dispatcher,
     pub(crate) call_receiver: mpsc::UnboundedReceiver<Call>,
-    /// Calls that are not worth waking a thread for. They come before the next inputs.
+    /// Non-urgent calls, which do not wake the driver. They are handled before the next batch of
+    /// inputs.
     pub(crate) idle_receiver: mpsc::UnboundedReceiver<Call>,
     pub(crate) recorder: BoxedRecorder,
     pub(crate) problems: watch::Sender<Problems>,
@@ -106,7 +107,8 @@ pub(crate) struct Driver {
     down: BTreeSet<u8>,
     /// Inputs that arose while effects were carried out.
     waiting: VecDeque<Input>,
-    /// Signals from the start, which wait for the application's first calls.
+    /// Transport signals received during startup. They are handled after the application's first
+    /// calls.
     early: Vec<Input>,
 }
 
@@ -252,6 +254,7 @@ impl Driver {
         }
     }
 
+    /// Returns whether the endpoint is waiting for any transport to become writable.
     fn awaits_room(&self) -> bool {
         self.monitors.iter().any(LinkMonitor::awaits_room)
     }
@@ -576,6 +579,7 @@ impl Driver {
         self.parts.dispatcher.on_event(event);
     }
 
+    /// Returns whether the transport can accept a frame now.
     fn has_room(&mut self, carrier: u8) -> bool {
         // This frame must not overtake a refused one, even if the transport has room again.
         let is_refused = |it: &Input| matches!(it, Input::Refused(_, it) if it.carrier == carrier);

@@ -181,8 +181,8 @@ impl<P: Protocol> Host<P> {
         Poll::Ready(Ok(()))
     }
 
-    /// Discards the pending outputs. After a failed write, they would announce a state that a
-    /// restart forgets.
+    /// Discards the pending outputs. After a failed write, they would announce state that is not
+    /// durable.
     fn discard_outputs(&mut self) {
         (self.batch, self.held) = (Batch::default(), None);
     }

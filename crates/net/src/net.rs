@@ -346,7 +346,8 @@ impl Net {
     /// Fails if the contact does not answer. The error names each failed dial and its reason, such
     /// as a proxy's refusal or an untrusted certificate.
     pub async fn reach(&self, to: Public, timeout: Duration) -> Result<(), ReachError> {
-        // An empty topic is answered by the peer itself.
+        // A request with an empty topic is a ping, which the remote endpoint answers without its
+        // application.
         let Err(error) = self.ask(to, "", Bytes::new(), timeout, true).await else {
             return Ok(());
         };

@@ -279,7 +279,7 @@ impl Server {
         self.net.notify(endpoint::Request::Services(taken));
     }
 
-    /// Returns the switch for the service's health, which other tasks can use meanwhile.
+    /// Returns a handle that sets the service's health, which other tasks can use meanwhile.
     #[must_use]
     pub fn health(&self) -> Health {
         Health {

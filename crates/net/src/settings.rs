@@ -173,9 +173,9 @@ impl Settings {
         self
     }
 
-    /// Remembers the idempotency keys of only the last `max` finished messages, and leaves none at
-    /// their receivers. An older key then makes a new message. By default, each key takes memory at
-    /// both ends for weeks.
+    /// Remembers the idempotency keys of only the last `max` finished messages, and their receivers
+    /// retain none. A send with an older key is then not deduplicated. By default, each key takes
+    /// memory at both ends for weeks.
     #[must_use]
     pub fn max_keys(mut self, max: usize) -> Self {
         self.max_keys = Some(max);

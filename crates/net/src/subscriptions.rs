@@ -92,8 +92,8 @@ impl Net {
     ///
     /// # Errors
     ///
-    /// If the topic is invalid, the message is too long, it is private and no transport is, or
-    /// there is no room for one of the subscribers. None of them gets the message then.
+    /// If the topic is invalid, the message is too long, it is private and no transport is, or the
+    /// queue for one of the subscribers is full. None of them gets the message then.
     pub async fn publish(
         &self,
         topic: impl Into<String>,
@@ -154,17 +154,17 @@ impl Publication {
         self
     }
 
-    /// Waits for room: for `timeout`, or with `None` without a limit. Then it fails, or
+    /// Waits for outbox capacity: for `timeout`, or with `None` without a limit. Then it fails, or
     /// [skips](Self::skip_full). It does so at once if even an empty outbox would be too small.
     ///
-    /// Publications get room at a subscription in the order of their first polls. Dropping the
-    /// future withdraws one, unless it has got room by then.
+    /// Waiting publications are queued for a subscription in the order of their first polls.
+    /// Dropping the future withdraws one, unless it is already queued.
     pub fn wait(mut self, timeout: impl Into<Option<Duration>>) -> Self {
         (self.0.waits, self.0.timeout) = (true, timeout.into());
         self
     }
 
-    /// Leaves out the subscribers for which there is no room, instead of failing.
+    /// Leaves out the subscribers whose queues are full, instead of failing.
     pub fn skip_full(mut self) -> Self {
         self.0.skips_full = true;
         self
@@ -174,8 +174,8 @@ impl Publication {
     /// subscriptions that are online. It may have up to 1 MiB, and no key or expiry.
     ///
     /// The call waits while a subscriber is behind, unless a slow one is
-    /// [skipped](Self::skip_full). It may return before the publication has left, with the count of
-    /// an earlier one on its topic.
+    /// [skipped](Self::skip_full). It may return before the publication is sent, with the
+    /// subscriber count of an earlier one on its topic.
     #[doc(alias = "durable")]
     pub fn transient(mut self) -> Self {
         if self.0.transient.is_empty() {
@@ -248,7 +248,8 @@ impl Subscriber {
                 let body = headers.body.take()?;
                 let loaded = body.load();
                 if loaded.is_none() && !body.is_discarded() {
-                    // The peer has stopped or its disk has failed. No message may overtake this.
+                    // The peer has stopped or its disk has failed. Close the subscription, so that
+                    // no later message is delivered before this one.
                     self.close();
                 }
                 letter.body = loaded?;
@@ -265,6 +266,8 @@ impl Subscriber {
         Some(next)
     }
 
+    /// Buffers the endpoint's replies until an item is ready, and returns the locked reader.
+    /// Returns `None` if the subscription is closed or the peer has stopped.
     async fn read_ahead(&self) -> Option<MutexGuard<'_, Reader>> {
         let mut reader = self.reader.lock().await;
         while !self.is_closed.load(Ordering::Relaxed) {

@@ -26,7 +26,7 @@ use crate::backend::{CHARACTERISTIC, SERVICE, payload_limit};
 use crate::error::Cause;
 use crate::links::Links;
 
-/// Notifies all subscribers. BlueZ replaces it at each subscription.
+/// The handle that notifies all subscribers. BlueZ replaces the handle at each subscription.
 type Notifier = Arc<Mutex<Option<CharacteristicNotifier>>>;
 
 pub(super) struct Server {

@@ -53,6 +53,7 @@ pub struct Share {
     pub ticket: String,
     /// The current stage.
     pub stage: Stage,
+    /// The other peer of the transfer.
     with: Who,
     /// The time at which the share expires.
     until: Time,

@@ -38,7 +38,8 @@ impl Roster {
         let is_fresh = is_proved || stamp > person.stamp;
         if is_proved {
             person.challenge = None;
-            // Start times of the old clock would hide the next restarts.
+            // A restart is detected by a later start time, so forget the start time that was
+            // recorded before the peer's clock was set back.
             person.started = None;
         }
         if is_fresh {

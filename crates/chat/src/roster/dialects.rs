@@ -85,7 +85,8 @@ impl Roster {
         for (who, person) in self.people.iter() {
             let is_needed = match kind {
                 Kind::Profile => true,
-                // The older dialect is kept alive by the answers to its own announcements.
+                // A legacy peer needs no PING: the replies to its own announcements act as
+                // keepalives.
                 Kind::Ping => !person.is_legacy,
                 // Some of these programs ignore a user permanently after a REVOKE.
                 _ => false,

@@ -279,7 +279,7 @@ impl Roster {
         }
         if has_appeared {
             self.warn_of_new_key(who, cx);
-            // A member's name must outlast a restart, like the group.
+            // Groups are persisted, so the names of their members must be persisted too.
             if self.groups.values().any(|group| group.has(who)) {
                 self.save_person(who, true, cx);
             }

@@ -1,4 +1,5 @@
-//! The transport `anywhere`: contacts meet through the public IPFS DHT and its relays.
+//! The transport `anywhere`: contacts find and reach each other through the public IPFS DHT and its
+//! relays.
 //!
 //! It wraps [`Libp2p`] on a node with a throwaway peer ID. The address on the card is a random
 //! secret that never changes, and the node announces itself under a hash of it and the hour.
@@ -41,7 +42,8 @@ const SECRET_LEN: usize = 16;
 /// Maximum number of secrets that are searched for, and of concurrent lookups.
 const MAX_SEARCHES: usize = 1_024;
 const MAX_LOOKUPS: usize = 4;
-/// The first and the longest pause before a lookup. A contact that comes back online searches too.
+/// The initial and the maximum backoff before a lookup. The maximum can be long, because a contact
+/// that comes back online starts a lookup of its own.
 const LOOKUP_DELAYS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(300)];
 
 pub(crate) struct Anywhere {
@@ -54,7 +56,9 @@ pub(crate) struct Anywhere {
     places: Vec<Address>,
     searches: BTreeMap<Address, Search>,
     tasks: JoinSet<()>,
+    /// Limits the number of concurrent DHT lookups.
     lookups: Arc<Semaphore>,
+    /// The sending end of `progress`, cloned for each lookup task.
     report: mpsc::Sender<Progress>,
     progress: mpsc::Receiver<Progress>,
 }
@@ -81,7 +85,7 @@ impl Anywhere {
         let secret = peerglass_node::blocking(move || load_secret(&owned)).await;
         let shown = folder.display();
         let secret = secret.map_err(|why| format!("cannot use the secret in {shown}: {why}"))?;
-        // Whether the peer shows itself on the LAN is up to the transport `lan`.
+        // mDNS is off, because only the transport `lan` may advertise the peer on the LAN.
         let options = || Options {
             mdns: Some(false),
             ..Options::new(&folder)

@@ -56,7 +56,7 @@ pub struct Ble {
     /// For each peer that has not answered: the last frame, and how many copies of it were sent.
     unanswered: BTreeMap<Address, (Bytes, usize)>,
     signals: VecDeque<Signal>,
-    /// The task that waits for room.
+    /// Wakes the task that waits in `poll_ready` for send capacity.
     send_waker: Option<Waker>,
 }
 

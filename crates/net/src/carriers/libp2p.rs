@@ -90,7 +90,8 @@ impl Libp2p {
         Ok(Self::for_kind("mail", node, Some(folder)).await?)
     }
 
-    /// Runs the transport on `node` for frames of one `kind`. Peers of different kinds do not meet.
+    /// Runs the transport on `node` for frames of one `kind`. The kind names the stream protocol,
+    /// so only peers of the same kind exchange frames.
     pub(crate) async fn for_kind(
         kind: &'static str,
         node: Node,

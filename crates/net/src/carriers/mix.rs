@@ -2,7 +2,7 @@
 //!
 //! A task runs the client of [`peerglass_mix`], and sends cover traffic for as long as the
 //! transport is open. The transport declares itself private only if it was given a minimum
-//! anonymity set, and then keeps that promise: while fewer clients are online, it is down.
+//! anonymity set, and then enforces that minimum: while fewer clients are online, it is down.
 //!
 //! The *anonymity set* is the number of clients online. The *directory* lists the mixnet's nodes,
 //! and is signed by its *authority*. A client connects only to its *provider*, the node that keeps
@@ -86,7 +86,8 @@ impl Mix {
 impl Carrier for Mix {
     fn about(&self) -> About {
         let traffic = self.directory.traffic();
-        // In each direction a frame waits for its turn, and at three mixes.
+        // In each direction a frame waits for the client's next send slot, and is delayed at three
+        // mixes.
         let typical = (traffic.send_interval + traffic.delay * 3) * 2;
         About {
             is_private: self.is_private,

@@ -1,7 +1,7 @@
-//! [`Overflows`]: counts what the tasks of a transport drop or refuse for lack of room.
+//! [`Overflows`]: counts the frames and connections that a transport drops or refuses at a limit.
 //!
 //! Counting wakes no task. The driver collects the count when it next has work, and logs one line
-//! for all of it.
+//! for the total.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -14,8 +14,8 @@ use super::backpressure::{self, Backpressure};
 
 /// The target queueing delay.
 const DELAY: Duration = Duration::from_millis(125);
-/// A link that takes nothing for this long may be dead. It then exerts no back-pressure, which
-/// would hold up the frames that dial other addresses.
+/// A link that dequeues no frame for this long may be dead. It then stops exerting back-pressure,
+/// because that would block the frames that trigger dials to other addresses.
 const STALL: Duration = Duration::from_secs(5);
 /// Bounds the memory for a peer that reads nothing.
 const MAX_BYTES: usize = 64 << 20;
@@ -55,7 +55,7 @@ impl Sender {
             || backpressure::has_capacity(&self.frames) && backlog.has_room(now)
     }
 
-    /// Returns the number of bytes that the link takes in [`DELAY`].
+    /// Returns the number of bytes that the link sends in [`DELAY`].
     pub(super) fn budget(&self) -> usize {
         lock(&self.backlog).budget(Instant::now())
     }
@@ -104,6 +104,7 @@ impl Receiver {
         self.frames.is_closed()
     }
 
+    /// Removes a dequeued frame from the backlog, and wakes the driver.
     fn count(&self, frame: &[u8]) {
         lock(&self.backlog).take(frame.len(), Instant::now());
         self.backpressure.wake();
@@ -115,7 +116,8 @@ struct Backlog {
     bytes: usize,
     /// With fewer bytes than this, the queue has room whatever its rate.
     min_bytes: usize,
-    /// Bytes taken per second as of `measured`: a moving average with a time constant of a second.
+    /// Bytes dequeued per second as of `measured`: a moving average with a time constant of a
+    /// second.
     rate: f64,
     measured: Instant,
 }

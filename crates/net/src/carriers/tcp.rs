@@ -1,8 +1,9 @@
 //! [`Tcp`]: a TCP stream that keeps little unsent data in the kernel.
 //!
-//! A send buffer holds minutes of data for a slow link, and nothing overtakes what is in it.
-//! `TCP_NOTSENT_LOWAT` limits only the bytes that have not been transmitted, so unlike a small
-//! buffer it leaves the congestion window alone. `socket2` offers it on Linux and Android.
+//! A send buffer holds minutes of data for a slow link, and urgent frames would wait behind that
+//! data (head-of-line blocking). `TCP_NOTSENT_LOWAT` limits only the bytes that have not been
+//! transmitted, so unlike a small buffer it leaves the congestion window alone. `socket2` offers it
+//! on Linux and Android.
 
 use std::io;
 use std::pin::Pin;

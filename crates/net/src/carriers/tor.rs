@@ -57,7 +57,7 @@ pub(crate) type Keys = TorOptions;
 const QUEUE: usize = 256;
 /// The maximum number of links, unless `max_peers` is lower.
 const MAX_LINKS: usize = 256;
-/// The prefix of an inbound link's address. Tor does not tell who has connected.
+/// The prefix of an inbound link's address. Tor does not reveal the remote peer's address.
 const INBOUND: &str = "inbound/";
 
 /// The reason why the transport `tor` cannot start, with the remedy.
@@ -78,7 +78,7 @@ struct Link {
     number: u64,
     frames: queue::Sender,
     task: AbortHandle,
-    /// Whether tor has connected it, or for an inbound link, whether a frame has arrived.
+    /// Whether tor has established the connection. An inbound link is open from its first frame.
     is_open: bool,
     /// The value of [`Tor::clock`] when its last frame arrived.
     last_active: u64,
@@ -118,6 +118,7 @@ pub struct Tor {
     /// The reasons for lost addresses, until the driver takes them.
     failures: BTreeMap<Address, DialFailure>,
     reports: mpsc::Receiver<Report>,
+    /// The sending end of `reports`, cloned for each link task.
     report: mpsc::Sender<Report>,
     /// Wakes the driver when a full queue has room again.
     backpressure: Backpressure,

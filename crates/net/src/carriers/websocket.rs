@@ -154,8 +154,8 @@ impl WebSocket {
         Ok(self)
     }
 
-    /// Also listens at `address`. The card then follows this machine's addresses, unless another is
-    /// [announced](Self::announce).
+    /// Also listens at `address`. The card then lists this machine's current addresses, unless
+    /// another address is [announced](Self::announce).
     ///
     /// # Errors
     ///
@@ -241,7 +241,8 @@ impl WebSocket {
         if !prefixes.iter().any(|prefix| to.starts_with(prefix)) {
             return Err(format!("the connection to {to} is closed"));
         }
-        // An address on a user's card would bypass the tickets, and expose this machine.
+        // Dialling a plain address from a contact's card would bypass the tickets, and expose this
+        // machine.
         if self.is_covert_only && !to.starts_with(ADDRESS_PREFIX) {
             if !self.failures.contains_key(to) {
                 self.fail(Arc::clone(to), &DialError::Hidden);

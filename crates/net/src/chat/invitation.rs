@@ -64,7 +64,7 @@ pub enum InvitationError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Friend {
     pub(super) card: Card,
-    /// The pass of the contact's invitation. Zeros: the contact has used this user's instead.
+    /// The pass of the contact's invitation. It is all zeros if this user was the inviter.
     pub(super) pass: Pass,
 }
 

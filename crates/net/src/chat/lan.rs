@@ -340,7 +340,8 @@ impl Lan {
     pub async fn next(&mut self) -> Result<Notice, NetError> {
         loop {
             if let Some(notice) = self.notices.pop_front() {
-                // Restored transfers wait until here, so that a covert chat never starts them.
+                // Restored transfers start here and not in `start_as`, where it is not yet known
+                // whether the chat is covert. A covert chat must never start them.
                 if let Notice::Event(Event::File(file)) = &notice {
                     self.reconcile_transfers();
                     self.decline_revealing_share(file.number)?;

@@ -125,7 +125,7 @@ impl Legacy {
 
     fn save(&self) {
         let lines = self.friends.iter().map(|friend| format!("{friend}\n"));
-        // After a failure, the list still holds until this program exits.
+        // If the write fails, the list in memory remains valid until this program exits.
         let _ = peerglass_store::private::replace(&self.file, lines.collect::<String>().as_bytes());
     }
 }

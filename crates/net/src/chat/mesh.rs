@@ -27,7 +27,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 const TRANSMIT_DELAY: Duration = Duration::from_millis(300);
 /// The length from which a post is compressed, in bytes.
 const COMPRESSED_FROM: usize = 100;
-/// The maximum number of posts that wait for their turn.
+/// The maximum number of posts that are queued by the rate limiter.
 const MAX_HELD: usize = 256;
 /// The longest nickname, in bytes.
 const LONGEST_NICKNAME: usize = 64;
@@ -160,8 +160,8 @@ impl MeshChat {
         poll_fn(|cx| self.poll_next(cx)).await
     }
 
-    /// Saves the state, sends the queued packets and says goodbye. Undelivered messages are sent
-    /// after the next start. [Held posts](Self::holds_posts) leave at once.
+    /// Saves the state, sends the queued packets and announces the departure. Undelivered messages
+    /// are sent after the next start. [Held posts](Self::holds_posts) are sent at once.
     ///
     /// # Errors
     ///
@@ -185,9 +185,9 @@ impl MeshChat {
         self.account.has_events() || self.holds_posts() || self.driver.mesh().pending() > 0
     }
 
-    /// Returns whether posts wait for their turn. While other BitChat clients are present, four
-    /// leave at once and then one a second, because iPhones drop the rest. Each is reported as
-    /// [`Event::Said`] when it leaves.
+    /// Returns whether the rate limiter has queued any posts. While other BitChat clients are
+    /// present, a burst of four is sent and then one a second, because iPhones drop the rest. Each
+    /// is reported as [`Event::Said`] when it is sent.
     #[must_use]
     pub fn holds_posts(&self) -> bool {
         !self.held.is_empty()
@@ -267,7 +267,7 @@ impl MeshChat {
                 self.driver.command(protocol::Command::Rename(name));
                 self.account.emit(Event::Me(self.me()));
             }
-            // The mesh announces itself on each new link, and `close` says goodbye.
+            // The mesh announces itself on each new link, and `close` announces the departure.
             Command::Announce | Command::Leave => {}
             other => return Err(unsupported(&other)),
         }
@@ -292,7 +292,7 @@ impl MeshChat {
         Ok(())
     }
 
-    /// Sends the held posts whose turn it is.
+    /// Sends as many queued posts as the rate limit allows.
     fn release_posts(&mut self) {
         while self.holds_posts()
             && (self.driver.mesh().present().all(|it| it.is_peerglass)
@@ -454,6 +454,7 @@ impl MeshChat {
         }
     }
 
+    /// Updates the delivery state of a history entry, if `to` is its recipient.
     fn advance(&mut self, entry: u64, to: PeerId, delivery: Delivery) {
         if let Some(key) = self.receiver(entry, to) {
             self.account.advance(entry, key, delivery);

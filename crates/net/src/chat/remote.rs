@@ -154,7 +154,7 @@ impl Remote {
         self.send_queue.push(Job::Accept(received));
     }
 
-    /// Stops the `Net`, once the latest messages have left.
+    /// Stops the `Net`, once the latest messages have been sent.
     pub(super) async fn close(self) {
         self.send_queue.finish().await;
         self.net.close().await;

@@ -59,7 +59,8 @@ impl SendQueue {
         let _ = self.jobs.send(job);
     }
 
-    /// Completes all jobs, and gives the latest messages a moment to leave this machine.
+    /// Completes all jobs, and waits up to [`LINGER`] for the latest messages to be delivered or
+    /// stored at a relay.
     pub(super) async fn finish(self) {
         drop(self.jobs);
         let _ = self.task.await;
@@ -100,7 +101,8 @@ async fn run(
     let _ = timeout_at(last_sent + LINGER, watchers.join_all()).await;
 }
 
-/// Waits until a message no longer needs this peer to be online, and reports who holds it.
+/// Waits until a message no longer needs this peer to be online, and reports the relay that stores
+/// it, if any.
 async fn watch(mut sent: Sent, entry: Option<u64>, to_chat: mpsc::UnboundedSender<Report>) {
     let has_left = |state: &State| state.is_final() || matches!(state, State::Held { .. });
     let state = sent.state.wait_for(has_left).await.map(|state| *state);

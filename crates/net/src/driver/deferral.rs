@@ -39,8 +39,9 @@ pub(crate) fn policy(interval: Duration) -> Policy<Endpoint> {
     }
 }
 
-/// Returns whether all earlier saves must be on disk before `output` takes effect. That a message
-/// is delivered is a fact about the receiver's disk, whatever happens to this one.
+/// Returns whether all earlier saves must be on disk before `output` takes effect. A `Delivered`
+/// event need not wait: it reports that the receiver has stored the message, which stays true even
+/// if this peer crashes.
 fn depends_on_saves(output: &Output<Endpoint>) -> bool {
     match output {
         Output::Send(..) => true,

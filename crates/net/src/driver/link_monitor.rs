@@ -43,7 +43,7 @@ impl LinkMonitor {
 
     /// Returns whether the transport has room for a frame that the endpoint has released.
     pub(super) fn admits(&mut self, link: &mut dyn Carrier) -> bool {
-        // If it has none, `poll` registers the driver's waker.
+        // A no-op waker is enough: if the transport is full, `poll` registers the driver's waker.
         let cx = &mut Context::from_waker(Waker::noop());
         let has_room = link.poll_ready(cx).is_ready();
         self.is_metered |= !has_room;

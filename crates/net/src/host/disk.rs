@@ -27,9 +27,9 @@ pub(crate) struct Policy<P: Protocol> {
     pub(crate) may_lag: fn(&Save) -> bool,
     /// The maximum delay of such a save.
     pub(crate) lag: Duration,
-    /// Whether this output has to wait for the other saves.
+    /// Whether this output has to wait for the saves that `may_lag` does not select.
     pub(crate) depends_on_saves: fn(&Output<P>) -> bool,
-    /// The maximum delay of the other saves while no output depends on them.
+    /// The maximum delay of those saves while no output depends on them.
     pub(crate) delay: Duration,
     /// Whether the bytes that this save replaces must be erased from the file.
     pub(crate) erases: fn(&Save) -> bool,
@@ -169,6 +169,7 @@ impl<P: Protocol> Disk<P> {
         lock(&self.shared).write(self.policy.erases)
     }
 
+    /// Moves the queued rows into the shared state, from which the next write takes them.
     fn hand_over(&mut self) {
         let rows = std::mem::take(&mut self.queue).rows.into_iter();
         lock(&self.shared).saves = rows.map(|(name, value)| Save { name, value }).collect();

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Reports come before the disk write, so that the owner's state and the protocol's are written
-//! together: a chat stores a message before its receipt leaves, and no crash separates the two.
+//! together: a chat stores a message before its receipt is sent, and no crash separates the two.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -54,7 +54,8 @@ pub(crate) struct Driver {
     links: Links,
     /// The reason why the radio is unavailable. `None`: it is available.
     outage: Option<String>,
-    /// The lead of the host's clock over the system's, as the protocol knows it.
+    /// How far the host's monotonic clock was ahead of the system clock at the last
+    /// `Command::SetClock`.
     lead: Duration,
     /// Wakes the owner for the next timer.
     alarm: BoxFuture<'static, ()>,
@@ -178,7 +179,8 @@ impl Driver {
         self.alarm.poll_unpin(cx)
     }
 
-    /// Says goodbye without waiting, unless that would need the disk.
+    /// Announces this peer's departure without blocking. Packets that depend on a disk write are
+    /// not sent.
     pub(crate) fn leave_at_once(&mut self) {
         self.command(Command::Leave);
         while let Some((output, _)) = self.host.ready_output() {

@@ -1,4 +1,4 @@
-//! [`Redelivery`]: when a rejected message returns, and when it becomes a dead letter.
+//! [`Redelivery`]: when a rejected message is redelivered, and when it becomes a dead letter.
 //!
 //! The policy is an argument of each rejection, so it applies to messages from any stream and
 //! nothing has to be configured before the inbox is restored.
@@ -13,8 +13,8 @@ use super::Received;
 /// simulation.
 const MIN_DELAY: Duration = Duration::from_millis(1);
 
-/// The policy of [`Received::reject`]. By default a message returns after 1 s, 2 s, 4 s and so on
-/// up to 5 minutes, until it is accepted.
+/// The policy of [`Received::reject`]. By default a message is redelivered after 1 s, 2 s, 4 s and
+/// so on up to 5 minutes, until it is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redelivery {
     delay: Duration,
@@ -50,7 +50,7 @@ impl Redelivery {
 
     /// Moves a message to `topic` in this peer's inbox when it has been rejected `attempts` times.
     /// It is delivered there at once, with its [original topic](Received::original_topic). A dead
-    /// letter that is rejected returns after the delay, and does not move again.
+    /// letter that is rejected is redelivered after the delay, and does not move again.
     #[must_use]
     pub fn dead_letter(mut self, topic: impl Into<String>, attempts: u32) -> Self {
         self.dead_letter = Some((topic.into(), attempts));

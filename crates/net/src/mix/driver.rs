@@ -84,7 +84,8 @@ impl Driver {
 
     fn start(protocol: Loopix, me: Peer, config: Config, links: Links) -> Self {
         let mut driver = Self {
-            // Every secret choice is made by the protocol's own generator.
+            // A constant seed is safe: the protocol takes all secret randomness from its own
+            // `SecretRng`.
             host: Host::new(protocol, me, config, 0),
             links,
             events: Vec::new(),

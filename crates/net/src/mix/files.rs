@@ -20,7 +20,7 @@ use super::{ErrorKind, MixError};
 use crate::clock::Clock;
 
 const HEADER: &str = "peerglass-mix-key 1";
-/// More than the largest directory in UTF-16, in bytes.
+/// The maximum number of bytes read from a file. The largest directory fits, even in UTF-16.
 const MAX_FILE: u64 = 256 << 10;
 
 /// A secret key, and what its owner has pinned.
@@ -64,7 +64,7 @@ impl KeyFile {
         for (name, key) in [("authority", self.authority), ("provider", self.provider)] {
             text.extend(key.map(|key| format!("{name} {key}\n")));
         }
-        // A key may be on a read-only volume.
+        // Do not rewrite an unchanged file, because it may be on a read-only volume.
         if read(&self.path, "").is_ok_and(|old| old == text) {
             return Ok(());
         }

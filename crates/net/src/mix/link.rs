@@ -1,8 +1,8 @@
 //! [`Link`]: one TCP connection under Noise XK.
 //!
 //! The dialler knows the listener's key from the directory. A node proves its own key too, and a
-//! client uses a random one. Each record has a length of two bytes, big-endian, in front. An empty
-//! record is a keep-alive.
+//! client uses a random one. Each record has a two-byte, big-endian length prefix. An empty record
+//! is a keep-alive.
 
 use std::io;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use super::files::random;
 
 const PATTERN: &str = "Noise_XK_25519_ChaChaPoly_SHA256";
 const PROLOGUE: &[u8] = b"peerglass-mix 1";
-/// Room for a packet, its first hop and the tag, in bytes.
+/// The maximum record size in bytes: enough for a packet, its first hop and the AEAD tag.
 const MAX_RECORD: usize = 2_560;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEP_ALIVE: Duration = Duration::from_secs(15);

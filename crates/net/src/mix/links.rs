@@ -71,7 +71,8 @@ impl Links {
         }
     }
 
-    /// Sends a message, and dials a node if necessary. A link that is too slow loses it.
+    /// Sends a message, and dials a node if necessary. The message is dropped if the link's queue
+    /// is full.
     pub(super) fn send(&mut self, to: Peer, message: Message) {
         if !self.outgoing.contains_key(&to) {
             self.dial(to);

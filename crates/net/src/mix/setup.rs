@@ -83,7 +83,8 @@ impl Authority {
         let directory = Directory::sign(&identity, entries, traffic, epoch, expires);
         let directory = directory.map_err(MixError::invalid)?;
         self.0.save()?;
-        // A forgotten argument must not destroy a key or an entry.
+        // If the user omits an argument, `file` may name a key or an entry, which must not be
+        // overwritten.
         let old = files::read(file, "").unwrap_or_default();
         if !old.is_empty() && !old.contains("peerglass-mixnet") {
             let file = file.display();

@@ -21,7 +21,7 @@ use crate::dispatcher::Call;
 /// Bounds of the time for which `close` waits for contacts.
 const MIN_LINGER: Duration = Duration::from_secs(2);
 const MAX_LINGER: Duration = Duration::from_secs(30);
-/// The interval at which it checks which contacts are still online.
+/// The interval at which `close` checks which contacts are still online.
 const POLL: Duration = Duration::from_millis(20);
 
 impl Net {
@@ -56,6 +56,7 @@ impl Net {
         Some(self.stopped()).filter(|stopped| stopped.0.is_some())
     }
 
+    /// Returns how long `close` waits: two round trips of the slowest usable transport, clamped.
     async fn linger(&self) -> Duration {
         let transports = self.transports().await.unwrap_or_default();
         let usable = transports.iter().filter(|it| it.problem.is_none());
@@ -120,7 +121,8 @@ impl Net {
 
     /// Returns `key` when that contact has answered or the request has failed.
     async fn ping(&self, key: Public, timeout: Duration) -> Public {
-        // An empty topic is answered by the peer itself.
+        // A request with an empty topic is a ping, which the remote endpoint answers without its
+        // application.
         let _ = self.ask(key, "", Bytes::new(), timeout, true).await;
         key
     }

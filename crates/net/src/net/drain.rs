@@ -27,7 +27,8 @@ impl Drained {
 
 impl Net {
     /// Waits until the outbox is empty, workers have finished all jobs, and all transient
-    /// publications have arrived or are counted. That includes what other tasks add meanwhile.
+    /// publications have arrived or are counted as dropped. That includes what other tasks add
+    /// meanwhile.
     ///
     /// A message for a contact that is offline waits until it expires, so set a limit with
     /// [`Net::timeout`]. Cancelling the call changes nothing.

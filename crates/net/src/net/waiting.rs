@@ -10,12 +10,13 @@ use crate::dispatcher::Call;
 use crate::message::Message;
 
 impl Net {
-    /// Like [`Net::send`], but waits for room in the outbox: for `timeout`, or with `None` without
-    /// a limit. Until this returns, the message is in memory only and its lifetime has not begun.
+    /// Like [`Net::send`], but waits for capacity in the outbox: for `timeout`, or with `None`
+    /// without a limit. Until this returns, the message is in memory only and its lifetime has not
+    /// begun.
     ///
-    /// Sends get room in the order of their first polls, but a contact that is at its own limit
-    /// holds up no other. Dropping the future withdraws the message, unless it has got room by
-    /// then. After the timeout it is certain not to be sent.
+    /// Waiting sends enter the outbox in the order of their first polls, but a contact that is at
+    /// its own limit does not block sends to other contacts. Dropping the future withdraws the
+    /// message, unless it is already in the outbox. After the timeout it is certain not to be sent.
     ///
     /// # Errors
     ///
@@ -47,6 +48,7 @@ impl Net {
     }
 }
 
+/// A guard that sends its command when it is dropped, unless the command was taken first.
 struct SendOnDrop<'a>(&'a Net, Option<flow::Command>);
 
 impl Drop for SendOnDrop<'_> {

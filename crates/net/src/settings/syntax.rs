@@ -162,7 +162,8 @@ impl<'de> Visitor<'de> for Size<'_> {
         self.spend(text.len())
     }
 
-    // A number may be read as text later, and its digits are not counted here.
+    // A number may later be deserialized as a string. Its length is unknown here, so a fixed size
+    // is charged.
     fn visit_f64<E: de::Error>(self, _: f64) -> Result<(), E> {
         self.spend(256)
     }

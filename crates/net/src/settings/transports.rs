@@ -122,7 +122,7 @@ impl Transports {
             Some(Mode::Mesh) => &["ble"],
             Some(Mode::Anonymous) if self.is_configured("mix") => &["mix"],
             Some(Mode::Anonymous) => &["tor"],
-            // A covert peer must not show itself on the LAN unasked.
+            // A covert peer must not announce itself on the LAN by default.
             None if self.websocket.is_covert() => &[],
             None => &["lan"],
         };
@@ -231,8 +231,9 @@ impl Transports {
         Ok(())
     }
 
-    /// Returns whether hybrid mode may go on without a transport. A listener whose port is taken
-    /// must not run on as if it listened, and no plain transport stands in for an anonymous one.
+    /// Returns whether hybrid mode may go on without a transport. A configured transport is
+    /// required, so that a failed bind is not ignored. So is an anonymous one, so that the peer
+    /// never falls back to a plain transport.
     fn is_optional(&self, name: &str) -> bool {
         !self.is_configured(name) && !Mode::Anonymous.allows(name)
     }

@@ -2,8 +2,8 @@
 //!
 //! A round trip to the driver's task is the main cost of such a publication. So once one has
 //! reached a subscriber, the next ones with its topic and options are only queued here, and their
-//! callers do not wait. Those that the driver finds together become one batch, and a single one
-//! leaves at once.
+//! callers do not wait. Publications that accumulate before the driver runs are sent as one batch.
+//! None is delayed to fill a batch.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -25,15 +25,15 @@ pub(crate) struct Batches(Mutex<State>);
 struct State {
     /// The batches that the driver has not taken, each with its size.
     queue: VecDeque<(Publish, usize)>,
-    /// Whether the last of them may grow.
+    /// Whether publications may still be appended to the last batch in `queue`.
     is_open: bool,
-    /// Whether the driver has taken its last calls.
+    /// Whether the driver is shutting down, and accepts no more batches.
     is_stopped: bool,
     /// The total size of the queued batches, and of the taken ones that wait for room.
     pending: usize,
     /// The number of publications since a caller last waited for the driver.
     streak: usize,
-    /// By topic. Only topics that had subscribers are kept.
+    /// The latest successful publication of each topic. Only topics that had subscribers are kept.
     validated: BTreeMap<String, Validated>,
 }
 

@@ -48,7 +48,7 @@ struct State {
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// By order of arrival, which items keep when they move between queues.
+    /// The items by arrival sequence number, which an item keeps when it moves between queues.
     items: BTreeMap<u64, Incoming>,
     /// The number and total size of the items of each kind.
     load: BTreeMap<Kind, (usize, usize)>,

@@ -10,7 +10,7 @@ use peerglass_sim::{Host, HostCx};
 
 use super::sim_peer::SimPeer;
 
-/// The number of outgoing messages that a peer shows.
+/// The number of outgoing messages that a replay shows for each peer.
 const SHOWN: usize = 12;
 
 /// The collector of peers' events. Each peer has a clone of the world's.

@@ -41,7 +41,8 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The time for which the service and the gateway run each day. Their keepalives would dominate
 /// otherwise.
 const BUSY: Duration = Duration::from_secs(40);
-/// The bounds on [`Run::size`]. The first includes the names of fields.
+/// The bounds on [`Run::size`]. The first is a length of `Debug` output, which includes field
+/// names.
 const MAX_SIZE: [usize; 3] = [90_850, 16_000, 12];
 
 #[test]

@@ -182,10 +182,11 @@ impl World {
         }
         for peer in stopped {
             self.command(peer, Input::Leave);
-            // Its earlier calls take effect too.
+            // Apply the peer's earlier calls before it stops.
             self.sim.run_until(now);
             self.deliver_events();
-            // Its handles must not report that it was killed.
+            // This is a clean shutdown, so detach the peer's `Net` handles from the failure reason
+            // that `kill` sets.
             self.programs[peer.index()].end = Arc::default();
             self.kill(peer);
         }

@@ -25,9 +25,9 @@ pub(super) fn rng(seed: u64) -> Option<Rng> {
 /// The arrival times of frames.
 pub(super) struct Arrivals {
     rng: Option<Rng>,
-    /// The last frame of each link, which the next must not overtake.
+    /// The arrival time of the last frame of each link, which the next must not overtake.
     last: BTreeMap<Link, Time>,
-    /// The same, by time.
+    /// The entries of `last`, ordered by time.
     by_time: BTreeSet<(Time, Link)>,
 }
 

@@ -28,8 +28,9 @@ use test_support::sized;
 use self::plan::{CARRIERS, LONGEST_FAULT, NAMES, Plan, Step};
 use crate::{About, AskError, Config, Id, Item, Message, Net, Public, Tier, Unanswered, World};
 
-/// Enough for applications to act before the next step.
+/// A time step long enough for applications to act before the next step.
 const MOMENT: Duration = Duration::from_micros(1);
+/// The lifetime (TTL) of every message.
 const LIFE: Duration = Duration::from_secs(28 * 24 * 3600);
 /// The maximum delivery time without faults: twice the longest backoff.
 const SETTLE_TIME: Duration = Duration::from_secs(3600);

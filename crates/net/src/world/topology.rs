@@ -319,7 +319,8 @@ struct Listeners(Arc<Mutex<Addresses>>);
 
 #[derive(Default)]
 struct Addresses {
-    /// From [`World::listen`], by the world's number of the transport.
+    /// The owner of each address set by [`World::listen`], keyed by the world's number of the
+    /// transport and the address.
     chosen: BTreeMap<(u8, String), Peer>,
     /// A peer's name is an address on each of its transports.
     names: BTreeMap<String, (Peer, Arc<[u8]>)>,

@@ -88,8 +88,8 @@ impl Adapter {
         mut out: mpsc::Receiver<(Address, Vec<u8>)>,
         backpressure: Backpressure,
     ) {
-        // Behind a NAT, the address that matters is the one that a relay gives. If the node has
-        // stopped, `running.next()` reports that.
+        // Behind a NAT, only a relayed address is reachable, so wait for the node's NAT detection
+        // and relay reservation. If the node has stopped, `running.next()` reports that.
         let _ = self.node.settled().await;
         let mut address_checks = interval(ADDRESS_CHECK_INTERVAL);
         loop {
@@ -308,7 +308,7 @@ impl Adapter {
         let status = self.node.status().await.ok()?;
         let info = PeerInfo {
             id: status.id,
-            // The addresses for tickets, including those that only nearby machines can use.
+            // The addresses that the node puts in file-sharing tickets, including LAN addresses.
             addresses: status.invitation,
         };
         let all = address_list(&info);

@@ -32,11 +32,14 @@ pub(super) struct SendFrame {
 #[derive(Debug)]
 pub(super) enum Event {
     Received { from: Peer, frame: Bytes },
+    /// The peer is unreachable.
     Lost(Peer),
+    /// The peer's handle was evicted, and must not be used any more.
     Forgotten(Peer),
 }
 
 impl Passthrough {
+    /// Marks a handle as the most recently used, and evicts the least recently used at the limit.
     fn hold(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if self.held.back() == Some(&peer) {
             return;

@@ -15,10 +15,11 @@ use crate::mix::{Driver, ErrorKind, KeyFile, MixError, random, read_directory};
 
 /// The smallest anonymity set that counts as private.
 const SMALLEST_SET: usize = 10;
-/// The timeout for the provider and the mixes to appear.
+/// The maximum wait for the provider and the mixes to become reachable.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of frames that wait for the task, and for the application.
+/// The capacity of the queue of outgoing frames, which the client task reads.
 const OUTGOING: usize = 2;
+/// The capacity of the queue of incoming frames and status updates.
 const INCOMING: usize = 256;
 
 /// Options for opening a [`Mix`].
@@ -68,7 +69,7 @@ impl MixOptions {
     ///
     /// Fails if the directory is unusable, or the provider or too many mixes stay down for ten
     /// seconds. A small anonymity set is no error: the transport starts down, and its cover traffic
-    /// counts towards the set of others.
+    /// counts towards the anonymity set of other clients.
     pub async fn open(self, key_file: impl AsRef<Path>) -> Result<Mix, MixError> {
         self.open_with(KeyFile::open(key_file.as_ref())?).await
     }

@@ -48,13 +48,15 @@ pub(super) async fn run(
     report: watch::Sender<Report>,
 ) {
     loop {
-        // Frames wait above the transport, where priorities apply, until the last one has left.
+        // Frames wait above the transport, where priorities apply, until the previous frame has
+        // been sent.
         let has_room = driver.protocol().backlog() == 0;
         tokio::select! {
             () = driver.step() => {}
             Some(command) = commands.next(), if has_room => driver.command(command),
         }
-        // If the channel is full, the transport is polled anyway, and frames are retransmitted.
+        // Updates may be dropped at a full channel: the transport is then polled anyway and reads
+        // the latest report, and senders retransmit lost frames.
         let new = Report::of(&driver);
         if *report.borrow() != new {
             report.send_replace(new);

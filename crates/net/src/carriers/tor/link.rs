@@ -1,4 +1,4 @@
-//! Connections to peers. Each frame follows its length, in two bytes, big-endian.
+//! Connections to peers. Each frame has a two-byte, big-endian length prefix.
 
 use std::io;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) struct LinkTask {
     pub(super) reports: mpsc::Sender<Report>,
 }
 
-/// Hands the connections that tor delivers to the transport.
+/// Accepts inbound connections from tor, and passes them to the transport.
 pub(super) async fn accept(listener: TcpListener, reports: mpsc::Sender<Report>) {
     loop {
         match listener.accept().await {

@@ -96,7 +96,8 @@ impl TorOptions {
     /// Starts the transport of the peer in `file`.
     pub(crate) async fn open(&self, file: &Path) -> Result<Box<dyn Carrier>, String> {
         let key_file = file.with_added_extension("tor");
-        // The address of a deleted identity would link it to the new one.
+        // A new database gets a new onion key. Reusing the onion address of a deleted identity
+        // would link that identity to the new one.
         let key = match file.exists() {
             true => key::load(&key_file).await?,
             false => None,

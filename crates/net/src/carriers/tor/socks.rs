@@ -24,7 +24,7 @@ const IPV6: u8 = 4;
 /// A failed dial: the label for metrics, and the reason.
 pub(super) type Failure = (&'static str, String);
 
-/// Returns a stream to `onion`. Both texts are shorter than 256 bytes.
+/// Returns a stream to `onion`. `user` and `onion` must each be shorter than 256 bytes.
 pub(super) async fn connect(socks: &Socket, user: &str, onion: &str) -> Result<Stream, Failure> {
     let exchange = async {
         let mut stream = socks.connect().await?;

@@ -1,7 +1,7 @@
-//! [`Addresses`]: where a listener is reached, for the card.
+//! [`Addresses`]: the URLs of a listener, which are advertised on this peer's card.
 //!
-//! A listener on all interfaces outlives their addresses: a service may start before DHCP has
-//! answered, and a laptop changes networks. The list is therefore read again periodically.
+//! Interface addresses can change while a wildcard listener runs: a service may start before DHCP
+//! has answered, and a laptop changes networks. The list is therefore read again periodically.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,7 +12,7 @@ use tokio::time::Interval;
 
 use crate::udp::{interface_checks, interfaces};
 
-/// A card has room for few addresses.
+/// Maximum number of advertised URLs. It is small because the size of a card is limited.
 const MAX_ADDRESSES: usize = 2;
 
 /// The addresses of a listener on all interfaces.

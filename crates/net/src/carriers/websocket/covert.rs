@@ -1,9 +1,10 @@
 //! Covert HTTPS: a WebSocket listener behind a secret path of a real web site.
 //!
 //! The operator issues an *access line* to each user. It holds the URL, the listener's key and a
-//! ticket, which the first peer to present it spends. The listener keeps a *grant* for each line
-//! until it is revoked. Every other HTTP client gets the site's own answer. `docs/covert.md` has
-//! the web server's configuration, and links to the threat model.
+//! ticket. The first peer to present the ticket *spends* it, which binds the ticket to that peer's
+//! key. The listener keeps a *grant* for each line until it is revoked. Every other HTTP client
+//! gets the site's own answer. `docs/covert.md` has the web server's configuration, and links to
+//! the threat model.
 //!
 //! ```no_run
 //! # async fn app() -> Result<(), Box<dyn std::error::Error>> {

@@ -26,14 +26,15 @@ use crate::carriers::backpressure::Backpressure;
 use crate::carriers::queue;
 use crate::carriers::tcp::Tcp;
 
-/// The size of frames on a slow link: 2 KiB of a message, and headers. Nothing overtakes a frame
-/// that has begun, and this takes a quarter of a second at 64 kbit/s.
+/// The size of frames on a slow link: 2 KiB of a message, and headers. A frame in transmission
+/// cannot be preempted, and one of this size takes a quarter of a second at 64 kbit/s.
 pub(super) const SHORT_FRAME: usize = 3 << 10;
 /// The bytes that are collected for one write, if more frames are waiting.
 const WRITE_BUFFER: usize = 2 << 10;
 /// Maximum size of one read. tungstenite zeroes this many bytes at every poll, by default 128 KiB.
 const READ_BUFFER: usize = 16 << 10;
-/// Maximum number of frames that wait for one link, while another link has room.
+/// Maximum number of frames that wait for one link, while another link has capacity and therefore
+/// no back-pressure applies.
 const QUEUE: usize = 32 << 10;
 /// Maximum size of a frame, in bytes.
 pub(super) const MAX_FRAME: usize = 64 << 10;
@@ -43,7 +44,8 @@ pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
 const REDIAL_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
 /// The time for which a broken link is redialled.
 pub(super) const REDIAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
-/// The time for which a link that was never open is retried. The next frame for it starts over.
+/// The time for which a link that was never open is retried. After that, the next frame for its
+/// address starts a new link.
 pub(super) const FIRST_DIAL_PERIOD: Duration = Duration::from_secs(60);
 /// The interval between pings.
 const PING_INTERVAL: Duration = Duration::from_secs(20);

@@ -60,8 +60,9 @@ impl Lan {
         self.exposure.is_anonymous || self.exposure.is_covert
     }
 
-    /// Returns `settings` with the mode that this chat requires, or an error if they would show it
-    /// where it must not appear. `covert` is the state of its earlier runs.
+    /// Returns `settings` with the mode that this chat requires, or an error if they would expose
+    /// the chat on a network that it must avoid. `covert` is the state from the chat's earlier
+    /// runs.
     pub(super) fn restrict_settings(
         &mut self,
         settings: Settings,
@@ -136,7 +137,7 @@ impl Lan {
         };
         let why = "this file would be transferred directly, which reveals your address";
         if stage == Stage::Fetching {
-            // An earlier run has accepted it.
+            // The offer was accepted before a restart, so report the download as failed.
             let place = Err(why.to_owned());
             return self.command(Command::Stored { number, place });
         }

@@ -58,7 +58,7 @@ impl Lan {
     }
 
     /// Handles a stored message. It leaves the inbox only after the chat has saved it, so a crash
-    /// in between brings it again, and the chat recognises its id.
+    /// in between causes a redelivery, which the chat deduplicates by message id.
     fn on_mail(&mut self, received: Received) -> Result<(), NetError> {
         let from = received.from();
         if let Some(message) = self.decode_envelope(from, received.topic(), received.body()) {

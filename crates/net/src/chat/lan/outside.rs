@@ -27,9 +27,9 @@ use crate::chat::remote::{self, Remote, chat_key, net_key};
 use crate::connect::Problems;
 use crate::{Net, Settings};
 
-/// The timeout for sending the goodbye to remote friends.
+/// The timeout for sending the departure announcement to remote friends.
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(300);
-/// The time for which the invitation waits for addresses that the card lacks.
+/// The maximum time for which reporting the invitation is delayed while the card has no addresses.
 const ADDRESS_WAIT: Duration = Duration::from_secs(3);
 
 /// The connections to friends outside the LAN.
@@ -142,7 +142,8 @@ impl Lan {
         }
         let started = start_transports(settings, node.clone(), folder).await;
         if let (Err(_), Some(node)) = (&started, node) {
-            // The next attempt needs the node's directory and ports. It has no records to lose.
+            // The next attempt needs the node's directory and ports. The error is ignored, because
+            // the node has no trace records to flush.
             let _ = node.shutdown().await;
         }
         let (net, legacy) = started?;
@@ -229,7 +230,8 @@ impl Lan {
         Ok(true)
     }
 
-    /// Stops the peer. Its goodbye and its latest messages get a few seconds to leave.
+    /// Stops the peer. Waits up to a few seconds for its departure announcement and its latest
+    /// messages to be sent.
     pub async fn close(self) {
         let Some(Outside { remote, legacy, .. }) = self.outside else {
             return;
@@ -237,13 +239,14 @@ impl Lan {
         sleep(GOODBYE_TIMEOUT).await;
         remote.close().await;
         if let Some(legacy) = legacy {
-            // This removes its UPnP mappings. It has no records that could fail to be written.
+            // Shutdown removes the node's UPnP mappings. The error is ignored, because the node has
+            // no trace records to flush.
             let _ = legacy.node.shutdown().await;
         }
     }
 
-    /// Adds a remote contact to the chat, which saves it, and to the `Net`. Returns false if there
-    /// is no room.
+    /// Adds a remote contact to the chat, which saves it, and to the `Net`. Returns false if the
+    /// contact table or the address table is full.
     pub(super) fn add_contact(&mut self, friend: Friend) -> Result<bool, NetError> {
         let key = chat_key(friend.card.key);
         let Some(peer) = self

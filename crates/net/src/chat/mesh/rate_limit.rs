@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-/// The number of posts that leave at once: one less than the app takes, because delays vary.
+/// The burst size in posts: one less than the iOS app accepts, to allow for jitter.
 pub(super) const BURST: u32 = 4;
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -18,7 +18,7 @@ pub(super) struct RateLimit {
 }
 
 impl RateLimit {
-    /// Returns whether a post may leave now, and counts it if so.
+    /// Returns whether a post may be sent now, and counts it if so.
     pub(super) fn admit(&mut self, now: Instant) -> bool {
         let full = self.full.map_or(now, |full| full.max(now)) + INTERVAL;
         let is_admitted = full <= now + BURST * INTERVAL;

@@ -215,7 +215,8 @@ impl Checks {
     ) -> Result<bool, Violation> {
         let start = Instant::now();
         loop {
-            // Read first, so that a stall of this thread cannot hide a signal that came in time.
+            // Read the clock before polling, so that a stall of this thread cannot hide a signal
+            // that came in time.
             let left = limit.checked_sub(start.elapsed());
             for side in [DIALLER, LISTENER, DIALLER] {
                 for signal in self.sides[side].probe.drain()? {

@@ -114,7 +114,7 @@ impl Probe {
         }
     }
 
-    /// Returns whether the transport took frames when it was last polled.
+    /// Returns whether the transport was ready to send when it was last polled.
     pub(super) fn has_room(&self) -> bool {
         self.has_room
     }

@@ -15,11 +15,13 @@ pub(super) type Shared = Rc<RefCell<Seen>>;
 #[derive(Default)]
 pub(super) struct Seen {
     pub(super) nets: BTreeMap<&'static str, Net>,
-    /// The messages and publications that must arrive, and those that must arrive again.
+    /// The messages and publications that must arrive.
     pub(super) sent: BTreeSet<usize>,
+    /// The rejected messages that have not been redelivered yet.
     pub(super) rejected: BTreeSet<usize>,
-    /// In the order of their first arrival.
+    /// The received messages, in the order of their first arrival.
     pub(super) messages: Vec<usize>,
+    /// The requests and calls whose handler has run.
     pub(super) runs: BTreeSet<usize>,
     pub(super) outcomes: BTreeMap<usize, Outcome>,
 }
@@ -49,7 +51,8 @@ pub(super) async fn run(name: &str, net: Net, traffic: Traffic, seen: Shared) {
     futures::future::join(receive(net.clone(), traffic, Rc::clone(&seen)), consume).await;
 }
 
-/// Answers requests at once, but accepts messages only in a pause, so that the inbox fills.
+/// Answers requests at once, but accepts messages only after half a second without traffic, so that
+/// the inbox fills.
 async fn receive(net: Net, traffic: Traffic, seen: Shared) {
     let mut unaccepted = Vec::new();
     loop {
@@ -92,7 +95,8 @@ pub(super) async fn send_waiting(
     number: usize,
     seen: Shared,
 ) {
-    // It outlasts the daily check, but not by much: the simulator counts a crashed peer's timers.
+    // The timeout expires after the daily check, but only just: the pending timers of a crashed
+    // peer count towards the bound on timers.
     net.send_waiting(to, message, DAY + BUSY).await.unwrap();
     seen.borrow_mut().sent.insert(number);
 }

@@ -18,7 +18,8 @@ const STEPS: usize = 50;
 pub(super) struct Plan {
     pub(super) seed: u64,
     friends: Vec<(usize, usize)>,
-    /// Links that never exist, by their ends and transport. Two peers that can only dial have none.
+    /// Links that never exist, by their ends and transport. This models, for example, two peers of
+    /// which neither accepts connections.
     pub(super) missing: Vec<(usize, usize, usize)>,
     /// The first of each pair adds the second only after the last step.
     pub(super) late: Vec<(usize, usize)>,

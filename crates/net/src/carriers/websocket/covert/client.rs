@@ -21,14 +21,15 @@ use super::{Covert, random_bytes, upgrade};
 use crate::carrier::Address;
 use crate::carriers::queue;
 
-/// Bounds of the pause between two dials.
+/// Bounds of the backoff between two dials.
 const MIN_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 pub(in super::super) struct Client {
     pub(in super::super) dialler: Dialler,
     pub(in super::super) covert: Option<Covert>,
-    /// Whether the client redials forever. Otherwise the next frame for the address starts over.
+    /// Whether the client redials forever. Otherwise it gives up after the redial period, and the
+    /// next frame for the address starts a new client.
     pub(in super::super) is_persistent: bool,
 }
 

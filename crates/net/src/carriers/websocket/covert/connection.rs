@@ -31,7 +31,7 @@ pub(super) const RESUME_TIMEOUT: Duration = Duration::from_secs(60);
 const KEEPALIVE: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(30)];
 /// The silence after which a connection counts as broken.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(70);
-/// The time for the last frames of a transport that is dropped.
+/// The timeout for flushing the queued frames after the transport is dropped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of an HTTP request or response before its body, in bytes.
 const MAX_HEAD_LEN: usize = 16 << 10;
@@ -86,7 +86,7 @@ impl Connection {
 }
 
 impl Link {
-    /// Reports to the transport. `None`: it is gone.
+    /// Reports an event to the transport. Returns `None` if the transport was dropped.
     pub(super) async fn report(&self, event: fn(Address) -> LinkEvent) -> Option<()> {
         let event = event(Arc::clone(&self.address));
         self.shared.event_sender.send(event).await.ok()

@@ -4,9 +4,10 @@
 //!   base64url( e ‖ encrypted key of the client ‖ encrypted( ticket, 16 ‖ counter, 8 ) )
 //! ```
 //!
-//! A party that terminates TLS reads every cookie, so a bearer token would admit it. This cookie
-//! hides the ticket and proves the client's key, and no two cookies look related. The listener
-//! binds the ticket to the first key that presents it, and accepts only rising counters.
+//! A party that terminates TLS reads every cookie, so it could reuse a bearer token to gain access.
+//! This cookie hides the ticket and proves the client's key, and no two cookies look related. The
+//! listener binds the ticket to the first key that presents it, and accepts only strictly
+//! increasing counters.
 
 use data_encoding::BASE64URL_NOPAD;
 use peerglass_core::noise::builder;

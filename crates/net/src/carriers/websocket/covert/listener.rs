@@ -44,7 +44,7 @@ struct Entry {
     slot: Weak<Slot>,
 }
 
-/// A connection, and the permits that count it.
+/// A connection, with its permits under the limits `max_peers` and `MAX_LINKS`.
 type Admitted = (Connection, Arc<Slot>, OwnedSemaphorePermit);
 
 impl Listener {

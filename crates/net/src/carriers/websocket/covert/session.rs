@@ -7,7 +7,7 @@
 //! A side that has restarted has a new ID. It is sent all unacknowledged frames, of which its
 //! predecessor may have received some. The layer above discards such duplicates.
 //!
-//! Each frame follows its length (4 bytes, big-endian) in a byte stream, which is cut into records
+//! Each frame has a length prefix (4 bytes, big-endian) in a byte stream, which is cut into records
 //! regardless of the frames' boundaries.
 
 #[cfg(test)]
@@ -20,10 +20,11 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::super::link::MAX_FRAME;
 use super::record::{CAPACITY, Hello, Record};
 
-/// The number of unacknowledged bytes from which no more frames are taken.
+/// The send window: no frame is accepted while this many bytes are unacknowledged.
 const WINDOW: usize = 256 << 10;
 /// The number of received bytes that are acknowledged even if there is nothing else to send.
 const ACK_AFTER: usize = WINDOW / 4;
+/// The size of a frame's length prefix, in bytes.
 const LENGTH: usize = 4;
 
 pub(super) struct Session {
@@ -32,11 +33,11 @@ pub(super) struct Session {
     peer: u64,
     /// The unacknowledged frames, each with its length.
     unacked: VecDeque<Vec<u8>>,
-    /// The number of the first of them.
+    /// The sequence number of the first frame in `unacked`.
     first: u64,
-    /// Their total size.
+    /// The total size of `unacked`, in bytes.
     buffered: usize,
-    /// The number of the next frame from `peer`.
+    /// The next expected sequence number from `peer`.
     received: u64,
     /// Received frames that the caller has not taken.
     inbox: VecDeque<Bytes>,

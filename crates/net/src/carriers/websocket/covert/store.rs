@@ -127,8 +127,8 @@ impl Store {
         self.file(GRANT, id)
     }
 
-    /// Returns whether a cookie of `holder` is valid. If so, it is spent on disk. Calls must not
-    /// overlap.
+    /// Returns whether a cookie of `holder` is valid. If so, saves the holder's key and the
+    /// cookie's counter, so that the cookie cannot be replayed. Calls must not overlap.
     pub(super) fn spend(&self, claim: Claim, holder: PublicKey) -> Result<bool, CovertError> {
         let id = claim.ticket.id();
         let path = self.file(SPENT, id);
