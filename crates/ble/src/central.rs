@@ -57,7 +57,8 @@ impl<B: Backend> Central<'_, B> {
     ) -> Cause {
         let mut failures = 0;
         loop {
-            let window = duty_cycle(self.neighbours()).0 + jitter();
+            let (scan_time, _) = duty_cycle(self.neighbours());
+            let window = scan_time + jitter();
             let scan_results = match self.backend.scan(window).await {
                 Ok(scan_results) => scan_results,
                 Err(cause) if failures >= MAX_FAILED_SCANS && self.neighbours() == 0 => {
@@ -94,7 +95,8 @@ impl<B: Backend> Central<'_, B> {
         let start = Instant::now();
         loop {
             sleep(DIAL_INTERVAL).await;
-            if !self.is_full() && start.elapsed() >= duty_cycle(self.neighbours()).1 {
+            let (_, idle_time) = duty_cycle(self.neighbours());
+            if !self.is_full() && start.elapsed() >= idle_time {
                 return;
             }
         }

@@ -380,8 +380,8 @@ impl Chat {
         match acknowledges {
             Acknowledges::Always => {
                 let doublings = tries.saturating_sub(4).min(8);
-                let pause = backoff::delay(cx.config().retry, doublings, MAX_BACKOFF);
-                cx.wake_in(pause, Timer::Late { attempt });
+                let timeout = backoff::delay(cx.config().retry, doublings, MAX_BACKOFF);
+                cx.wake_in(timeout, Timer::Late { attempt });
                 if tries == 1 {
                     self.mark(number, who, Delivery::Sent, cx);
                 }

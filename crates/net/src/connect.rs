@@ -36,8 +36,10 @@ use crate::net::{Net, Stopped};
 
 /// The default timeout of a dial.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The transports that may need longer to find a peer, and the default timeout for them.
-const SLOW: ([&str; 3], Duration) = (["ble", "mix", "tor"], Duration::from_secs(120));
+/// The transports that may need longer to find a peer.
+const SLOW_TRANSPORTS: [&str; 3] = ["ble", "mix", "tor"];
+/// The default timeout of a dial on those transports.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The reason why a peer could not be connected to.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -114,9 +116,9 @@ impl Net {
     /// See [`ErrorKind`].
     pub async fn dial(&self, to: &str) -> Result<Public, ConnectError> {
         let hints = to.parse::<Target>().map(|target| target.hints());
-        let is_slow = |hint: &Hint| SLOW.0.contains(&&*hint.carrier);
+        let is_slow = |hint: &Hint| SLOW_TRANSPORTS.contains(&&*hint.carrier);
         let is_slow = hints.is_ok_and(|hints| hints.iter().any(is_slow));
-        let timeout = if is_slow { SLOW.1 } else { TIMEOUT };
+        let timeout = if is_slow { SLOW_TIMEOUT } else { TIMEOUT };
         self.dial_within(to, timeout).await
     }
 

@@ -51,7 +51,7 @@ const MAX_BATCH: usize = 64;
 /// a wake-up.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest wait at shutdown for a full transport to accept the last frames.
-const GOODBYE_TIMEOUT: Duration = Duration::from_millis(250);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(250);
 /// The bytes of queued messages above which they are paged out to disk. The check runs each time
 /// that this many more bytes have been saved.
 const MAX_RESIDENT: usize = 4 << 20;
@@ -229,13 +229,13 @@ impl Driver {
                 self.execute_outputs().await?;
             }
         }
-        self.send_goodbyes().await?;
+        self.flush_last_frames().await?;
         self.host.flush().await
     }
 
     /// Sends the last frames, which a transport with back-pressure takes one at a time.
-    async fn send_goodbyes(&mut self) -> Result<(), SavedError> {
-        let end = tokio::time::Instant::now() + GOODBYE_TIMEOUT;
+    async fn flush_last_frames(&mut self) -> Result<(), SavedError> {
+        let end = tokio::time::Instant::now() + SHUTDOWN_TIMEOUT;
         loop {
             while let Some(input) = self.waiting.pop_front() {
                 if matches!(input, Input::Link(_) | Input::Refused(..)) {

@@ -123,14 +123,14 @@ impl Anywhere {
         if search.is_running {
             return Ok(());
         }
-        let pause = backoff::delay(LOOKUP_DELAYS[0], search.tries, LOOKUP_DELAYS[1]);
+        let retry_delay = backoff::delay(LOOKUP_DELAYS[0], search.tries, LOOKUP_DELAYS[1]);
         (search.is_running, search.tries) = (true, search.tries.saturating_add(1));
         let node = self.node.clone();
         let report = self.report.clone();
         let lookups = Arc::clone(&self.lookups);
         self.tasks.spawn(async move {
             // If the node has stopped, the link reports that.
-            let _ = tokio::join!(node.settled(), tokio::time::sleep(pause));
+            let _ = tokio::join!(node.settled(), tokio::time::sleep(retry_delay));
             let _permit = lookups.acquire().await;
             // If the queue is full, the next lookup finds this provider again.
             let found = |peer| drop(report.try_send((Arc::clone(&secret), Some(peer))));

@@ -28,7 +28,7 @@ const TRANSMIT_DELAY: Duration = Duration::from_millis(300);
 /// The length from which a post is compressed, in bytes.
 const COMPRESSED_FROM: usize = 100;
 /// The maximum number of posts that are queued by the rate limiter.
-const MAX_HELD: usize = 256;
+const MAX_QUEUED_POSTS: usize = 256;
 /// The longest nickname, in bytes.
 const LONGEST_NICKNAME: usize = 64;
 
@@ -58,7 +58,7 @@ pub struct MeshChat {
     /// Read receipts, which follow the account's events.
     receipts: VecDeque<MeshNotice>,
     /// Posts that wait for `rate_limit`, oldest first.
-    held: VecDeque<String>,
+    queued_posts: VecDeque<String>,
     rate_limit: RateLimit,
     /// Whether the user has been told that posts are rate-limited.
     has_explained_limit: bool,
@@ -120,7 +120,7 @@ impl MeshChat {
             account: Account::restore(&saved.part(ACCOUNT)),
             present: BTreeMap::new(),
             receipts: VecDeque::new(),
-            held: VecDeque::new(),
+            queued_posts: VecDeque::new(),
             rate_limit: RateLimit::default(),
             has_explained_limit: false,
         })
@@ -167,7 +167,7 @@ impl MeshChat {
     ///
     /// Fails if the state cannot be saved.
     pub async fn close(mut self) -> Result<(), MeshError> {
-        while let Some(text) = self.held.pop_front() {
+        while let Some(text) = self.queued_posts.pop_front() {
             self.publish(text);
         }
         self.driver.command(protocol::Command::Leave);
@@ -190,7 +190,7 @@ impl MeshChat {
     /// is reported as [`Event::Said`] when it is sent.
     #[must_use]
     pub fn holds_posts(&self) -> bool {
-        !self.held.is_empty()
+        !self.queued_posts.is_empty()
     }
 
     /// Returns all known peers.
@@ -276,12 +276,12 @@ impl MeshChat {
 
     fn send_public(&mut self, text: String) -> Result<(), String> {
         check_length("public message", &text, MAX_PUBLIC_TEXT)?;
-        if self.held.len() >= MAX_HELD {
+        if self.queued_posts.len() >= MAX_QUEUED_POSTS {
             return Err(format!(
-                "{MAX_HELD} posts already wait for their turn: send this one later"
+                "{MAX_QUEUED_POSTS} posts already wait for their turn: send this one later"
             ));
         }
-        self.held.push_back(text);
+        self.queued_posts.push_back(text);
         self.release_posts();
         if self.holds_posts() && !std::mem::replace(&mut self.has_explained_limit, true) {
             self.warn(format!(
@@ -297,7 +297,7 @@ impl MeshChat {
         while self.holds_posts()
             && (self.driver.mesh().present().all(|it| it.is_peerglass)
                 || self.rate_limit.admit(Instant::now()))
-            && let Some(text) = self.held.pop_front()
+            && let Some(text) = self.queued_posts.pop_front()
         {
             self.publish(text);
         }

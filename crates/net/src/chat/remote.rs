@@ -27,7 +27,7 @@ use crate::connect::Problems;
 use crate::{Item, Net, Received, Stopped};
 
 /// The time for which a datagram is retransmitted.
-const DATAGRAM_LIFE: Duration = Duration::from_secs(10);
+const DATAGRAM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of datagrams in flight.
 const MAX_DATAGRAMS: usize = 2_048;
 
@@ -124,7 +124,7 @@ impl Remote {
         let body = self.wrap(to, message);
         self.datagrams.spawn(async move {
             // LSNP expects datagrams to be lost.
-            let _ = net.ask(to, TOPIC, body, DATAGRAM_LIFE, true).await;
+            let _ = net.ask(to, TOPIC, body, DATAGRAM_TIMEOUT, true).await;
         });
         Ok(())
     }

@@ -153,7 +153,7 @@ impl<P: Protocol> Disk<P> {
             if !self.queue.is_due {
                 return Poll::Ready(Ok(()));
             }
-            self.hand_over();
+            self.stage_write();
             let shared = Arc::clone(&self.shared);
             let erases = self.policy.erases;
             self.write = Some(Box::pin(blocking(move || lock(&shared).write(erases))));
@@ -164,13 +164,13 @@ impl<P: Protocol> Disk<P> {
     /// may have failed unnoticed, and later saves must not reach the file without them.
     pub(super) fn write_blocking(&mut self) -> Result<(), SavedError> {
         if self.write.is_none() {
-            self.hand_over();
+            self.stage_write();
         }
         lock(&self.shared).write(self.policy.erases)
     }
 
     /// Moves the queued rows into the shared state, from which the next write takes them.
-    fn hand_over(&mut self) {
+    fn stage_write(&mut self) {
         let rows = std::mem::take(&mut self.queue).rows.into_iter();
         lock(&self.shared).saves = rows.map(|(name, value)| Save { name, value }).collect();
     }

@@ -37,7 +37,8 @@ pub(super) struct Links {
     incoming: BTreeMap<Peer, mpsc::Sender<Message>>,
     /// The number of clients so far, from which the next one's handle follows.
     clients: u32,
-    inputs: (Inputs, mpsc::Receiver<(Peer, Input)>),
+    input_sender: Inputs,
+    input_receiver: mpsc::Receiver<(Peer, Input)>,
     tasks: JoinSet<()>,
     /// The error of each unreachable node, by address.
     pub(super) failures: BTreeMap<String, String>,
@@ -56,6 +57,7 @@ pub(super) struct Listener {
 
 impl Links {
     pub(super) fn new(nodes: &[Entry], secret: [u8; 32], listener: Option<Listener>) -> Self {
+        let (input_sender, input_receiver) = mpsc::channel(QUEUE);
         Self {
             nodes: nodes.to_vec(),
             keys: nodes.iter().map(|node| node.key().exchange_key()).collect(),
@@ -64,7 +66,8 @@ impl Links {
             outgoing: BTreeMap::new(),
             incoming: BTreeMap::new(),
             clients: 0,
-            inputs: mpsc::channel(QUEUE),
+            input_sender,
+            input_receiver,
             tasks: JoinSet::new(),
             failures: BTreeMap::new(),
             overflows: Overflows::default(),
@@ -94,7 +97,7 @@ impl Links {
                 }
             };
             tokio::select! {
-                Some((peer, input)) = self.inputs.1.recv() => {
+                Some((peer, input)) = self.input_receiver.recv() => {
                     self.update_status(peer, &input);
                     return (peer, input);
                 }
@@ -123,7 +126,7 @@ impl Links {
         };
         let (sender, outgoing) = mpsc::channel(QUEUE);
         let secret = self.secret;
-        let inputs = self.inputs.0.clone();
+        let inputs = self.input_sender.clone();
         self.outgoing.insert(peer, sender);
         self.tasks.spawn(async move {
             let run = async {
@@ -148,7 +151,7 @@ impl Links {
             return;
         };
         let (sender, outgoing) = mpsc::channel(QUEUE);
-        let inputs = self.inputs.0.clone();
+        let inputs = self.input_sender.clone();
         let links = if node.is_some() {
             &mut self.incoming
         } else {

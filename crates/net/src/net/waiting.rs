@@ -32,7 +32,10 @@ impl Net {
         let ticket = self.next_tag();
         let message = message.into();
         let timeout = timeout.into();
-        let mut on_cancel = SendOnDrop(self, Some(flow::Command::StopWaiting(to, ticket)));
+        let mut on_cancel = SendOnDrop {
+            net: self,
+            command: Some(flow::Command::StopWaiting(to, ticket)),
+        };
         let call = |reply| Call::SendWaiting {
             ticket,
             to,
@@ -41,7 +44,7 @@ impl Net {
             reply,
         };
         let outcome = self.dispatch(call).await;
-        on_cancel.1.take();
+        on_cancel.command.take();
         let (id, state) = outcome??;
         let end = Arc::clone(&self.end);
         Ok(Sent { id, to, state, end })
@@ -49,12 +52,15 @@ impl Net {
 }
 
 /// A guard that sends its command when it is dropped, unless the command was taken first.
-struct SendOnDrop<'a>(&'a Net, Option<flow::Command>);
+struct SendOnDrop<'a> {
+    net: &'a Net,
+    command: Option<flow::Command>,
+}
 
 impl Drop for SendOnDrop<'_> {
     fn drop(&mut self) {
-        if let Some(command) = self.1.take() {
-            self.0.send_command(endpoint::Command::Flow(command));
+        if let Some(command) = self.command.take() {
+            self.net.send_command(endpoint::Command::Flow(command));
         }
     }
 }

@@ -86,7 +86,8 @@ impl Batches {
         }
         (state.pending, state.streak) = (state.pending + size, state.streak + 1);
         let last = state.queue.back_mut().filter(|_| state.is_open);
-        let last = last.filter(|it| it.1 + size <= MAX_BATCH && can_batch(&it.0, publish));
+        let last =
+            last.filter(|(batch, total)| *total + size <= MAX_BATCH && can_batch(batch, publish));
         match last {
             Some((batch, total)) => {
                 batch.transient.append(&mut publish.transient);

@@ -31,7 +31,10 @@ pub(super) struct SendFrame {
 
 #[derive(Debug)]
 pub(super) enum Event {
-    Received { from: Peer, frame: Bytes },
+    Received {
+        from: Peer,
+        frame: Bytes,
+    },
     /// The peer is unreachable.
     Lost(Peer),
     /// The peer's handle was evicted, and must not be used any more.
@@ -40,7 +43,7 @@ pub(super) enum Event {
 
 impl Passthrough {
     /// Marks a handle as the most recently used, and evicts the least recently used at the limit.
-    fn hold(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+    fn touch(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if self.held.back() == Some(&peer) {
             return;
         }
@@ -64,14 +67,14 @@ impl Protocol for Passthrough {
     fn start(&mut self, _: &mut Cx<'_, Self>) {}
 
     fn on_message(&mut self, from: Peer, RawFrame(frame): RawFrame, cx: &mut Cx<'_, Self>) {
-        self.hold(from, cx);
+        self.touch(from, cx);
         cx.emit(Event::Received { from, frame });
     }
 
     fn on_timer(&mut self, (): (), _: &mut Cx<'_, Self>) {}
 
     fn on_command(&mut self, SendFrame { to, frame }: SendFrame, cx: &mut Cx<'_, Self>) {
-        self.hold(to, cx);
+        self.touch(to, cx);
         if let Some(frame) = frame {
             cx.send(to, RawFrame(frame));
         }

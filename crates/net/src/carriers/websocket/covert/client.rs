@@ -81,8 +81,8 @@ impl Client {
             }
             link.fill(Session::has_room);
             link.report(LinkEvent::Lost).await?;
-            let pause = backoff::delay(MIN_BACKOFF, retries, MAX_BACKOFF);
-            wait(&mut link, pause).await?;
+            let retry_delay = backoff::delay(MIN_BACKOFF, retries, MAX_BACKOFF);
+            wait(&mut link, retry_delay).await?;
             retries = retries.saturating_add(1);
         }
     }
@@ -136,10 +136,10 @@ fn credentials(site: &Site, [first, second]: [SecretKey; 2]) -> Option<(String, 
 }
 
 /// Waits before the next dial. A new frame shortens the wait. `None`: the transport is gone.
-async fn wait(link: &mut Link, pause: Duration) -> Option<()> {
+async fn wait(link: &mut Link, retry_delay: Duration) -> Option<()> {
     sleep(MIN_BACKOFF).await;
     tokio::select! {
-        () = sleep(jitter(Duration::ZERO, pause)) => {}
+        () = sleep(jitter(Duration::ZERO, retry_delay)) => {}
         frame = link.out.recv(), if link.session.has_room() => link.session.push_frame(&frame?),
     }
     (!link.shared.event_sender.is_closed()).then_some(())
