@@ -362,7 +362,7 @@ impl Walk {
 impl fmt::Display for Fate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Fate::Unknown => f.write_str("no outcome recorded yet"),
+            Fate::Unknown => f.write_str("nothing came of it before the records end"),
             Fate::Arrived => f.write_str("arrived, not answered"),
             Fate::Answered(after) => write!(f, "answered after {:.3} s", after.as_secs_f64()),
             Fate::Lost => f.write_str("lost"),

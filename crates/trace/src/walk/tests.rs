@@ -217,5 +217,5 @@ fn a_request_in_flight_is_printed_without_an_outcome() {
         row(2, Some(0), "sent", (1, Some(4))),
     ];
     let text = walk(&rows).0.to_string();
-    assert!(text.contains("71 B: no outcome recorded yet"), "{text}");
+    assert!(text.contains("before the records end"), "{text}");
 }
