@@ -68,7 +68,8 @@ impl Check {
     }
 }
 
-/// Tests the ports. A port that a node has taken cannot be tested, so this comes first.
+/// Tests the ports. A port that a node has taken cannot be tested, so call this before the node
+/// starts.
 pub(crate) async fn examine_ports(options: &Options) -> Check {
     let (works, detail) = ports::examine(options.ports(), options.named_ports()).await;
     Check { works, detail }

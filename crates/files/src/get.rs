@@ -121,7 +121,7 @@ pub(crate) struct Fetcher<'a> {
     pub(crate) launcher: &'a Launcher,
     /// Whether existing files may be replaced.
     pub(crate) overwrite: bool,
-    /// Whether an existing target is brought to the new version.
+    /// Whether an existing target is updated to the new version.
     pub(crate) update: bool,
     /// The paths and patterns of the entries to fetch. Empty for all.
     pub(crate) only: &'a [String],
@@ -281,6 +281,7 @@ impl Fetcher<'_> {
         lease.run(sending).await
     }
 
+    /// Fetches to `out`, unless it already matches the content.
     async fn save(&self, job: &Job, out: &Path, emit: Emit<'_, Delivery>) -> Result<Reply, Error> {
         let began = Instant::now();
         let source = &job.source;

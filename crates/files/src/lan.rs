@@ -18,7 +18,7 @@ pub(crate) async fn explain_not_found(node: &Node) -> String {
     }
 }
 
-/// Names the firewall of a sender that does not answer, and the remedies.
+/// Returns the hint that a firewall may block an unresponsive sender, with the remedies.
 pub(crate) fn sender_firewall_hint() -> String {
     format!(
         "if the sender is on this network, its firewall may block it: {REMEDY}; on Linux, `doctor` \

@@ -10,7 +10,8 @@ pub struct LeftOut {
     pub path: String,
     /// The reason why the entry was skipped.
     pub why: String,
-    /// Whether it was skipped because its name begins with a dot. Only the sharing process knows.
+    /// Whether it was skipped because its name begins with a dot. It is set only in the process
+    /// that imported the share.
     #[serde(skip)]
     #[doc(hidden)]
     pub is_hidden: bool,

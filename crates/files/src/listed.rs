@@ -38,6 +38,7 @@ impl Listed {
         offers.iter().any(|offer| offer.is(cid))
     }
 
+    /// Returns the LAN listing protocol, and starts it on first use.
     pub(crate) async fn near(&self, node: &Node) -> Result<Near, RunError> {
         self.near.get_or_try_init(|| node.near()).await.cloned()
     }

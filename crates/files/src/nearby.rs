@@ -50,7 +50,8 @@ pub(crate) async fn nearby(
     lease.run(work).await
 }
 
-/// Returns the listing protocol of `node`. A node runs it once, so a handle's is reused.
+/// Returns the listing protocol of `node`. A node can run only one instance, so the handle's
+/// instance is reused if there is one.
 pub(crate) async fn listing_protocol(Lease { dir, node, .. }: &Lease) -> Result<Near, RunError> {
     match &dir.service {
         Some(service) => service.listed.near(node).await,

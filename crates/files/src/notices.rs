@@ -37,7 +37,7 @@ async fn report(
     let mut has_reported_download = false;
     loop {
         match notices.recv().await {
-            // Once per file, not per block.
+            // Warn once per file, not per block.
             Ok(Notice::Unreadable {
                 file: Some(file), ..
             }) if !reported.insert(file.clone()) => {}

@@ -99,9 +99,9 @@ impl Options {
 
     /// Sets whether the node's codes work from anywhere on the Internet. Default: no.
     ///
-    /// The node then has a throwaway peer id, meets receivers through the public IPFS DHT and its
-    /// relays, which learn no CID, and requests a port mapping unless [`Options::upnp`] is off. It
-    /// cannot list or publish shares, fetch a bare CID, or have a network or an invitation.
+    /// The node then has a throwaway peer id, is found by receivers through the public IPFS DHT and
+    /// its relays, which learn no CID, and requests a port mapping unless [`Options::upnp`] is off.
+    /// It cannot list or publish shares, fetch a bare CID, or have a network or an invitation.
     ///
     /// A receiver needs no option: the form of such a code makes it use a temporary node of this
     /// kind, unless it has chosen [`Network::Lan`], [`Network::Private`] or an invitation.

@@ -23,7 +23,7 @@ pub(crate) fn excluder(
     patterns: &[String],
 ) -> Result<impl Fn(&Path, bool) -> bool + Send + Sync + use<>, Error> {
     let rules = rules(patterns)?;
-    // Measuring walks the path as it was given, and importing the absolute one.
+    // The size estimate walks the path as it was given, and the import walks the absolute path.
     let roots = [std::path::absolute(root).unwrap_or_default(), root.into()];
     Ok(move |path: &Path, is_directory| {
         let below = || roots.iter().find_map(|root| path.strip_prefix(root).ok());

@@ -129,7 +129,7 @@ impl Reporter {
         }
     }
 
-    /// Begins a stage.
+    /// Begins a stage, and returns its progress callback.
     pub(crate) fn display(&self, stage: Stage, total: u64) -> Meter {
         match &self.meters {
             Some(begin) => begin(stage, total),
@@ -137,7 +137,8 @@ impl Reporter {
         }
     }
 
-    /// Begins a stage without sources. The result receives the bytes done and the total.
+    /// Begins a stage that fetches from no peer. The returned callback receives the bytes done and
+    /// the total.
     pub(crate) fn meter(
         &self,
         stage: Stage,

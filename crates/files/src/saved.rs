@@ -48,7 +48,7 @@ pub(crate) struct Contents {
 /// The settings of a persistent share, which a daemon serves again after a restart.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub(crate) struct HandedShare {
-    /// The [scope](crate::service::Service::scope) of that daemon.
+    /// The [scope](crate::service::Service::scope) of the daemon that accepted the share.
     pub(crate) scope: String,
     /// Whether to tell the share's receivers each other's addresses; `None` for the default.
     pub(crate) swarm: Option<bool>,
@@ -58,8 +58,8 @@ pub(crate) struct HandedShare {
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub(crate) struct SavedLimit {
     pub(crate) limit: Ceiling,
-    /// The limit that the flags or settings of that daemon had chosen. A different choice at a
-    /// later start replaces `limit`.
+    /// The limit that the flags or settings had chosen when `limit` was saved. A different choice
+    /// at a later start replaces `limit`.
     pub(crate) over: Option<Ceiling>,
 }
 

@@ -37,7 +37,8 @@ pub struct Match {
 const MAX_UNFOLLOWED: usize = 20;
 /// The maximum number of files that are searched in one listed folder.
 const MAX_FILES: usize = 100_000;
-/// The number of listed folders that are read at once. Each takes a quarter of the node's fetches.
+/// The number of listed folders that are read at once. Each uses up to a quarter of the node's
+/// concurrent fetches.
 const FOLDERS_AT_ONCE: usize = 3;
 
 impl Match {

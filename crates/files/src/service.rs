@@ -97,7 +97,7 @@ impl Service {
 
     /// Returns a name for the node's network and closed group. Saved shares and downloads resume
     /// only in the same scope, so that nothing leaves a closed group or reaches the public network
-    /// unasked.
+    /// without the user's consent.
     pub(crate) fn scope(&self) -> String {
         let network = match self.network {
             _ if self.node.is_anywhere() => crate::anywhere::NETWORK,

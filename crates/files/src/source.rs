@@ -1,11 +1,11 @@
 //! The source of a fetch: a CID or a ticket, optionally followed by a path.
 //!
 //! ```text
-//!   bafy…            pg1…              the whole
-//!   bafy…/a/b.jpg    pg1…/a/b.jpg      what stands at that path in it
+//!   bafy…            pg1…              the entire content
+//!   bafy…/a/b.jpg    pg1…/a/b.jpg      the entry at that path
 //!   ipfs://bafy…/a%20b.jpg             as browsers write it
 //!   /ipfs/bafy…/a b.jpg                as IPFS programs write it
-//!   https://ipfs.io/ipfs/bafy…/a       the address of a gateway: only the path counts
+//!   https://ipfs.io/ipfs/bafy…/a       the address of a gateway: only the path is used
 //! ```
 
 use std::path::PathBuf;
@@ -30,7 +30,7 @@ pub(crate) struct Source {
 
 impl Source {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
-        // A space at the end belongs to the last name of a path.
+        // A space at the end belongs to the last component of a path.
         let text = pasted::unquote(text.trim_end_matches(['\n', '\r', '\t']));
         if ticket::is_meant(text) {
             let (ticket, path) = text.split_once('/').unwrap_or((text, ""));
@@ -78,7 +78,7 @@ impl Source {
         format!("{}-{}", self.root, hex(&path[..8]))
     }
 
-    /// Returns the default target: the last name of the path, or the CID.
+    /// Returns the default target: the last component of the path, or the CID.
     pub(crate) fn name(&self) -> PathBuf {
         match self.path.rsplit('/').next() {
             None | Some("" | "." | "..") => self.root.to_string().into(),
@@ -109,7 +109,7 @@ fn split(text: &str) -> (String, String) {
             false,
         ),
     };
-    // The CID parser has advice for these.
+    // Pass IPNS names on unchanged: the CID parser has a specific error for them.
     if rest.starts_with("/ipns/") || rest.starts_with("ipns://") {
         return (text.to_owned(), String::new());
     }
@@ -123,7 +123,7 @@ fn split(text: &str) -> (String, String) {
     }
 }
 
-/// Removes empty names from a path.
+/// Removes empty components from a path.
 fn normalize_path(path: &str) -> String {
     let names: Vec<_> = path.split('/').filter(|name| !name.is_empty()).collect();
     names.join("/")

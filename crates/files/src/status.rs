@@ -66,11 +66,13 @@ pub struct Status {
     /// The receivers since the node started: those of codes, of tickets, and those that report
     /// nothing. Only the latest 256 codes and receivers of tickets are kept.
     pub transfers: Vec<Transfer>,
+    /// The rate limits `up` and `down`.
     limits: Value,
     /// The number of peers in the routing table.
     pub contacts: usize,
     /// The uptime in seconds.
     pub seconds: u64,
+    /// The result of the last verification of all content.
     checked: Option<LastCheck>,
 }
 

@@ -20,8 +20,9 @@ impl Access {
         Self::of(&path.metadata().ok()?)
     }
 
-    /// Applies as much as this user may. If the owner or group cannot be set, the bits that would
-    /// then grant access to other users than before are left out.
+    /// Applies the owner, group and mode as far as the process is permitted to. If the owner or
+    /// group cannot be set, the bits that would then grant access to other users than before are
+    /// left out.
     pub(crate) fn apply_if_permitted(self, file: &File) {
         const GROUP_AND_SET_ID: u32 = 0o6070;
         if self.apply(file).is_err() {

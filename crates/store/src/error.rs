@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use crate::platform::is_in_use;
 
-/// Windows reports a file that is open as a missing permission.
+/// An additional remedy for Windows, which reports a file that is in use as access denied.
 const CLOSE: &str = match cfg!(windows) {
     true => "close the programs that have it open, ",
     false => "",

@@ -1,7 +1,7 @@
 //! Files and directories that only their owner can read.
 //!
 //! Everything that holds keys, messages or stored copies is created here: files with mode 0600,
-//! directories with mode 0700, whatever the umask is. A file has that mode from its first moment,
+//! directories with mode 0700, whatever the umask is. A file has that mode from its creation,
 //! because a reader who opened it earlier would keep access after a `chmod`. To *narrow* an
 //! existing file is to remove all permissions of group and others.
 //!
@@ -10,7 +10,7 @@
 //! the old content or the new.
 //!
 //! On Windows an access control list takes the place of the mode. Keys and databases have it from
-//! their first moment; directories and the files of [`open`] get it while they are still empty.
+//! their creation; directories and the files of [`open`] get it while they are still empty.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};

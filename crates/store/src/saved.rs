@@ -187,8 +187,9 @@ impl SavedFile {
         Ok(())
     }
 
-    /// For file systems that cannot replace an open file. If another process opens the database
-    /// meanwhile, the rename fails, so there are never two owners.
+    /// Closes the database before the rename, for file systems that cannot replace an open file. If
+    /// another process opens the database meanwhile, the rename fails, so there are never two
+    /// owners.
     #[cfg(windows)]
     fn close_and_replace(&mut self, new: &Path, path: &Path) -> io::Result<()> {
         self.database = None;
@@ -288,7 +289,8 @@ fn keep_owner(old: &File, new: &File) -> io::Result<()> {
     fchown(new, Some(old.uid()), Some(old.gid()))
 }
 
-/// Fills a file with zeroes before its blocks are freed. One with a hard link is a user's backup.
+/// Fills a file with zeroes before its blocks are freed. A file that still has a hard link is a
+/// user's backup, and is left intact.
 #[cfg(unix)]
 fn overwrite_if_unlinked(mut file: File) -> io::Result<()> {
     use std::io::Read;

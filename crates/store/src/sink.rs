@@ -76,8 +76,7 @@ pub struct NodeBlock<'a> {
 
 /// A consumer of an import's blocks: children before parents, files in name order.
 pub trait BlockSink {
-    /// Whether leaves should come with their bytes. An import that need not hand them over is
-    /// faster.
+    /// Whether leaves should come with their bytes. An import that need not provide them is faster.
     fn wants_bytes(&self) -> bool;
 
     /// Receives a chunk of a file.

@@ -70,7 +70,7 @@ pub(crate) struct Entry {
     last_accessed: String,
 }
 
-/// A name in the index.
+/// A file that the index lists.
 #[derive(Debug)]
 pub(crate) struct IndexedFile {
     pub(crate) name: String,

@@ -169,7 +169,7 @@ impl Redeemed {
         let _ = self.state_file.write(&self.redemption);
     }
 
-    /// Returns the fetch of `path` in an offer, which must exist.
+    /// Returns the job that fetches `path` in an offer, which must exist.
     pub(crate) fn job_within(&self, item: usize, path: &str) -> Result<Job, Error> {
         let offer = &self.offers()[item];
         let mut job = self.job(item, &within(&offer.ticket, path))?;
@@ -189,6 +189,7 @@ impl Redeemed {
         Ok(is_part)
     }
 
+    /// Returns the job that fetches `source`, and reports it as the offer with the index `item`.
     fn job(&self, item: usize, source: &str) -> Result<Job, Error> {
         let mut job = Job::new(source)?.by_code();
         let token = self.redemption.token.clone();

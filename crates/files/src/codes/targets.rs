@@ -126,7 +126,7 @@ pub(super) fn unclaimed(
     free
 }
 
-/// Prefixes a duplicate name with a number. A long name loses its beginning.
+/// Prefixes a duplicate name with a number. A name that gets too long is truncated at the front.
 fn numbered(name: &Path, number: usize) -> PathBuf {
     /// The file name limit, less the suffix of an incomplete download.
     const MAX_NAME: usize = 250;

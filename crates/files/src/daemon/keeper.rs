@@ -7,8 +7,8 @@
 //!               └──▶ failed: retry after a backoff, or sooner if a peer connects
 //! ```
 //!
-//! A publication counts only if its version is above the recorded one, so neither a peer that still
-//! holds an old record nor a restart brings an earlier version back.
+//! A publication is accepted only if its version is above the recorded one, so neither a peer that
+//! still holds an old record nor a restart rolls the download back.
 
 mod target;
 
@@ -124,6 +124,7 @@ impl Keeper {
         outcome
     }
 
+    /// Applies each new publication of the followed peer, and retries after a failure.
     async fn follow(&self) -> Infallible {
         let (Some(feed), mut failures) = (&self.feed, 0) else {
             return std::future::pending().await;
@@ -348,6 +349,7 @@ impl Keeper {
         Ok(())
     }
 
+    /// Records that the version at `source` is complete, and stops announcing the previous one.
     async fn arrived(&self, source: &str, fetched: Fetched) {
         let service = &self.service;
         let target = self.record().target();

@@ -153,7 +153,7 @@ impl Files {
     ) -> Result<(), Error> {
         let excludes = Excludes::read(&self.dir);
         let removed = remove(&self.dir, from, what, emit);
-        // Also after a failure, for the shares that had ended before it.
+        // Warn even after a failure, because some shares may have been removed before it.
         if let Ok(before) = excludes {
             before.warn_of_forgotten(&self.dir);
         }

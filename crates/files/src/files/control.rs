@@ -100,7 +100,7 @@ impl Files {
         self.dir.status()
     }
 
-    /// Changes the limits of that process, and returns the new limits.
+    /// Changes the limits of the process that serves the directory, and returns the new limits.
     pub fn limit(&self, limits: RateLimits) -> Result<Option<Value>, Error> {
         let answer = self.dir.ask(&Request::Limit(limits))?;
         Ok(answer.and_then(|mut items| items.pop()))
@@ -119,7 +119,8 @@ impl Files {
         query_all(&self.dir, &Request::Status, "look at the node")
     }
 
-    /// Changes the limits of those processes. The answers are the new limits.
+    /// Changes the limits of every process that serves from the directory. The answers are the new
+    /// limits.
     pub fn limit_all(&self, limits: RateLimits) -> Result<Answers, Error> {
         query_all(&self.dir, &Request::Limit(limits), "change the limits")
     }

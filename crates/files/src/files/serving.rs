@@ -149,7 +149,8 @@ impl Server {
         self.lease.interrupted().await;
     }
 
-    /// Shares with a code, and waits for the DHT. `names` replace the paths in the results.
+    /// Shares the paths of `plan` under a code, and waits for their DHT announcements. `names`
+    /// replace the paths in the results.
     pub async fn share(
         &self,
         plan: &Plan,

@@ -30,7 +30,7 @@ pub(crate) struct Followed {
     /// The CID of its last known published directory.
     folder: Option<String>,
     pub(crate) files: Vec<PublishedFile>,
-    /// Whether the peer is not followed, so that only its findable files count.
+    /// Whether the peer is not followed, so that only its findable files are listed.
     #[serde(skip)]
     is_unfollowed: bool,
 }

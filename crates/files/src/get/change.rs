@@ -5,7 +5,8 @@ use std::path::Path;
 use peerglass_store::update;
 use serde::Serialize;
 
-/// An entry that an update or an overwrite has changed, or has left to the receiver.
+/// An entry that an update or an overwrite has changed, or in which it has preserved a local
+/// change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Change {

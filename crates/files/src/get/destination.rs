@@ -34,7 +34,7 @@ pub(super) struct Policy {
     pub(super) records: Records,
     pub(super) reporter: Reporter,
     pub(super) patterns: Option<Arc<Patterns>>,
-    /// Whether to bring an earlier download at the target to this version, keeping local changes.
+    /// Whether to update an earlier download at the target to this version, keeping local changes.
     pub(super) update: bool,
     /// Whether the node goes on serving the result.
     pub(super) serves: bool,

@@ -28,7 +28,8 @@ const DRAIN: Duration = Duration::from_secs(2);
 const LINGER_BETWEEN: Duration = Duration::from_millis(500);
 /// The time within which an online sender answers, even on a saturated link.
 const SENDER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of further copies that are uploaded once the sender is gone.
+/// The maximum number of bytes that are uploaded once the sender is gone, as a multiple of the
+/// content's size.
 const LINGER_COPIES: u64 = 3;
 /// The keep-alive interval of a seeder's connection to the sender, which introduces the seeder to
 /// other receivers while it is connected.

@@ -45,8 +45,8 @@ impl Job {
 }
 
 impl Fetcher<'_> {
-    /// Gives `job` its patterns. The job's path becomes a pattern if it has a wildcard and names no
-    /// entry, or if it names a part of the copy at `out` that is to be updated.
+    /// Sets the patterns of `job`. The job's path becomes a pattern if it has a wildcard and names
+    /// no entry, or if it names a part of the copy at `out` that is to be updated.
     pub(super) async fn choose(&self, job: Job, out: Option<&Path>) -> Result<Job, Error> {
         let source = &job.source;
         let copy = out.filter(|out| self.update && out.is_dir() && !source.path.is_empty());

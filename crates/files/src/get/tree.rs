@@ -33,7 +33,7 @@ pub(crate) async fn fetch_tree(
         let missing = missing.map_err(invalid)?;
         match missing.first() {
             None => return Ok((rest.finish(), arrivals)),
-            // The store did not keep them.
+            // The blocks were fetched but not stored, so another round would make no progress.
             Some(cid) if missing == asked => {
                 return Err(invalid(ExportError::Read(ReadError::NotFound(*cid))));
             }

@@ -7,8 +7,8 @@
 //! followers then find it here while the publisher is offline.
 //!
 //! On an *isolated* node, one without connections, a lookup dials every peer that the node has
-//! lost. So the feeds of such a node take turns: one lookup in each interval finds a returning peer
-//! for all of them.
+//! lost. So the feeds of such a node share one lookup per interval, which is enough to reconnect to
+//! a peer that is back online.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -25,12 +25,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::tasks::AbortOnDrop;
 
-/// The first pause between polls and between dials. It doubles up to [`INTERVAL`].
+/// The initial backoff between polls and between dials. It doubles up to [`INTERVAL`].
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const INTERVAL: Duration = Duration::from_secs(15);
 /// The interval between polls of the public DHT, where a lookup dials dozens of public servers.
 const PUBLIC_INTERVAL: Duration = Duration::from_secs(300);
-/// The longest pause between dials of a peer that does not answer. Each tries all its addresses.
+/// The maximum backoff between dials of a peer that does not answer. Each tries all its addresses.
 const ABSENT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The feeds of a node.
@@ -101,7 +101,7 @@ impl Feeds {
                 true => self.look_up_isolated(node, publisher, interval).await,
                 false => node.publication_of(publisher).await.ok().flatten(),
             };
-            // Without an answer, the last publication stands.
+            // Without an answer, the last publication remains current.
             let known = latest.borrow().map(|it| it.version);
             if found.map(|it| it.version) > known {
                 let storing = store_record(node.clone(), publisher);
@@ -165,7 +165,7 @@ pub(crate) async fn keep_dialling(node: &Node, peer: Option<PeerInfo>) -> Infall
             false => ABSENT_INTERVAL,
         };
         let pause = backoff::delay(FIRST_PAUSE, dials, longest);
-        // Stop counting at the longest pause. If a connected peer is then lost, the backoff
+        // Stop counting at the maximum backoff. If a connected peer is then lost, the backoff
         // continues from there, and does not jump to `ABSENT_INTERVAL`.
         dials += u32::from(pause < longest);
         sleep(pause).await;
@@ -181,7 +181,7 @@ pub(crate) fn peer_identified<F: Fn(PeerId) -> bool>(
     async move {
         loop {
             match notices.recv().await {
-                // The pause lets the peer enter the routing table, and bounds the caller's rate.
+                // The delay lets the peer enter the routing table, and bounds the caller's rate.
                 Ok(Notice::Identified { peer, .. }) if is_wanted(peer) => {
                     return sleep(FIRST_PAUSE).await;
                 }

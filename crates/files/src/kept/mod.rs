@@ -54,7 +54,7 @@ pub struct Kept {
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum KeptState {
-    /// No source has answered yet, an earlier download occupies the source, or the last attempt
+    /// No source has answered yet, the source is busy with an earlier download, or the last attempt
     /// has failed.
     #[default]
     Waiting,
@@ -79,7 +79,7 @@ pub(crate) struct KeepRequest {
     /// The name that a file gets inside the target, if that is a directory to put it into.
     pub(crate) file_name: Option<RawPath>,
     pub(crate) overwrite: bool,
-    /// Whether to bring an earlier download at the target to this version, keeping local changes.
+    /// Whether to update an earlier download at the target to this version, keeping local changes.
     pub(crate) update: bool,
     /// The selected paths and patterns; empty for all.
     pub(crate) only: Vec<String>,

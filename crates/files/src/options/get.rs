@@ -9,7 +9,7 @@ use crate::error::{Code, Error};
 #[derive(Clone, Debug, Default)]
 pub struct GetOptions {
     pub(crate) overwrite: bool,
-    /// Whether to bring an earlier download at the target to this version, keeping local changes.
+    /// Whether to update an earlier download at the target to this version, keeping local changes.
     pub(crate) update: bool,
     /// The paths and patterns to fetch; empty for everything.
     pub(crate) only: Vec<String>,
@@ -34,10 +34,11 @@ impl GetOptions {
         self
     }
 
-    /// Sets whether to bring an earlier download at the target to this version. Files that only the
-    /// sender changed or removed follow, and the receiver's changes stay. Where both changed a
-    /// file, the receiver's is renamed. [`Fetched::changes`](crate::Fetched::changes) tells what
-    /// was done. It excludes [`GetOptions::overwrite`]. Default: no.
+    /// Sets whether to update an earlier download at the target to this version. Changes and
+    /// removals that only the sender made are applied, and the receiver's changes are preserved.
+    /// Where both changed a file, the receiver's is renamed.
+    /// [`Fetched::changes`](crate::Fetched::changes) tells what was done. It cannot be combined
+    /// with [`GetOptions::overwrite`]. Default: no.
     #[must_use]
     pub fn update(mut self, enabled: bool) -> Self {
         self.update = enabled;

@@ -180,8 +180,8 @@ impl ShareOptions {
         self
     }
 
-    /// Sets the file name that the code and the listing offer. Default: the last name of the path,
-    /// under which a share is always published.
+    /// Sets the file name that the code and the listing offer. Default: the last component of the
+    /// path, under which a share is always published.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());

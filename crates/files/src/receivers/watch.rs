@@ -31,13 +31,14 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Returns the receivers of the code. A browser counts only once it has everything.
+    /// Returns the receivers of the code. A browser is included only once its download is complete.
     pub fn receivers(&self) -> impl Iterator<Item = &Transfer> {
         let counts = |it: &Transfer| !it.is_browser() || it.state == TransferState::Downloaded;
         (self.transfers.iter()).filter(move |it| it.code.is_some() && counts(it))
     }
 
-    /// Returns `None` while receivers are expected, and an error if some can no longer come.
+    /// Returns `None` while receivers are expected, and an error if the code ended before all had
+    /// finished.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
         let why = match self.ending? {
             Ending::Settled => return Some(Ok(())),
@@ -114,7 +115,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Returns a snapshot after a short pause.
+    /// Returns a snapshot after a polling interval.
     pub async fn next(&self) -> Result<Snapshot, Error> {
         tokio::time::sleep(INTERVAL).await;
         self.now().await

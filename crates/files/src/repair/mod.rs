@@ -103,7 +103,7 @@ pub(crate) async fn repair_store(
 }
 
 /// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs
-/// do not match it. Returns each with such a file.
+/// do not match it. Returns each removed share with one of its corrupt files.
 fn unshare_corrupt(
     store: &DiskStore,
     repaired_roots: &[Root],
@@ -279,8 +279,8 @@ async fn fetch(
     // Peers are looked up by the root of the share, and asked only if they already know it.
     let node = node.within(*root);
     let get = Get::new(damaged.cid, damaged.copy_path());
-    // A daemon has its own timeout. A node that was started for this repair explains its failure
-    // better, so it gets one more second.
+    // A daemon's node does not apply this repair's timeout, so it is enforced here. A node that was
+    // started for this repair does, with a better error, so wait one second longer than it.
     let (progress_sender, mut is_whole) = watch::channel(false);
     let idle_timeout = async {
         let limit = timeout.saturating_add(Duration::from_secs(1));

@@ -52,7 +52,7 @@ pub(crate) async fn repair(
         planned => planned.while_doing(|| "repair".to_owned())??,
     };
     let mut pending = Vec::new();
-    // This closes the stores: a node opens its store itself.
+    // This loop drops the open stores, so that the nodes of the second pass can open them.
     for (store, names) in holders {
         pending.extend(from_local_data(dir, store, names, report).await?);
     }
@@ -119,7 +119,8 @@ async fn from_local_data(
     }))
 }
 
-/// Reports what is repaired, and returns the rest.
+/// Runs the second pass, which fetches from peers. Reports what it repairs, and returns what
+/// remains damaged.
 async fn from_peers(
     store: Unrepaired,
     launcher: &Launcher,

@@ -7,7 +7,7 @@ use toml_edit::{Array, Document, Item, Value};
 use super::Settings;
 use super::values::{Key, Values, words};
 
-/// The version of the format. A file without one has the first.
+/// The version of the format. A file without a `version` key has version 1.
 const VERSION: i64 = 1;
 
 /// Parses and validates a file.

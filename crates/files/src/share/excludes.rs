@@ -103,6 +103,7 @@ impl Excludes {
         }
     }
 
+    /// Returns the saved patterns of the folder at `path`.
     fn of(&self, path: &Path) -> &[String] {
         let canonical = RawPath::of(&resolved(path));
         let found = self.0.iter().find(|(folder, _)| *folder == canonical);
@@ -132,7 +133,8 @@ impl Excludes {
     }
 }
 
-/// Returns the size of `path` without what `patterns` exclude, and reports how much they do.
+/// Returns the size of `path` without what `patterns` exclude, and reports how many entries they
+/// exclude.
 pub(super) fn measure(
     path: &Path,
     options: &ImportOptions,
@@ -215,8 +217,8 @@ fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     Ok(found.into_inner())
 }
 
-/// Warns that `pattern` matches nothing. Fails instead if it names one place, so that it is
-/// probably mistyped, and others could fetch the share before the user has read the warning.
+/// Warns that `pattern` matches nothing. Fails instead if the pattern is anchored, and therefore
+/// probably mistyped, and other peers could fetch the share before the user has read the warning.
 fn report_unmatched(
     pattern: &str,
     options: &ShareOptions,

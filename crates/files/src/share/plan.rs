@@ -1,6 +1,6 @@
 //! The order of the steps of sharing.
 //!
-//! [`Plan::submit`] hands shares to a node that keeps running, and returns as soon as the tickets
+//! [`Plan::submit`] submits shares to a node that keeps running, and returns as soon as the tickets
 //! work. [`Plan::serve`] is for a node that only runs for these shares: it also waits for the DHT.
 
 use std::path::{Path, PathBuf};
@@ -106,7 +106,7 @@ impl Plan {
         Ok(self)
     }
 
-    /// Hands the shares to the node in `dir`. It blocks.
+    /// Submits the shares to the node in `dir`. It blocks.
     pub(crate) fn submit(
         &self,
         dir: &DataDir,

@@ -175,7 +175,7 @@ pub(crate) fn entries(
     Ok(all)
 }
 
-/// Returns the entries of a store, each with its problem.
+/// Returns the entries of a store, each with the reason, if any, why it cannot be served.
 fn stored_entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
     let doing = || "list what is shared".to_owned();
     let roots = store.roots().while_doing(doing)?;

@@ -169,7 +169,7 @@ pub(crate) fn open_or_wait(dir: &DataDir) -> Result<DiskStore, OpenError> {
         if !is_waited_for {
             let store = store?;
             warn_of_lost_index(dir);
-            // On a full disk this fails, and the command may be the one that makes room.
+            // On a full disk this fails, and the command may be the one that frees space.
             let _ = forget_piped(&store);
             return Ok(store);
         }

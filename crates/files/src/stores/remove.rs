@@ -44,7 +44,7 @@ pub(crate) fn remove(
     let removed = what
         .iter()
         .try_for_each(|one| remove_one(dir, &stores, collection, one, emit));
-    // Also after a failure, for the entries that were removed before it.
+    // Collect garbage even after a failure, because some entries may have been removed before it.
     stores.collect()?;
     removed
 }
@@ -193,8 +193,8 @@ impl Collection {
     }
 }
 
-/// Ends the shares and downloads with this path or CID, and stops keeping them. Their tasks must
-/// have ended.
+/// Ends the shares and downloads with this path or CID, and removes their records of kept
+/// downloads. Their tasks must have ended.
 pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<Vec<Entry>, Error> {
     let end = |saved: &mut Contents| {
         let ended = saved

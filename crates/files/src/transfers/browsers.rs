@@ -1,7 +1,7 @@
 //! The browsers that download by a code's [link](crate::web). Each IP address is one receiver.
 //!
-//! A browser may take a file in several ranges, and a folder file by file or as a ZIP. It has
-//! everything when its downloads together cover every byte of the shares.
+//! A browser may download a file in several ranges, and a folder file by file or as a ZIP. It is
+//! complete when its downloads together cover every byte of the shares.
 //!
 //! A download is *confirmed* if the browser closed the connection gracefully after the response.
 
@@ -18,8 +18,9 @@ use super::{BROWSER, Transfer, TransferState};
 
 /// The maximum number of separate ranges that are kept of one file.
 const MAX_RANGES: usize = 64;
-/// The time by which a link outlasts its last receiver. Some browsers fetch a file a second time
-/// for their download manager, and a user who has discarded a blocked download tries again.
+/// The time for which a link stays open after its last receiver has finished. Some browsers fetch a
+/// file a second time for their download manager, and a user who has discarded a blocked download
+/// tries again.
 const GRACE: Duration = Duration::from_secs(10);
 
 /// A part of the file at a path in the link.
@@ -31,7 +32,7 @@ pub(crate) struct Piece {
 /// The state of a code's link.
 #[derive(Default)]
 pub(crate) struct Link {
-    /// Whether the link ends once the code has had all its receivers.
+    /// Whether the link ends once the code has reached its maximum number of receivers.
     is_once: bool,
     /// Whether one of its shares has ended.
     pub(super) is_unshared: bool,
@@ -105,7 +106,7 @@ impl Table {
     }
 
     /// Returns the name, CID and size of each share of a link that is open. There are none while
-    /// they are being read.
+    /// the sender is still hashing them.
     pub(crate) fn linked(&self, code: &Code) -> Option<Vec<(String, Cid, u64)>> {
         let issued = self.codes.iter().find(|issued| issued.code == *code)?;
         let shares = issued.items.iter();
@@ -149,8 +150,8 @@ impl Table {
         true
     }
 
-    /// Applies the `end` of a download. On a `once` link, a browser that has everything starts a
-    /// grace period, in which it may download again.
+    /// Applies the `end` of a download. On a `once` link, a browser that is complete starts a grace
+    /// period, in which it may download again.
     pub(crate) fn end_download(
         &mut self,
         code: &Code,

@@ -18,14 +18,15 @@ impl Table {
         }
     }
 
-    /// Notes that the node will stop when the receivers of `code` have answered.
+    /// Notes that the node will stop when the receivers of `code` have received or declined its
+    /// shares.
     pub(crate) fn stops_after(&mut self, code: &Code) {
         if let Some(issued) = self.issued(code) {
             issued.ends_node = true;
         }
     }
 
-    /// Notes an ordinary share, which no code may end.
+    /// Records a permanent share, which no code may end.
     pub(crate) fn shared(&mut self, share: &(PathBuf, Cid)) {
         for issued in &mut self.codes {
             issued.has_permanent |= issued.temporary.contains(share);

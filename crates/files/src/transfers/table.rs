@@ -187,7 +187,7 @@ impl Table {
         let stream = self.next_stream(peer);
         let issued = Some(&mut self.codes[code]).filter(|issued| !issued.is_final)?;
         let receiver = &mut issued.receivers[receiver];
-        // Declining applies to all items, so a change of mind resets all of them.
+        // Declining applies to all items, so a download after a refusal resets all of them.
         for item in &mut receiver.items {
             item.stage.take_if(|stage| *stage == Stage::Declined);
         }
@@ -218,7 +218,7 @@ impl Table {
         stream
     }
 
-    /// Applies a report, unless a later stream has replaced its own.
+    /// Applies a report, unless a later stream has replaced `stream`.
     pub(crate) fn report(&mut self, stream: u64, report: &Report) {
         let Some((receiver, index)) = self.reported_by(stream) else {
             return;
@@ -324,6 +324,7 @@ impl Table {
         self.streams
     }
 
+    /// Returns the receiver that reports on `stream`, and the index of the item.
     fn reported_by(&mut self, stream: u64) -> Option<(&mut Receiver, usize)> {
         let by_code = self.codes.iter_mut().flat_map(|it| &mut it.receivers);
         by_code.chain(&mut self.by_ticket).find_map(|receiver| {
@@ -414,6 +415,7 @@ impl Receiver {
         self.has_answered() && !self.has_stream()
     }
 
+    /// Returns whether the receiver has received every item or has declined.
     fn has_answered(&self) -> bool {
         self.has_everything() || self.any(Stage::Declined)
     }

@@ -29,7 +29,7 @@ use super::tree::{Blocks, Entry, Folder, Found};
 use super::{Site, zip};
 use crate::transfers::browsers::Piece;
 
-/// A request's maximum wait for shares that are still being read.
+/// A request's maximum wait for shares that are still being hashed.
 const IMPORT_WAIT: Duration = Duration::from_secs(3);
 const UNREADABLE: &str = "This was changed or removed after it was shared. Ask for a new link.";
 

@@ -21,7 +21,8 @@ const DEFLATE: u64 = 8;
 /// The flags for a checksum after the file, and for a name in UTF-8.
 const DESCRIPTOR: u64 = 1 << 3;
 const UTF8: u64 = 1 << 11;
-/// The versions of the format that a reader needs, and the mark of Unix permissions.
+/// The versions of the format that a reader needs, and the host system value that declares Unix
+/// permissions.
 const ZIP32: u64 = 20;
 const ZIP64: u64 = 45;
 const UNIX: u64 = 3 << 8;

@@ -1,4 +1,5 @@
-//! [`Download`]: one response with content, from the thread that reads it to the sender's table.
+//! [`Download`]: one response with content, which a blocking thread reads and the sender's table of
+//! transfers records.
 
 use std::io::{self, BufWriter, Write};
 use std::net::IpAddr;
@@ -139,7 +140,8 @@ impl Drop for Download {
         } = std::mem::take(&mut *self.state());
         let pieces = match self.file.take() {
             Some(piece) if is_confirmed => vec![piece],
-            // The browser can resume it, and may lack the end even if that was sent.
+            // Without confirmation, the sent bytes count because the browser can resume, but never
+            // the last byte, which may not have arrived.
             Some(Piece { path, range }) => {
                 let range = range.start..(range.start + sent).min(range.end.saturating_sub(1));
                 vec![Piece { path, range }]

@@ -18,7 +18,7 @@ pub(super) fn portable(name: &str) -> String {
     for_windows(&sanitized(name))
 }
 
-/// Returns `a.txt`, `a (2).txt`, `a (3).txt` and so on, each cut to the `longest` in bytes.
+/// Returns `a.txt`, `a (2).txt`, `a (3).txt` and so on, each truncated to `longest` bytes.
 pub(super) fn numbered(name: &str, longest: usize) -> impl Iterator<Item = String> {
     let is_extension = |at: &usize| *at > 0 && name.len() - at <= LONGEST_EXTENSION;
     let dot = name.rfind('.').filter(is_extension);

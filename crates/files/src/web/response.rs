@@ -10,7 +10,7 @@ use hyper::header::{self, HeaderName, HeaderValue};
 
 pub(super) type Response = hyper::Response<UnsyncBoxBody<Bytes, io::Error>>;
 
-/// The content security policy: a page runs and loads nothing, and is in no other site's frame.
+/// The content security policy: a page runs and loads nothing, and cannot be embedded in a frame.
 pub(super) const POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 

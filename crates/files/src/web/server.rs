@@ -3,7 +3,7 @@
 //!
 //! Each connection carries one request. A browser sends no receipt, but if it gives up, its OS
 //! resets the connection: at once if there are unread bytes, and otherwise when more arrive. So a
-//! download counts only if both sides close the connection gracefully.
+//! download counts as complete only if both sides close the connection gracefully.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -36,7 +36,8 @@ const PER_ADDRESS: usize = 16;
 /// The timeout for reading a request, and its maximum size.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_BYTES: usize = 128 << 10;
-/// The idle timeout of a browser's connection. Some stall while they ask where to save a file.
+/// The idle timeout of a browser's connection. Some browsers stall while they ask where to save a
+/// file.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The maximum wait for a connection reset.
 const RESET_WAIT: Duration = Duration::from_secs(2);

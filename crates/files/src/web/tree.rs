@@ -104,7 +104,7 @@ impl Blocks {
     }
 }
 
-/// [Sanitizes](sanitized) the names, and numbers equal ones.
+/// [Sanitizes](sanitized) the names, and appends a number to duplicates.
 fn distinct(entries: impl Iterator<Item = (String, Cid, u64)>) -> Vec<Entry> {
     let mut taken = BTreeSet::new();
     let entry = |(name, cid, size): (String, Cid, u64)| {

@@ -35,7 +35,8 @@ pub(crate) fn open_or_create(builder: &Builder, path: &Path) -> Result<Database,
 }
 
 fn open(builder: &Builder, path: &Path) -> Result<Database, DatabaseError> {
-    // Opened first: a file that is not a database keeps its mode.
+    // Open the database before restricting its permissions, so that a file that is not a database
+    // keeps its mode.
     let database = builder.create(path)?;
     private::narrow(path)?;
     Ok(database)

@@ -80,7 +80,7 @@ impl Flat {
             .join(cid.to_string())
     }
 
-    /// Writes a block durably, apart from its directory: see [`Flat::sync`].
+    /// Writes a block durably, except for its directory entry: see [`Flat::sync`].
     pub(super) fn write(&self, block: &Block) -> Result<(), StorageError> {
         let unfinished = self
             .unfinished

@@ -77,7 +77,7 @@ pub(crate) enum Op {
     File(u64, FileRecord),
     RemoveFile(u64),
     Root(Root),
-    /// A root that lasts until the store is next opened, unless it is already permanent.
+    /// A root that is removed when the store is next opened, unless it is already permanent.
     TemporaryRoot(Root),
     RemoveRoot(Root),
     /// The files of a root that looked corrupt. This list is removed with the root.

@@ -158,6 +158,7 @@ impl DiskStore {
     }
 }
 
+/// Returns whether `download` is an unfinished download to `out` of other content than `root`.
 fn is_other(download: &Root, root: &Cid, out: &Path) -> bool {
     download.kind == RootKind::Downloading && download.path == out && download.cid != *root
 }

@@ -1,7 +1,7 @@
 //! The quota on the store's own data: copies and parity.
 //!
 //! Files shared in place and downloads do not count against it. All stored content was requested by
-//! the user, so none is evicted to make room: the user must discard content or raise the quota.
+//! the user, so none is evicted to free space: the user must discard content or raise the quota.
 
 use thiserror::Error;
 

@@ -210,7 +210,7 @@ fn read_place(cid: &Cid, file: &FileRecord, offset: u64, size: u32) -> Result<By
             cid: *cid,
         }),
         Ok(()) if verify(cid, &data).is_ok() => Ok(data.into()),
-        // An interrupted download, not a change to a user's file.
+        // The mismatch comes from an interrupted download, not from a change to a user's file.
         Ok(()) if file.growing => Err(ReadError::NotFound(*cid)),
         Ok(()) => Err(ReadError::SourceChanged {
             path: file.path.clone(),

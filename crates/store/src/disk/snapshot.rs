@@ -83,6 +83,7 @@ impl fmt::Debug for Snapshot {
 #[derive(Debug, Default)]
 pub(super) struct SnapshotCache {
     snapshot: Option<Arc<Snapshot>>,
+    /// The number of writes in progress. No snapshot is cached while there is one.
     writers: usize,
 }
 

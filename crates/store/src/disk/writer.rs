@@ -47,7 +47,7 @@ impl DiskStore {
 
     /// As [`DiskStore::share`], without the entries that are excluded.
     ///
-    /// A share that `is_temporary` lasts only until the store is next opened, so that not even a
+    /// A share that `is_temporary` is removed when the store is next opened, so that not even a
     /// crash makes it permanent. An ordinary share of the same content and path, earlier or later,
     /// stays.
     #[doc(hidden)]
@@ -79,7 +79,7 @@ impl DiskStore {
             false => Op::Root,
         };
         self.commit(vec![keep(root.clone()), suspects])?;
-        // Making room for parity may run a garbage collection.
+        // The quota check for parity may run a garbage collection.
         drop(gc_guard);
         self.retire_earlier(&root, &mut |_| progress(imported.bytes))?;
         Ok(imported)
@@ -262,6 +262,7 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Queues a file record, and returns its id. An unchanged file keeps its earlier id.
     fn record(&mut self, record: FileRecord) -> u64 {
         let id = match self.known.get(&record.path) {
             Some((id, known)) if known.stamp == record.stamp && !known.growing => *id,
@@ -271,6 +272,7 @@ impl<'a> Writer<'a> {
         id
     }
 
+    /// Buffers a block that the store itself will hold.
     fn keep(&mut self, block: Block) -> Result<(), StorageError> {
         self.bytes += block.data().len();
         self.blocks.push(block);

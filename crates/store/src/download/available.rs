@@ -53,7 +53,7 @@ impl Output {
         (self.existing_entry, self.may_add) = (ExistingEntry::Directory, true);
     }
 
-    /// Returns whether the `.part` holds data of an entry that was given up.
+    /// Returns whether the `.part` holds data of an entry that was skipped as unavailable.
     pub(super) fn keeps_part(&self) -> bool {
         let mut unavailable = self.unavailable.iter();
         unavailable.any(|subpath| !has_no_data(&under(&self.part, subpath)))

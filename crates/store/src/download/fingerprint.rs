@@ -55,7 +55,7 @@ impl Fingerprint {
 /// Evidence that the download is a file's only writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exclusivity {
-    /// The file takes a single write, or already has its final name and is only compared.
+    /// The file is written with a single call, or already has its final name and is only compared.
     Certain,
     /// The inotify watch with this descriptor detects other writers.
     Watched(i32),

@@ -34,7 +34,8 @@ type Thread = JoinHandle<io::Result<()>>;
 #[derive(Debug, Default)]
 struct Flush {
     thread: Option<Thread>,
-    /// The system reports a write error only once, so it is kept until it is asked for.
+    /// The error of a finished flush. The system reports a write error only once, so it is kept
+    /// until `Flusher::check` returns it.
     error: Option<io::Error>,
 }
 

@@ -8,8 +8,8 @@ use super::DownloadError;
 use crate::platform::{allocated, free_space};
 use crate::unixfs::Node;
 
-/// Rejects a file that does not fit on the disk, before any of it is fetched. Identical parts count
-/// once, because they may be holes.
+/// Rejects a file that does not fit on the disk, before any of it is fetched. Children with the
+/// same CID are counted once, because they may be the holes of a sparse file.
 pub(super) fn check_free_space(
     file: &File,
     path: &Path,

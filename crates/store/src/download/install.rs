@@ -36,7 +36,7 @@ impl Output {
     /// Makes the `.part` durable, and returns whether every file still holds what was put there.
     pub(super) fn flush_and_check(&mut self, symlinks: &[Symlink]) -> Result<bool, DownloadError> {
         match self.complete_part(symlinks) {
-            // The check finds what another program has removed meanwhile.
+            // Another program removed an entry meanwhile, which the check below detects.
             Err(DownloadError::Storage(error)) if error.is_not_found() => {}
             completed => completed?,
         }

@@ -35,7 +35,8 @@ impl Output {
         }
         let entries = match root {
             Node::Directory(entries) => entries,
-            // Its names are in further blocks, known only if an earlier run stored them.
+            // The names of a sharded directory are in further blocks, known only if an earlier run
+            // stored them.
             Node::Shard(_) => &export::list(store, &cid).unwrap_or_default(),
             _ => return,
         };

@@ -144,7 +144,8 @@ pub(super) fn may_be_changed(name: &OsStr) -> bool {
     matches!(name.as_encoded_bytes().last(), Some(b'.' | b' '))
 }
 
-/// Returns the name without case. Upper case comes first because `σ` and `ς` share it.
+/// Returns the case-folded name, without trailing dots and spaces. It is converted to upper case
+/// first, because `σ` and `ς` have the same upper-case form.
 fn folded(name: &OsStr) -> String {
     let name = name.to_string_lossy();
     let name = name.trim_end_matches(['.', ' ']);

@@ -42,7 +42,7 @@ impl OpenFile {
         offset: u64,
     ) -> Result<WriteOutcome, StorageError> {
         let is_present = match self.location {
-            // A new file is one hole, so zeroes need not be written.
+            // A new file is sparse and reads as zeroes, so zeroes need not be written.
             Location::New => are_zero,
             _ => {
                 let mut before = Vec::new();

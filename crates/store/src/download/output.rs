@@ -134,7 +134,7 @@ pub(super) struct Output {
     pub(super) directories: Vec<PathBuf>,
     pub(super) attributes: Directories,
     pub(super) left_out: BTreeMap<PathBuf, Reason>,
-    /// Entries that were given up because no source has their blocks.
+    /// Entries that were skipped because no source has their blocks.
     pub(super) unavailable: BTreeSet<PathBuf>,
     /// Where files or links were overwritten.
     pub(super) replaced: Vec<PathBuf>,

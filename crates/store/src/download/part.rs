@@ -35,7 +35,8 @@ pub(super) fn identity_of(part: &Path) -> Option<Vec<u8>> {
     let found = part.symlink_metadata().ok()?;
     let (_, number) = identity(part, &found)?;
     if cfg!(windows) {
-        // A new file takes over the creation time of one that just had its name.
+        // The creation time is unusable: a new file inherits that of a just-deleted file of the
+        // same name (file system tunneling).
         return Some(number.to_be_bytes().to_vec());
     }
     let created = found.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
@@ -81,6 +82,7 @@ pub(super) fn may_take_over(
     Ok(overwrite || has_no_data(part) || overlaps(part) || overlaps(&download.path))
 }
 
+/// Returns whether `part` belongs to the store of one of `downloads`.
 fn is_of_any(downloads: &[(DiskStore, Root)], part: &Path) -> Result<bool, StorageError> {
     for (store, _) in downloads {
         if is_ours(store, part)? {

@@ -107,6 +107,7 @@ impl PartCheck {
         }
     }
 
+    /// Returns whether the search for a matching block continues.
     fn seeks_block(&self) -> bool {
         !self.has_block && self.examined < MAX_EXAMINED
     }

@@ -121,7 +121,8 @@ impl Download {
             state.output.inspect_root(self.root, node, &self.store);
         }
         let actions = state.plan.apply(number, node);
-        // Also after an error: other threads may encounter the entries that were planned.
+        // Do this before returning an error: other threads may encounter the entries that were
+        // planned.
         for subpath in state.plan.unstorable.drain(..) {
             if !state.output.is_left_out(&subpath) {
                 state.output.leave_out(&subpath, Reason::Name)?;

@@ -21,7 +21,7 @@ use crate::platform::{create_for_writing, write_all_at};
 /// Larger files gain nothing here, and may use direct I/O.
 const LARGEST: usize = 256 << 10;
 
-/// A file that is complete before the [`Output`] learns of it.
+/// A file that is completely written before it is registered with the [`Output`].
 pub(super) struct SingleBlockFile {
     /// Its path below the output.
     pub(super) subpath: PathBuf,

@@ -48,7 +48,7 @@ impl Output {
             let directory = under(&self.part, subpath);
             let listed = list(&directory);
             let expected = expected.remove(subpath.as_path()).unwrap_or_default();
-            // The disk may list these in another form.
+            // The file system may list an expected name in another case or Unicode normal form.
             let unlisted = expected.iter().filter(|name| !listed.contains(**name));
             let unlisted: BTreeSet<String> = unlisted.map(|name| canonical(name)).collect();
             for name in &listed {

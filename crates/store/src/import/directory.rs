@@ -1,4 +1,4 @@
-//! Directory trees: children first, entries sorted by name.
+//! Imports directory trees: children first, entries sorted by name.
 
 use std::collections::BTreeSet;
 use std::fs::{self, FileType, Metadata as Stat};

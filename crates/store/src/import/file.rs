@@ -1,9 +1,9 @@
-//! One file: read, hash and lay out.
+//! Imports one file: reads its chunks, hashes them, and builds their DAG.
 //!
 //! Hashing dominates the cost, so large files are hashed by several threads. Thread `i` of `n`
 //! reads and hashes chunks `i`, `i + n`, `i + 2n`, ... and sends them through its own channel of
-//! capacity one. Receiving from the channels in turn yields the chunks in order, without sorting
-//! and with a bounded number in flight. Buffers are sent back for reuse.
+//! capacity one. Receiving from the channels round-robin yields the chunks in order, without
+//! sorting and with a bounded number in flight. Buffers are sent back for reuse.
 
 use std::fs::{File, Metadata as Stat};
 use std::io::{ErrorKind, Read};

@@ -1,4 +1,4 @@
-//! Holes in sparse files: parts that were never written, take no room, and read as zeroes.
+//! Holes in sparse files: parts that were never written, use no disk space, and read as zeroes.
 //!
 //! A virtual disk image may span a terabyte but hold only a few gigabytes. The file system reports
 //! where the data is, so the rest need not be read or hashed.

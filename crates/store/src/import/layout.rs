@@ -144,7 +144,8 @@ impl Layout {
             match &self.levels[level][..] {
                 [root] if top && metadata.is_empty() => return Ok(root.link.clone()),
                 [] => {}
-                // A lone part is raw or already encoded, so metadata needs a new node above it.
+                // A single remaining subtree is a raw leaf or an already encoded node, so metadata
+                // needs a new node above it.
                 _ if top => return Ok(self.close(level, metadata, sink)?.link),
                 _ => {
                     let part = self.close(level, &Metadata::default(), sink)?;

@@ -142,7 +142,7 @@ impl DiskStore {
             let mut records = records.iter().map(|(_, record)| record);
             let record = records.rfind(|record| record.is_directory() && record.path == path);
             if let Some(mut access) = record.and_then(|record| record.access) {
-                // The files have yet to be written into it.
+                // The owner needs full access, because the files have yet to be written into it.
                 access.mode |= 0o700;
                 access.apply_if_permitted(&open_no_follow(path).doing("open", path)?);
             }

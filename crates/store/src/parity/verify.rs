@@ -329,7 +329,8 @@ impl<'a> Verifier<'a> {
 
     /// Returns the records of the version of a file that has these parts, oldest first.
     ///
-    /// Another version must not count: its time would make an edit look like corruption.
+    /// The records of other versions are excluded, because their modification times would make an
+    /// edit look like corruption.
     fn records(&self, file: &Damaged, parts: &[Part]) -> Result<Vec<FileRecord>, StorageError> {
         let all = self.known.get(&file.path).into_iter().flatten();
         let all: Vec<_> = all.filter(|(_, it)| it.stamp.size == file.size).collect();

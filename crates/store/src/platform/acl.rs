@@ -25,12 +25,12 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken}
 
 use super::windows::{checked, wide};
 
-/// Aligned room for three security identifiers of at most 68 bytes, with their headers.
+/// An aligned buffer for three security identifiers of at most 68 bytes, with their headers.
 type Buffer = [u64; 32];
 const SIZE: u32 = size_of::<Buffer>() as u32;
 const DESCRIPTOR_REVISION: u32 = 1;
 
-/// Creates a file to read and write that is private from its first moment.
+/// Creates a file to read and write that is private from its creation.
 pub(crate) fn create_new(path: &Path) -> io::Result<File> {
     let path = wide(path)?;
     with_descriptor(0, |descriptor| {

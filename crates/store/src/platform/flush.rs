@@ -34,7 +34,8 @@ pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     or_fsync(file, file.sync_data())
 }
 
-/// On macOS std uses `F_FULLFSYNC`, which network file systems may lack.
+/// Falls back to `fsync` if the flush is unsupported. On macOS std uses `F_FULLFSYNC`, which
+/// network file systems may lack.
 fn or_fsync(file: &File, synced: io::Result<()>) -> io::Result<()> {
     #[cfg(target_vendor = "apple")]
     {

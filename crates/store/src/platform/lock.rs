@@ -1,8 +1,8 @@
-//! An advisory lock on a file or directory, which ends with its process at the latest.
+//! An advisory lock on a file or directory, which is released when its process exits at the latest.
 //!
-//! Windows has none: `LockFileEx` blocks reads and writes through every other handle, also of the
-//! same process, and does not apply to directories. There the lock is a hidden file beside the
-//! locked one, which is opened without sharing and deleted when it is closed.
+//! Windows has no advisory locks: `LockFileEx` blocks reads and writes through every other handle,
+//! also of the same process, and does not apply to directories. There the lock is a hidden file
+//! beside the locked one, which is opened without sharing and deleted when it is closed.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
@@ -43,7 +43,8 @@ impl Lock {
 }
 
 impl Drop for Lock {
-    /// Closing the file is not enough: a child process that is being started has a copy of it.
+    /// Closing the file is not enough: a child process that is being started has a copy of its
+    /// descriptor.
     fn drop(&mut self) {
         let _ = self.0.unlock();
     }

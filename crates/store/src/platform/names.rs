@@ -13,7 +13,7 @@ pub(crate) fn component(name: &[u8]) -> OsString {
     plain.unwrap_or_else(|| escaped(name).into())
 }
 
-/// Returns whether the system would take `name` for that of an ordinary file.
+/// Returns whether the system treats `name` as the name of an ordinary file.
 pub(crate) fn is_storable(name: &OsStr) -> bool {
     !cfg!(windows) || suits_windows(&name.to_string_lossy())
 }
@@ -47,7 +47,7 @@ fn suits_windows(name: &str) -> bool {
     for_windows(name) == name
 }
 
-/// Returns `name` with `_` for what Windows refuses, drops, or takes for a device.
+/// Returns `name` with `_` for what Windows refuses, drops, or treats as a device name.
 #[doc(hidden)]
 #[must_use]
 pub fn for_windows(name: &str) -> String {

@@ -60,8 +60,8 @@ fn retried(rename: impl Fn() -> io::Result<()>) -> io::Result<()> {
     rename()
 }
 
-/// Creates a hidden file that cannot be opened again, and is deleted when it is closed. One that a
-/// power cut has left is taken over.
+/// Creates a hidden file that cannot be opened again, and is deleted when it is closed. A file that
+/// was left by a power failure is reused.
 pub(super) fn create_exclusive(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).share_mode(0);

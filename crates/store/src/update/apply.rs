@@ -50,7 +50,7 @@ pub struct Outcome {
     pub bytes: u64,
     /// The changes, by path below the destination.
     pub changes: BTreeMap<PathBuf, Change>,
-    /// The entries that could not be brought to the new version.
+    /// The entries that could not be updated to the new version.
     pub left_out: Vec<LeftOut>,
 }
 
@@ -192,7 +192,7 @@ impl Update {
         Ok(())
     }
 
-    /// Renames a file. An edit that was made since the scan goes with it.
+    /// Renames a file. An edit that was made since the scan moves with the file.
     fn move_file(&mut self, source: &Path, subpath: &Path, entry: &Entry) -> io::Result<()> {
         let from = under(&self.out, source);
         if !is_reachable(&self.out, source) || !exists(&from)? {
@@ -265,7 +265,8 @@ impl Update {
         Ok(false)
     }
 
-    /// Gives the receiver's entry a name that is free on disk and in the new version.
+    /// Renames the receiver's conflicting entry to a name that is unused on disk and in the new
+    /// version.
     fn set_aside(&mut self, subpath: &Path) -> io::Result<()> {
         let path = under(&self.out, subpath);
         let extension = path.extension().and_then(|it| it.to_str());

@@ -71,7 +71,8 @@ impl Update {
         let mut ops = store.write_flat(&nodes)?;
         let mut earlier = store.roots()?;
         earlier.retain(|root| root.path == self.out);
-        // The user may have shared the same content here, which must not end.
+        // The user may have shared the same content here, and that share's root must not be
+        // replaced.
         let is_shared = |root: &Root| root.cid == cid && root.kind == RootKind::Shared;
         let is_shared = earlier.iter().any(is_shared);
         earlier.retain(|root| root.kind == RootKind::Downloaded);

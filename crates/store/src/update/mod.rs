@@ -5,7 +5,7 @@
 //!
 //! | sender | receiver | result |
 //! |---|---|---|
-//! | changed, added or removed | unchanged | follows the sender |
+//! | changed, added or removed | unchanged | the sender's change is applied |
 //! | unchanged | changed, added or deleted | stays as the receiver has it |
 //! | changed or added | changed or added | the receiver's version is renamed |
 //! | changed | deleted | the sender's version is put in place |
@@ -16,8 +16,10 @@
 //! ```
 //!
 //! * The destination changes only by renames and removals, after the download. A kill or a full
-//!   disk leaves every file whole, and the next update tells from the intent how far this one came.
-//! * Sizes and times only save reading. A file is replaced or removed only after its bytes were
+//!   disk leaves every file whole, and the next update determines from the intents which steps
+//!   this one completed.
+//! * Sizes and times are used only to avoid reading files. A file is replaced or removed only after
+//! its bytes were
 //!   hashed and found to be the sender's.
 //! * No symbolic link is followed, whichever side made it.
 //! * Without a record the base is empty, so every file of the destination counts as the receiver's.

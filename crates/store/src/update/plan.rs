@@ -268,7 +268,8 @@ impl Update {
         }
     }
 
-    /// Returns whether the new version needs the place of an entry that is gone.
+    /// Returns whether the new version needs the path of the removed entry `gone`, or has a file in
+    /// place of one of its ancestors.
     pub(super) fn is_in_the_way(&self, gone: &Path) -> bool {
         let new = &self.tree.entries;
         let is_file = |up: &Path| new.get(up).is_some_and(|entry| !entry.is_directory());
@@ -334,7 +335,7 @@ fn folded(path: &Path) -> String {
     canonical(path.as_os_str())
 }
 
-/// Returns whether only real directories lead from `out` to `subpath`.
+/// Returns whether every ancestor of `subpath` in `out` is a directory, and not a symbolic link.
 pub(super) fn is_reachable(out: &Path, subpath: &Path) -> bool {
     let is_directory = |up| {
         under(out, up)

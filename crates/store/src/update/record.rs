@@ -79,8 +79,8 @@ impl Records {
         read.unwrap_or_else(|| self.empty(out))
     }
 
-    /// Removes the records of destinations that were deleted. One on a disk that is not mounted
-    /// usually has no parent directory either, and stays.
+    /// Removes the records of destinations that were deleted. A destination on an unmounted disk
+    /// usually has no parent directory either, and keeps its record.
     pub fn prune(&self) {
         for file in fs::read_dir(&self.0).into_iter().flatten().flatten() {
             let is_gone = |path: &Path| {

@@ -64,7 +64,8 @@ impl Staging {
         self.directory.join("new")
     }
 
-    /// Clears the way for a download of `root`, and returns where an earlier one may have blocks.
+    /// Moves an earlier download aside before a download of `root`. Returns its path, where
+    /// reusable blocks may be.
     pub(super) fn prepare(&self, store: &DiskStore, root: Cid) -> Result<PathBuf, DownloadError> {
         let new = self.output();
         let old = self.directory.join("old");
@@ -103,7 +104,7 @@ impl Drop for Staging {
     fn drop(&mut self) {
         // Windows cannot remove a directory that is open.
         self.lock.take_if(|_| cfg!(windows));
-        // It stays if it holds something to resume.
+        // Removal fails if the directory is not empty, which preserves a download to resume.
         let _ = fs::remove_dir(&self.directory);
     }
 }

@@ -185,7 +185,7 @@ impl Walk {
         Self { known, ..self }
     }
 
-    /// Goes as far as `source` allows, and returns the blocks to fetch before the next call.
+    /// Walks all blocks that `source` has, and returns the blocks to fetch before the next call.
     pub fn run(&mut self, source: &dyn BlockSource) -> Result<Vec<Cid>, ExportError> {
         let mut waiting = Vec::new();
         while let Some(step) = self.stack.pop() {
@@ -349,6 +349,7 @@ impl Walk {
         Ok(Some((node, data)))
     }
 
+    /// Deducts `bytes` from the memory budget, and fails if that is exhausted.
     fn spend(&mut self, cid: Cid, bytes: usize) -> Result<(), ExportError> {
         let left = self.budget.checked_sub(bytes);
         self.budget = left.ok_or_else(|| malformed(cid, "it has too many parts to be listed"))?;

@@ -49,8 +49,9 @@ impl Keeper {
             let doing = format!("update {}", name(&target));
             return Err(Error::new(Code::Failed, doing, why));
         }
-        // The next version must be able to update whatever this one leaves. An update removes the
-        // files of any earlier download, so an occupied target needs the user's permission.
+        // The next version must be able to update whatever this one writes, even if it is
+        // incomplete. An update removes the files of any earlier download, so an occupied target
+        // needs the user's permission.
         if is_vacant && record.publisher.is_some_and(|it| it.path.is_some()) {
             self.save(|it| it.request.update = !it.request.overwrite)
                 .await;
@@ -111,7 +112,7 @@ impl Keeper {
         .await
     }
 
-    /// Decides whether the content goes into the target or becomes it.
+    /// Decides whether the content is saved inside the target (a file) or at the target's path.
     async fn resolve_target(&self, source: &Source) -> Result<(), Error> {
         let request = self.record().request;
         let service = &self.service;

@@ -14,7 +14,7 @@ use windows_sys::Win32::Security::{
 use windows_sys::Win32::Storage::FileSystem::FILE_ALL_ACCESS;
 use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken};
 
-/// Aligned room for a header and one security identifier (SID), which has at most 68 bytes.
+/// An aligned buffer for a header and one security identifier (SID), which has at most 68 bytes.
 type Buffer = [u64; 16];
 const SIZE: u32 = size_of::<Buffer>() as u32;
 const REVISION: u32 = 1;

@@ -22,7 +22,8 @@ use windows_sys::Win32::Foundation::ERROR_PIPE_BUSY;
 use super::owner::User;
 use super::{not_accepting, path};
 
-/// A console blocks its program's output while text is selected in it.
+/// The hint in error messages on how to resume a suspended listener process. A console blocks its
+/// program's output while text is selected in it.
 pub(crate) const HOW_TO_RESUME: &str = "Esc in its window";
 
 /// The retry interval for a busy pipe. A pipe has no backlog: it is busy from a client's connect

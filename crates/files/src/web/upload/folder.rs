@@ -1,4 +1,4 @@
-//! [`Folder`]: where uploads are written, within the limits of number and free space.
+//! [`Folder`]: where uploads are written, within the limits on file count and free space.
 //!
 //! A file is written under a hidden name, flushed, and then renamed to a free name. Nothing is
 //! reserved before that, so a stalled upload holds no quota that other uploads could use.
@@ -89,7 +89,7 @@ impl Folder {
 
     fn check_space(&self, bytes: u64) -> Result<(), Refusal> {
         let min_free = self.limits.min_free;
-        // A folder that is gone has an error of its own.
+        // Report a missing folder as such, and not as a lack of space.
         self.path.metadata()?;
         match free_space(&self.path).is_some_and(|free| free >= min_free.saturating_add(bytes)) {
             true => Ok(()),

@@ -71,7 +71,7 @@ impl Receiver {
         form::page(status, &self.folder, &saved, refusal.as_ref())
     }
 
-    /// Adds each file to `saved` when it is whole. Those stay if a later one fails.
+    /// Adds each file to `saved` when it is complete. Saved files are kept if a later one fails.
     async fn save_all(
         &self,
         browser: IpAddr,

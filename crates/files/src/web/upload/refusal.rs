@@ -1,4 +1,5 @@
-//! [`Refusal`]: why an upload has not arrived, for its sender and for the owner of the folder.
+//! [`Refusal`]: why an upload was rejected or failed, with messages for its sender and for the
+//! owner of the folder.
 
 use std::io::{self, ErrorKind};
 
@@ -16,7 +17,7 @@ pub(super) const FRAMING: u64 = 64 << 10;
 pub(super) enum Refusal {
     /// The files exceed this size.
     TooLarge(u64),
-    /// The link has taken this maximum number of files.
+    /// The link has accepted this maximum number of files.
     TooMany(u64),
     /// Less than this number of bytes would stay free.
     NoSpace(u64),
