@@ -195,7 +195,7 @@ impl Service {
         let mut roots = store.roots().while_doing(|| READING_STORE.to_owned())?;
         roots.retain(|root| root.kind == RootKind::Shared && self.serves(&root.cid));
         let mut problems = Vec::new();
-        let mut settled = files.clone();
+        let mut recovered = files.clone();
         for root in roots {
             let is_inside = |file: &PathBuf| file.starts_with(&root.path);
             if files.iter().any(is_inside)
@@ -205,11 +205,11 @@ impl Service {
                     "receivers cannot get all of {}: {why}",
                     name(&root.path)
                 ));
-                settled.retain(|file| !is_inside(file));
+                recovered.retain(|file| !is_inside(file));
             }
         }
         self.unreadable
-            .send_modify(|all| all.retain(|file| !settled.contains(file)));
+            .send_modify(|all| all.retain(|file| !recovered.contains(file)));
         Ok(problems)
     }
 }

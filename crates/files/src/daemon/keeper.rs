@@ -139,7 +139,9 @@ impl Keeper {
             self.report(|it| &mut it.publication_error, problem.as_ref());
             failures = tokio::select! {
                 Ok(()) = latest.changed() => 0,
-                () = self.pause(failures, true), if problem.is_some() => failures.saturating_add(1),
+                () = self.back_off(failures, true), if problem.is_some() => {
+                    failures.saturating_add(1)
+                }
                 else => std::future::pending().await,
             };
         }
@@ -280,7 +282,8 @@ impl Keeper {
                 self.activity.send_modify(|it| it.progress = None);
                 self.report(|it| &mut it.fetch_error, problem.as_ref());
                 if let Some(problem) = problem {
-                    self.pause(failures, problem.code() == Code::NotFound).await;
+                    self.back_off(failures, problem.code() == Code::NotFound)
+                        .await;
                     failures = failures.saturating_add(1);
                 }
             }
@@ -415,7 +418,7 @@ impl Keeper {
     /// Backs off before the next attempt. The wait ends early when the sender connects or, if the
     /// last attempt `lacked_source`, any peer. The latter does not apply on the public network,
     /// where peers connect all the time.
-    async fn pause(&self, failures: u32, lacked_source: bool) {
+    async fn back_off(&self, failures: u32, lacked_source: bool) {
         let source = Source::parse(&self.record().request.source).ok();
         let sender = source.and_then(|it| Some(it.ticket?.peer));
         let any_peer = lacked_source && self.service.network != Network::Ipfs;

@@ -30,7 +30,7 @@ const LINGER_BETWEEN: Duration = Duration::from_millis(500);
 const SENDER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of bytes that are uploaded once the sender is gone, as a multiple of the
 /// content's size.
-const LINGER_COPIES: u64 = 3;
+const MAX_LINGER_RATIO: u64 = 3;
 /// The keep-alive interval of a seeder's connection to the sender, which introduces the seeder to
 /// other receivers while it is connected.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
@@ -80,17 +80,17 @@ impl Lingering {
             return;
         }
         reporter.info("the sender does not answer: serving the other receivers until they are done; Ctrl-C ends that");
-        let mut last = (uploaded().await, Instant::now());
-        let max_uploaded = last
-            .0
-            .saturating_add(self.size.saturating_mul(LINGER_COPIES));
-        while last.0 < max_uploaded
-            && last.1.elapsed() < self.idle_timeout
+        let mut uploaded_bytes = uploaded().await;
+        let mut last_progress = Instant::now();
+        let max_uploaded =
+            uploaded_bytes.saturating_add(self.size.saturating_mul(MAX_LINGER_RATIO));
+        while uploaded_bytes < max_uploaded
+            && last_progress.elapsed() < self.idle_timeout
             && (!uploads_end_within(node, SILENT_WAIT).await || uploads_resume(node).await)
         {
             let bytes = uploaded().await;
-            if bytes != last.0 {
-                last = (bytes, Instant::now());
+            if bytes != uploaded_bytes {
+                (uploaded_bytes, last_progress) = (bytes, Instant::now());
             }
         }
     }

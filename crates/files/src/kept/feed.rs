@@ -26,12 +26,12 @@ use tokio::time::{Instant, sleep};
 use crate::tasks::AbortOnDrop;
 
 /// The initial backoff between polls and between dials. It doubles up to [`INTERVAL`].
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const INTERVAL: Duration = Duration::from_secs(15);
 /// The interval between polls of the public DHT, where a lookup dials dozens of public servers.
 const PUBLIC_INTERVAL: Duration = Duration::from_secs(300);
 /// The maximum backoff between dials of a peer that does not answer. Each tries all its addresses.
-const ABSENT_INTERVAL: Duration = Duration::from_secs(60);
+const OFFLINE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The feeds of a node.
 #[derive(Clone, Default)]
@@ -94,7 +94,7 @@ impl Feeds {
         let mut polls = 0;
         let mut _storing = None;
         loop {
-            let returned = peer_identified(node, move |peer| peer == publisher);
+            let publisher_connected = peer_identified(node, move |peer| peer == publisher);
             let any = peer_identified(node, |_| true);
             let is_isolated = is_isolated(node).await;
             let found = match is_isolated {
@@ -108,14 +108,14 @@ impl Feeds {
                 _storing = Some(AbortOnDrop(tokio::spawn(storing)));
                 latest.send_replace(found);
             }
-            let pause = backoff::delay(FIRST_PAUSE, polls, interval);
+            let delay = backoff::delay(INITIAL_BACKOFF, polls, interval);
             polls = tokio::select! {
                 biased;
                 // A publisher that has just started is about to publish.
-                () = returned => 0,
+                () = publisher_connected => 0,
                 () = poll_now.notified() => 0,
                 () = any, if is_isolated && found.is_none() => polls,
-                () = sleep(pause) => polls.saturating_add(1),
+                () = sleep(delay) => polls.saturating_add(1),
             };
         }
     }
@@ -160,15 +160,15 @@ pub(crate) async fn keep_dialling(node: &Node, peer: Option<PeerInfo>) -> Infall
     };
     let mut dials = 0;
     loop {
-        let longest = match node.connect(peer.clone()).await {
+        let max_backoff = match node.connect(peer.clone()).await {
             true => INTERVAL,
-            false => ABSENT_INTERVAL,
+            false => OFFLINE_INTERVAL,
         };
-        let pause = backoff::delay(FIRST_PAUSE, dials, longest);
+        let delay = backoff::delay(INITIAL_BACKOFF, dials, max_backoff);
         // Stop counting at the maximum backoff. If a connected peer is then lost, the backoff
-        // continues from there, and does not jump to `ABSENT_INTERVAL`.
-        dials += u32::from(pause < longest);
-        sleep(pause).await;
+        // continues from there, and does not jump to `OFFLINE_INTERVAL`.
+        dials += u32::from(delay < max_backoff);
+        sleep(delay).await;
     }
 }
 
@@ -183,7 +183,7 @@ pub(crate) fn peer_identified<F: Fn(PeerId) -> bool>(
             match notices.recv().await {
                 // The delay lets the peer enter the routing table, and bounds the caller's rate.
                 Ok(Notice::Identified { peer, .. }) if is_wanted(peer) => {
-                    return sleep(FIRST_PAUSE).await;
+                    return sleep(INITIAL_BACKOFF).await;
                 }
                 Ok(_) | Err(RecvError::Lagged(_)) => {}
                 Err(RecvError::Closed) => std::future::pending().await,

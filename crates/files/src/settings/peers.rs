@@ -200,7 +200,7 @@ fn pinned(dir: &Path, relay: &HostPort) -> Result<Option<String>, Error> {
             relay_of(line),
             &line.split_whitespace().collect::<Vec<_>>()[..],
         ) {
-            (Some(its), [_, id]) if is_id(id) && its == *relay => {
+            (Some(listed), [_, id]) if is_id(id) && listed == *relay => {
                 return Ok(Some((*id).to_owned()));
             }
             (Some(_), [_, id]) if is_id(id) => {}
@@ -218,7 +218,7 @@ fn pinned(dir: &Path, relay: &HostPort) -> Result<Option<String>, Error> {
 fn pin(dir: &Path, reporter: &Reporter, relay: &HostPort, id: &str) -> Result<String, Error> {
     let append = |old: &str| {
         Ok(match old.trim_end() {
-            old if has(old, relay) => format!("{old}\n"),
+            old if contains_relay(old, relay) => format!("{old}\n"),
             "" => format!("{HEADER}\n{relay} {id}\n"),
             old => format!("{old}\n{relay} {id}\n"),
         })
@@ -236,20 +236,23 @@ pub(super) fn forget(dir: &Path, relay: &str) -> Result<(), Error> {
     let doing = || format!("forget the key of the relay {relay}");
     let relay: HostPort = relay.parse().blaming_input(doing)?;
     let path = dir.join(PINS);
-    if !has(&file::read_or_empty(&path).while_doing(doing)?, &relay) {
+    if !contains_relay(&file::read_or_empty(&path).while_doing(doing)?, &relay) {
         let why = format!("{} has none: give HOST:PORT as it is used", name(&path));
         return Err(Error::new(Code::NotFound, doing(), why));
     }
     let remove = |old: &str| {
         let lines = old.split_inclusive('\n');
-        Ok(lines.filter(|line| !has(line, &relay)).collect())
+        Ok(lines.filter(|line| !contains_relay(line, &relay)).collect())
     };
     file::edit(&path, &remove, &doing())
 }
 
 /// Returns whether one of the lines is for `relay`.
-fn has(lines: &str, relay: &HostPort) -> bool {
-    lines.lines().filter_map(relay_of).any(|its| its == *relay)
+fn contains_relay(lines: &str, relay: &HostPort) -> bool {
+    lines
+        .lines()
+        .filter_map(relay_of)
+        .any(|listed| listed == *relay)
 }
 
 fn relay_of(line: &str) -> Option<HostPort> {

@@ -114,7 +114,7 @@ impl Entry {
     }
 
     /// Returns the entry of a kept download that is not in the store. Its CID may be unknown.
-    pub(crate) fn awaiting(kept: Kept) -> Self {
+    pub(crate) fn of_kept(kept: Kept) -> Self {
         Self {
             cid: kept.cid.clone().unwrap_or_default(),
             path: kept.path.clone(),
@@ -169,7 +169,7 @@ pub(crate) fn entries(
         };
         match all.iter_mut().find(is_same_download) {
             Some(entry) => entry.kept = Some(kept),
-            None => all.push(Entry::awaiting(kept)),
+            None => all.push(Entry::of_kept(kept)),
         }
     }
     Ok(all)

@@ -211,7 +211,7 @@ pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<V
     for record in kept {
         let ended = end_download(store, &record.target())?;
         let entry = ended.first().map(|root| Entry::of(root, None));
-        let entry = entry.unwrap_or_else(|| Entry::awaiting(record.describe()));
+        let entry = entry.unwrap_or_else(|| Entry::of_kept(record.describe()));
         let kept = Some(record.describe());
         gone.push(Entry { kept, ..entry });
     }

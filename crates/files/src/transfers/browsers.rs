@@ -142,8 +142,8 @@ impl Table {
                 return false;
             }
             if browsers.len() >= MAX_ROWS {
-                let counts = |it: &Browser| it.running > 0 || *is_once && it.has_all(total);
-                browsers.extract_if(.., |_, it| !counts(it)).next();
+                let must_keep = |it: &Browser| it.running > 0 || *is_once && it.has_all(total);
+                browsers.extract_if(.., |_, it| !must_keep(it)).next();
             }
         }
         browsers.entry(address).or_default().running += 1;

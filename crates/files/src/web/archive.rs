@@ -261,12 +261,12 @@ impl Write for DeflateBlocks<'_> {
         if bytes.len() as u64 > self.size - self.done {
             return Err(io::Error::other("a file is longer than its stated size"));
         }
-        let room = (BLOCK - self.done % BLOCK) as usize;
-        let bytes = &bytes[..bytes.len().min(room)];
+        let left_in_block = (BLOCK - self.done % BLOCK) as usize;
+        let bytes = &bytes[..bytes.len().min(left_in_block)];
         self.out.write_all(bytes)?;
         self.checksum.update(bytes);
         self.done += bytes.len() as u64;
-        if bytes.len() == room {
+        if bytes.len() == left_in_block {
             self.open_block()?;
         }
         Ok(bytes.len())

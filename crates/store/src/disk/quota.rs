@@ -56,11 +56,11 @@ impl DiskStore {
         path: &std::path::Path,
         options: &ImportOptions,
     ) -> Result<(), QuotaError> {
-        self.make_room(|| Ok(crate::import::measure(path, options)?))
+        self.ensure_quota(|| Ok(crate::import::measure(path, options)?))
     }
 
     /// Checks that `needed` more bytes fit into the quota, collecting garbage first if they do not.
-    pub(crate) fn make_room<E: From<StorageError> + From<QuotaError>>(
+    pub(crate) fn ensure_quota<E: From<StorageError> + From<QuotaError>>(
         &self,
         needed: impl FnOnce() -> Result<u64, E>,
     ) -> Result<(), E> {

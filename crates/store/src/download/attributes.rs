@@ -84,9 +84,9 @@ pub(super) fn apply_metadata(metadata: &Metadata, file: &File) -> bool {
         && let Ok(found) = file.metadata()
     {
         use std::os::unix::fs::PermissionsExt;
-        let now = found.permissions().mode();
-        let wanted = permitted(mode, now);
-        if wanted != now & PERMISSIONS {
+        let current = found.permissions().mode();
+        let wanted = permitted(mode, current);
+        if wanted != current & PERMISSIONS {
             // Errors are ignored: the resulting mode is checked below.
             let _ = file.set_permissions(PermissionsExt::from_mode(wanted));
         }
@@ -99,13 +99,13 @@ pub(super) fn apply_metadata(metadata: &Metadata, file: &File) -> bool {
     true
 }
 
-/// Masks the author's `mode` with the user's umask, inferred from the new file's mode `now`; read
-/// permission also allows execution. The owner can always read, because the file is served to
+/// Masks the author's `mode` with the user's umask, inferred from the new file's mode `current`;
+/// read permission also allows execution. The owner can always read, because the file is served to
 /// peers.
 #[cfg(unix)]
-fn permitted(mode: u32, now: u32) -> u32 {
-    let left = now & 0o666 | (now & 0o444) >> 2;
-    mode & left & PERMISSIONS | 0o400
+fn permitted(mode: u32, current: u32) -> u32 {
+    let allowed = current & 0o666 | (current & 0o444) >> 2;
+    mode & allowed & PERMISSIONS | 0o400
 }
 
 #[cfg(all(test, unix))]

@@ -248,7 +248,7 @@ impl Output {
     }
 
     /// Removes a dangling link at `path`, if allowed: a directory cannot be renamed over it.
-    fn make_way_for_directory(&mut self, path: &Path) -> Result<(), StorageError> {
+    fn remove_dangling_link(&mut self, path: &Path) -> Result<(), StorageError> {
         if self.replaces_link(path) {
             fs::remove_file(path).doing("remove", path)?;
             self.replaced.push(path.to_owned());
@@ -279,7 +279,7 @@ impl Output {
         let part = self.part.clone();
         let out = self.out.clone();
         if !self.directories.is_empty() {
-            self.make_way_for_directory(&out)?;
+            self.remove_dangling_link(&out)?;
         }
         match self.put_in_place(&part, &out) {
             Err(error) if is_in_the_way(error.kind()) => {
@@ -307,7 +307,7 @@ impl Output {
             if self.is_left_out(&subpath) {
                 continue;
             }
-            self.make_way_for_directory(&path)?;
+            self.remove_dangling_link(&path)?;
             let created = fs::create_dir(&path);
             moved_any |= created.is_ok();
             // A link to a directory does not count: its target is outside the output.

@@ -88,7 +88,7 @@ use plan::{Extent, Plan, Role};
 pub(crate) use stale::remove;
 
 /// Maximum number of a block's positions that are checked for an earlier run's bytes.
-const LEFTOVERS: usize = 4;
+const MAX_LEFTOVER_POSITIONS: usize = 4;
 
 /// The progress of a download.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -458,7 +458,7 @@ impl Download {
             .plan
             .roles(block)
             .iter()
-            .take(LEFTOVERS)
+            .take(MAX_LEFTOVER_POSITIONS)
             .cloned()
             .collect();
         let mut places = Vec::new();

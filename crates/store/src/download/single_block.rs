@@ -19,7 +19,7 @@ use crate::error::IoContext;
 use crate::platform::{create_for_writing, write_all_at};
 
 /// Larger files gain nothing here, and may use direct I/O.
-const LARGEST: usize = 256 << 10;
+const MAX_FILE_BYTES: usize = 256 << 10;
 
 /// A file that is completely written before it is registered with the [`Output`].
 pub(super) struct SingleBlockFile {
@@ -41,7 +41,9 @@ impl Download {
         let (subpath, path, flusher) = {
             let state = self.lock();
             match state.plan.roles(block) {
-                [Role::Entry(role)] if content.len() <= LARGEST && state.output.is_fresh() => {
+                [Role::Entry(role)]
+                    if content.len() <= MAX_FILE_BYTES && state.output.is_fresh() =>
+                {
                     let path = under(&state.output.part, &role.path);
                     (role.path.clone(), path, Arc::clone(&state.output.flusher))
                 }

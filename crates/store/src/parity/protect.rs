@@ -44,7 +44,7 @@ impl DiskStore {
                 bytes,
             });
         }
-        self.make_room(|| self.parity_bytes(root, code))?;
+        self.ensure_quota(|| self.parity_bytes(root, code))?;
         self.make_parity(root, code, progress)
     }
 

@@ -106,7 +106,7 @@ impl DiskStore {
                 freed += index.size_of(cid).ok().flatten().unwrap_or(0);
             });
         }
-        self.make_room(|| {
+        self.ensure_quota(|| {
             let needed = self.parity_bytes(new, code)?;
             Ok::<_, ParityError>(needed.saturating_sub(freed))
         })?;

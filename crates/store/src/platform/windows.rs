@@ -22,7 +22,7 @@ use windows_sys::Win32::Storage::FileSystem::{
 
 /// Maximum number of retries of a refused rename, and the interval between them.
 const RETRIES: u32 = 100;
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Renames, replacing a file under the new name. NTFS may do so even if that file is open.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
@@ -53,7 +53,7 @@ fn move_file(from: &Path, to: &Path, flags: u32) -> io::Result<()> {
 fn retried(rename: impl Fn() -> io::Result<()>) -> io::Result<()> {
     for _ in 0..RETRIES {
         match rename() {
-            Err(error) if super::may_be_open(&error) => std::thread::sleep(PAUSE),
+            Err(error) if super::may_be_open(&error) => std::thread::sleep(RETRY_INTERVAL),
             other => return other,
         }
     }

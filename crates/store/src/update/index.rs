@@ -38,8 +38,10 @@ impl Update {
                 }
                 _ => continue,
             };
-            let same = known.get(&record.path).filter(|it| it.1 == record.stamp);
-            let file = same.map_or_else(|| index.new_file(), |it| it.0);
+            let same = known
+                .get(&record.path)
+                .filter(|(_, stamp)| *stamp == record.stamp);
+            let file = same.map_or_else(|| index.new_file(), |(id, _)| *id);
             let mut offset = 0;
             ops.push(Op::File(file, record));
             for piece in pieces {

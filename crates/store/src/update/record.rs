@@ -34,7 +34,7 @@ use crate::{Cid, HashKind, StorageError, cid_from_bytes, private};
 
 /// The format and its version.
 const HEADER: &[u8] = b"peerglass-download-record 1\n";
-const CHECKSUM: usize = 32;
+const CHECKSUM_BYTES: usize = 32;
 
 /// The records of a data directory.
 #[derive(Clone, Debug)]
@@ -225,7 +225,7 @@ impl Record {
 
     fn read(file: PathBuf) -> Option<Self> {
         let bytes = fs::read(&file).ok()?;
-        let (bytes, checksum) = bytes.split_last_chunk::<CHECKSUM>()?;
+        let (bytes, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
         if HashKind::Blake3.digest(bytes) != *checksum {
             return None;
         }

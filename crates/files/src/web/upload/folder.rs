@@ -76,11 +76,11 @@ impl Folder {
 
     /// Checks that one more file of this size is within the limits. It blocks.
     pub(super) fn admit(&self, bytes: u64) -> Result<(), Refusal> {
-        self.check_number()?;
+        self.check_file_count()?;
         self.check_space(bytes)
     }
 
-    fn check_number(&self) -> Result<(), Refusal> {
+    fn check_file_count(&self) -> Result<(), Refusal> {
         match self.files_left() {
             0 => Err(Refusal::TooMany(self.limits.max_files)),
             _ => Ok(()),
@@ -116,7 +116,7 @@ impl Folder {
     ) -> Result<Upload, Refusal> {
         let finished = self.finished();
         let finished = finished.as_ref().ok_or(Refusal::Closed)?;
-        self.check_number()?;
+        self.check_file_count()?;
         let name = rename_to_free(file, &self.path, &file_name(wanted))?;
         self.files.fetch_add(1, Ordering::SeqCst);
         let upload = Upload {
