@@ -19,8 +19,7 @@
 //!   disk leaves every file whole, and the next update determines from the intents which steps
 //!   this one completed.
 //! * Sizes and times are used only to avoid reading files. A file is replaced or removed only after
-//! its bytes were
-//!   hashed and found to be the sender's.
+//!   its bytes were hashed and found to be the sender's.
 //! * No symbolic link is followed, whichever side made it.
 //! * Without a record the base is empty, so every file of the destination counts as the receiver's.
 //!
