@@ -1,4 +1,4 @@
-//! Bundles: messages as a file, for peers that never meet (a sneakernet).
+//! Bundles: messages as a file, for peers that have no network path to each other (a sneakernet).
 //!
 //! ```text
 //!   alice ──export──▶ [ her waiting messages ] ──import──▶ bob    stores them, and their receipts
@@ -7,10 +7,10 @@
 //!
 //! A bundle is one envelope with everything that is queued for one contact. It takes the same
 //! receive path as any other envelope, so a message is delivered once however many files and
-//! transports bring it. Exporting removes nothing: a message is in every bundle until it is
+//! transports carry it. Exporting removes nothing: a message is in every bundle until it is
 //! acknowledged.
 //!
-//! A file shows who writes to whom, so it never holds a private message.
+//! A file reveals its sender and its recipient, so it never holds a private message.
 
 mod format;
 mod receipts;

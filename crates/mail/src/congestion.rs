@@ -8,11 +8,11 @@
 //! ```
 //!
 //! While the link has capacity to spare, the rate is a window per round trip, so the window grows.
-//! Once the link is full, the rate stops rising, and the second term waits in its queue. Loss may
-//! mean that this queue is too short, so it halves the headroom, at most once for a window. The
-//! product then follows the latest rate instead of the highest, and shrinks no further, because
-//! random loss on a radio link is no reason to send less than the link delivers. After a pause, a
-//! window is spread over a round trip.
+//! Once the link is full, the rate stops rising, and the bytes beyond `product` wait in the
+//! bottleneck queue. Loss may mean that this queue is too short, so it halves the headroom, at most
+//! once for a window. The product then follows the latest rate instead of the highest, and shrinks
+//! no further, because random loss on a radio link is no reason to send less than the link
+//! delivers. After an idle period, a window is paced over a round trip.
 //!
 //! A loss behind a standing queue shows how much that queue holds, and caps the second term.
 //!
@@ -300,7 +300,8 @@ impl Congestion {
         for mark in overtaken.into_iter().rev() {
             self.marks.push_front(mark);
         }
-        // The answer to a later copy would not show that the first has arrived.
+        // Once the envelope is retransmitted, its acknowledgement is ambiguous, and cannot show
+        // that the loss was spurious.
         self.suspect = self
             .suspect
             .filter(|envelope_id| !self.awaits(*envelope_id));

@@ -5,9 +5,9 @@
 //!   signature  = Ed25519 signature of "mail-data-v1" ‖ 0 ‖ data
 //! ```
 //!
-//! Envelopes, bundles, cards, service records and tickets have other labels. So an application that
-//! encrypts or signs bytes that others have chosen produces none of those, and an application that
-//! decrypts what others hand it opens none.
+//! Envelopes, bundles, cards, service records and tickets use other domain-separation labels. An
+//! application that encrypts or signs attacker-chosen bytes therefore cannot be used to forge any
+//! of those, and one that decrypts attacker-chosen bytes cannot be used to decrypt them.
 //!
 //! Data is encrypted for the recipient's current sealing key and becomes unreadable when that key
 //! is deleted. A key that lasted longer would give up forward secrecy.
@@ -141,7 +141,7 @@ fn encrypt(mail: &Mail, to: Public, seed: [u8; 32], data: &[u8]) -> Result<Vec<u
     Ok([MAGIC, &[VERSION], &sealed].concat())
 }
 
-/// Accepts the senders whose messages would be accepted.
+/// Decrypts a ciphertext, provided that a message from its sender would be accepted.
 fn decrypt(mail: &Mail, ciphertext: &[u8], strangers: Strangers) -> Result<Decrypted, InvalidData> {
     let rest = ciphertext.strip_prefix(MAGIC).ok_or(InvalidData::Format)?;
     let (&version, sealed) = rest.split_first().ok_or(InvalidData::Damaged)?;

@@ -50,7 +50,7 @@ struct Dial {
     started: Time,
     deadline: Time,
     challenge: Id,
-    /// The card to challenge: the last one shown, or at first that of the pinned contact.
+    /// The card to challenge: the last one received, or at first that of the pinned contact.
     card: Option<Card>,
     /// Whether a card has arrived during this dial, so that `card` is not just the pinned one.
     is_card_shown: bool,
@@ -314,7 +314,8 @@ impl Dial {
         own.map(|(hint, _)| hint.clone()).collect()
     }
 
-    /// Returns two round trips of the slowest transport, plus a backoff that grows with the age.
+    /// Returns two round trips of the slowest transport, plus a backoff that grows with the age of
+    /// the dial.
     fn retry_delay(&self, now: Time, config: &Config) -> Duration {
         let carriers = self.paths().filter_map(|path| config.carrier(path.carrier));
         let round_trips = carriers.map(|carrier| carrier.typical.saturating_mul(2));

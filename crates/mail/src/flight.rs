@@ -193,7 +193,8 @@ impl Flight {
         }
     }
 
-    /// Makes sure that the next round has a unit, whose answer shows what is lost.
+    /// Prepares a tail loss probe: ensures that the next round has at least one unit, so that its
+    /// `GOT` shows which units are lost.
     pub(crate) fn prepare_probe(&mut self) {
         self.probe_at = None;
         if !self.has_unsent() {

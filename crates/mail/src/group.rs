@@ -38,7 +38,7 @@ impl Group {
         self.derive(b"mail-group-parcels\0")
     }
 
-    /// Returns a value that tells this group from others, and does not reveal its secret.
+    /// Returns a value that distinguishes this group from others, and does not reveal its secret.
     pub(crate) fn fingerprint(self) -> [u8; 32] {
         self.derive(b"mail-group-fingerprint\0")
     }
@@ -48,7 +48,7 @@ impl Group {
         matches!(frame, Frame::Part { whole: 0, .. })
     }
 
-    /// Encrypts an announcement. `random` must be new.
+    /// Encrypts an announcement. `random` supplies the nonce, and must never be reused.
     pub(crate) fn encrypt_announcement(self, here: &Frame, random: [u8; 32]) -> Option<Frame> {
         let nonce: &[u8; NONCE] = random.first_chunk()?;
         let text = self.cipher().encrypt(nonce.into(), &here.encode()[..]);

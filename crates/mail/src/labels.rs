@@ -28,7 +28,8 @@ impl Filter {
         self.topics.is_empty() && self.services.is_empty()
     }
 
-    /// Returns whether a topic may pass. A call passes only as a service.
+    /// Returns whether a topic may pass. The topic of a service call is checked against `services`
+    /// only.
     pub(crate) fn allows(&self, topic: &str) -> bool {
         let is_listed = match topic.strip_prefix(TOPIC) {
             Some(service) => self.allows_service(service),
@@ -57,7 +58,8 @@ fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Two patterns are either disjoint, or one covers the other.
+/// Returns the patterns that both lists allow. This is simple because two patterns are either
+/// disjoint, or one covers the other.
 fn intersect(one: &[String], other: &[String]) -> Vec<String> {
     let mut both = Vec::new();
     for (narrow, wide) in [(one, other), (other, one)] {
@@ -81,7 +83,8 @@ pub(crate) enum Label {
 }
 
 impl Label {
-    /// Returns the label of an item. `None`: no label could be verified, so it never crosses.
+    /// Returns the label of an item. `None`: no label could be verified, so the item never crosses
+    /// a gateway with an allow list.
     pub(crate) fn of(item: &Item) -> Option<Self> {
         match item {
             Item::Request { topic, .. } if topic.is_empty() => Some(Self::Protocol),

@@ -54,7 +54,7 @@ impl<S, P: Host<S>> Layer<'_, S, P> {
 
 /// Runs a handler of the inner protocol `C`. Its saves go to `cx`, and its effects are returned.
 ///
-/// [`Cx::child`] does not serve where the outer protocol has to see what the handler sends.
+/// [`Cx::child`] cannot be used where the outer protocol has to see what the handler sends.
 pub fn collect<C: Protocol, R>(
     cx: &mut Cx<'_, impl Protocol>,
     config: &C::Config,

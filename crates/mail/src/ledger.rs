@@ -9,9 +9,9 @@
 //!                                              raised at each checkpoint
 //! ```
 //!
-//! For forwarded bytes and calls the bound is lowered a sixteenth further than needed. A peer that
-//! keeps to its rate then causes no write between checkpoints, and one that empties its bucket
-//! causes sixteen.
+//! For forwarded bytes and calls the bound is lowered further than needed, by a sixteenth of the
+//! bucket. A peer that keeps to its rate then causes no write between checkpoints, and one that
+//! empties its bucket causes sixteen.
 //!
 //! An *allowance* sets the size and the refill rate of a resource's token buckets. Each trusted
 //! contact has a bucket, and all untrusted peers share one, the *pool*. *Extra* credit does not

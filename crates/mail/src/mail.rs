@@ -498,7 +498,8 @@ impl Mail {
     /// Tells the contacts that are online that this peer is shutting down.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         for peer in self.online_contacts(cx) {
-            // An acknowledgement that came later would be a new sign of life.
+            // Flush acknowledgements first: one sent after the goodbye would mark this peer as
+            // online again.
             self.send_acks(peer, cx);
             if let Some(path) = self.path_to(peer, Constraints::default(), cx) {
                 let edition = self.identity.card(false).number;

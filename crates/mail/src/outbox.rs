@@ -3,7 +3,7 @@
 //! ```text
 //!             ┌──────── no answer ────────┐
 //!             ▼                           │
-//!   send ─▶ queued ──it has left──▶ sent ─┴─stored ack─▶ delivered
+//!   send ─▶ queued ──transmitted──▶ sent ─┴─stored ack─▶ delivered
 //!             │  ▲                    │
 //!             │  └──the holder's time─┤──a friend has it──▶ held ──stored ack──▶ delivered
 //!             ▼                       ▼
@@ -234,6 +234,7 @@ impl Outbox {
         self.drafts.insert(number, draft);
     }
 
+    /// Adds an open message to the counters, or subtracts it if `is_added` is false.
     fn count(&mut self, draft: &Draft, is_added: bool) {
         let length = draft.body.len();
         let held = if draft.kind == Kind::Forward {

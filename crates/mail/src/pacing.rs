@@ -63,8 +63,8 @@ impl Report {
     }
 }
 
-/// Moves the frames for slow transports from `effects` into their queues, and adds the frames whose
-/// turn has come.
+/// Moves the frames for slow transports from `effects` into their queues, and adds the frames that
+/// the pacer releases now.
 pub(crate) fn pace<P: Protocol<Config = Config>>(
     mail: &mut Mail,
     effects: Vec<Effect<Mail>>,

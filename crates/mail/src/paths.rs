@@ -198,7 +198,7 @@ impl Paths {
         }
     }
 
-    /// Returns whether the contact was reached, and all of those paths are known to be gone.
+    /// Returns whether the contact has been seen on some path, and all such paths are closed.
     pub(crate) fn are_closed(&self) -> bool {
         let mut used = self.known.iter().filter(|it| it.heard.is_some()).peekable();
         used.peek().is_some() && used.all(|it| it.is_closed)

@@ -16,8 +16,8 @@ use crate::flight::{Flight, Limits};
 use crate::labels::Label;
 use crate::paths::Path;
 
-/// A queue with this many bytes takes no further publications. They wait in their calls, where they
-/// can still be skipped.
+/// A queue with this many bytes takes no further publications. Their publish calls block instead,
+/// and so can still skip the subscriber.
 const MAX_QUEUED: usize = 16 << 10;
 
 /// The congestion window and timers of one path to one contact.
@@ -57,7 +57,8 @@ pub(crate) struct BatchQueue {
     /// The time of the last round, and the window's total after the last counted round.
     pub(crate) left: Time,
     pub(crate) sent_total: u64,
-    /// Whether the last round was counted, so that an answer can show that it has arrived.
+    /// Whether the last round was counted in the congestion window, so that an answer can show that
+    /// it has arrived.
     pub(crate) is_counted: bool,
     pub(crate) switch: Option<Switch>,
     /// The time when an earlier path last showed progress.
@@ -69,7 +70,8 @@ pub(crate) struct BatchQueue {
 pub(crate) struct Batch {
     pub(crate) body: Bytes,
     pub(crate) publications: usize,
-    /// Whether its receiver answers the frame that completes it. Those up to 0.1.3 do not.
+    /// Whether the receiver sends a `GOT` for the frame that completes the batch. Versions up to
+    /// 0.1.3 do not.
     pub(crate) is_answered: bool,
     /// Whether it was left at the end of its queue when no further round could be sent.
     pub(crate) has_waited: bool,
@@ -85,11 +87,13 @@ pub(crate) struct Head {
     pub(crate) sent: usize,
 }
 
-/// The wait for the last rounds on a path that a queue leaves, in case no answer covers them.
+/// A queue's pending switch to another path. It waits until the rounds on the old path are
+/// acknowledged, or until the timeout at `due`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Switch {
     pub(crate) due: Time,
-    /// Whether they had left the pacer when this wait began.
+    /// Whether those rounds had left the pacer when the timeout was set. If not, it is extended
+    /// when it expires.
     pub(crate) is_last: bool,
 }
 
@@ -104,7 +108,7 @@ impl BatchQueue {
         self.queued() >= MAX_QUEUED
     }
 
-    /// Returns whether its next round takes `path`, and waits for no other.
+    /// Returns whether its next round takes `path`, with no path switch pending.
     pub(crate) fn is_ready(&self, path: Path) -> bool {
         self.path == Some(path) && self.head.as_ref().is_some_and(|head| head.path == path)
     }
@@ -142,13 +146,14 @@ pub(crate) struct SendPathState {
 }
 
 impl SendWindow {
-    /// Returns whether a batch waits for the window, or for an answer. Short ones may ask for none.
+    /// Returns whether a batch waits for the window, or for an answer. Short batches may request no
+    /// `GOT`.
     pub(crate) const fn is_busy(&self) -> bool {
         self.deadline.is_some()
     }
 
-    /// Returns how much later than its round trip an answer may come. At a known rate, the round
-    /// trip of a path leaves out the queues, of which a gateway's depends on other senders.
+    /// Returns how much later than its round trip an answer may come. On a rate-limited path, the
+    /// RTT estimate excludes queueing delay, and the delay at a gateway depends on other senders.
     pub(crate) fn slack(&self, limits: Limits) -> Duration {
         match limits.slack.is_zero() {
             true => Duration::ZERO,

@@ -184,7 +184,8 @@ impl<P: Host> Layer<'_, P> {
     }
 }
 
-/// Returns the refusal that lets a caller move on. `None`: the request is not a call.
+/// Returns the refusal that lets a caller fail over to another provider. `None`: the request is not
+/// a call.
 fn decline_as_busy(topic: &str, call: &Bytes) -> Option<String> {
     let (prefix, _) = wire::Prefix::split(call).filter(|_| topic.starts_with(TOPIC))?;
     Some(wire::Decline::Busy.encode(prefix.token))

@@ -380,7 +380,8 @@ impl<P: Host> Layer<'_, P> {
             && !self.state.exchanges.delay_publishing(*since, now)
             && let Some((tag, _, publish)) = self.state.publishing.pop_front()
         {
-            // This handler may have changed the audiences at which earlier calls wait.
+            // This handler may have changed the audiences on which earlier publish calls are
+            // blocked.
             self.admit_publications(cx);
             let deadline = publish.timeout.map(|timeout| now + timeout);
             match publish.transient.is_empty() {

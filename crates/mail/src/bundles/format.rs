@@ -5,8 +5,9 @@
 //!        16 bytes          1          32       varint                                     32
 //! ```
 //!
-//! The checksum covers all that precedes it, and tells damage from other reasons for a refusal. The
-//! card is not encrypted, so that two peers whose keys have both expired can still renew them.
+//! The checksum covers all that precedes it, and distinguishes corruption from other reasons for a
+//! refusal. The card is not encrypted, so that two peers whose keys have both expired can still
+//! renew them.
 
 use peerglass_core::Key;
 use peerglass_core::wire::{put_frame, take_frame};

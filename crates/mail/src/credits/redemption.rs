@@ -5,7 +5,7 @@
 //!   holder ◀─attempt, verdict── issuer      after the issuer's disk has the ticket's id
 //! ```
 //!
-//! The attempt is a random number. The issuer stores it with the ticket, and so tells a
+//! The attempt is a random number. The issuer stores it with the ticket, and so distinguishes a
 //! retransmission, which succeeds again without new credit, from a second use.
 
 use core::time::Duration;
@@ -88,7 +88,8 @@ impl<P: Host> Layer<'_, P> {
         self.accept_ticket(&ticket, Some(holder), attempt, cx)
     }
 
-    /// If there is no path now, the holder's next retransmission may find one.
+    /// Sends a control item once. If there is no path now, the holder's next retransmission may
+    /// find one.
     fn send_redemption(&mut self, to: Public, item: &Redemption, cx: &mut Cx<'_, P>) {
         let body = item.encode().into();
         self.with_mail(cx, |mail, cx| {

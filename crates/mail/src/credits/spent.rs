@@ -15,7 +15,8 @@ use crate::ledger::rows::Row;
 const SPENT_ROW: &str = "spent-ticket";
 const HORIZON_ROW: &str = "ticket-horizon";
 
-/// The tickets that this peer has accepted. It has issued each, so peers cannot fill the table.
+/// The tickets that this peer has accepted. Only tickets that it has issued are accepted, so other
+/// peers cannot fill the table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spent {
     /// Ordered by expiry.

@@ -14,7 +14,8 @@ use crate::card::Hint;
 use crate::keys::Public;
 
 const ROW: &str = "pin";
-/// Later versions may add fields. Their pins still bind, because ignoring one would trust any key.
+/// Later versions may add fields. Their pins are still enforced, because ignoring one would trust
+/// any key.
 const VERSION: u64 = 1;
 
 #[derive(Clone, Debug, PartialEq)]

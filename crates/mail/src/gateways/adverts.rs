@@ -38,8 +38,9 @@ pub(super) fn link(mail: &Mail, path: Path, config: &Config) -> Advert {
     }
 }
 
-/// Returns the cost of a link after a measurement. Jitter must not cause advertisements, so it
-/// changes only by more than a quarter and 20 ms. No link is free, so that each hop counts.
+/// Returns the cost of a link after a measurement. Jitter must not cause advertisements, so the
+/// cost is updated only if the RTT differs by more than both 25 % and 20 ms. The minimum is 1 ms,
+/// so that each hop adds to a route's cost.
 pub(super) fn damped_rtt(old: Option<Duration>, measured: Duration) -> Duration {
     let is_close = |old: &Duration| {
         let tolerance = (*old / 4).max(Duration::from_millis(20));

@@ -65,7 +65,7 @@ impl Feed {
         }
     }
 
-    /// Changes the rate. What was sent at a lower one must not hold up pages at a higher one.
+    /// Changes the rate. Token debt from a lower rate must not delay pages at a higher rate.
     pub(super) fn set_rate(&mut self, rate: Option<u64>, now: Time) {
         if core::mem::replace(&mut self.rate, rate) != rate {
             self.refilled_at = self
@@ -85,7 +85,7 @@ impl Feed {
         Duration::from_millis(millis)
     }
 
-    /// Starts the next page, unless the client is up to date. Returns whether it has.
+    /// Starts the next page, unless the client is up to date. Returns whether a page was started.
     pub(super) fn next_page(&mut self, table: &Table, records: &[Record], now: Time) -> bool {
         let room = self.rate.map_or(LARGE_PAGE, |_| SMALL_PAGE);
         let mut page = Vec::new();

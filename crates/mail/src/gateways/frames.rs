@@ -34,7 +34,8 @@ impl<P: Host> Layer<'_, P> {
         };
         let gateway = known.hops[0];
         let (label, traffic_class) = self.mail.metadata(known, &message.frame);
-        // The frame would be dropped, or use up the credit that the refused one waits for.
+        // The frame would be dropped, or use up the credit that an earlier, refused frame is
+        // waiting for.
         if traffic_class.priority != Priority::Urgent && self.state.is_refused(gateway, cx.now()) {
             return;
         }
@@ -175,7 +176,7 @@ impl<P: Host> Layer<'_, P> {
         packet: &Packet,
         cx: &mut Cx<'_, P>,
     ) -> bool {
-        // A busy link must not look dead.
+        // Control packets are urgent, so that keepalives do not time out on a congested link.
         let traffic_class = match packet {
             Packet::RoutedFrame(routed) => routed.traffic_class(),
             _ => Priority::Urgent.into(),

@@ -10,11 +10,13 @@
 //!      └──── dave ────┘            on a LAN, all are neighbours and use no gateway
 //! ```
 //!
-//! Longer routes follow: of the shortest paths between two members, take the one whose keys have
-//! the lowest sum. Each member on it is the lowest common neighbour of the two beside it.
+//! This also yields longer routes. Proof: of the shortest paths between two members, take the one
+//! whose keys have the lowest sum. Each member on it is the lowest common neighbour of the two
+//! beside it.
 //!
 //! A member sends its list again to a neighbour that stops answering other frames. If that fails
-//! too, it has their common neighbours tell the other end, which may have had nothing to send.
+//! too, the member reports the failure to that neighbour through their common neighbours, because
+//! an idle neighbour would not notice the broken link.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +58,8 @@ pub(super) struct Neighbours {
     sent: BTreeMap<Public, SentList>,
     /// The earliest time to send a changed list to all neighbours.
     next_round: Time,
-    /// Whether a member has begun to use this gateway. Those that it wants to reach must too.
+    /// Whether a member has begun to use this gateway. The members that it wants to reach must
+    /// become clients too, so they get the current list at once.
     pub(super) has_new_client: bool,
 }
 
@@ -292,7 +295,8 @@ impl<P: Host> Layer<'_, P> {
         let lists = &mut self.state.neighbours.lists;
         if lists.get(&from).is_none_or(|(known, _)| *known < version) {
             lists.insert(from, (version, list));
-            // A member that was removed here may return, and does not know that.
+            // Prune lazily: a member that was removed from the contacts may return, and would not
+            // know that it has to resend its list.
             if lists.len() > 2 * self.mail.contacts.len() {
                 lists.retain(|peer, _| self.mail.contacts.has(*peer));
             }

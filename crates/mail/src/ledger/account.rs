@@ -71,7 +71,8 @@ impl Account {
         self.balance.used > self.stored.used || self.balance.extra < self.stored.extra
     }
 
-    /// Returns the balance after a further sixteenth of the bucket and of the extra credit.
+    /// Returns the balance that would remain after spending another sixteenth of the bucket and of
+    /// the extra credit. Storing this bound avoids a write for each charge.
     pub(super) fn reserved(&self, limit: Limit) -> Balance {
         let Balance { used, extra } = self.balance;
         Balance {

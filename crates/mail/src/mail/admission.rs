@@ -1,12 +1,12 @@
 //! [`Admission`]: the sends that wait for room in the outbox.
 //!
 //! They are admitted in the order of their *tickets* (sequence numbers). A contact that is at its
-//! own limit is passed over, so that one absent receiver does not stop the others. The room that
-//! all share goes to the first in the queue and to no other send, so that small messages cannot
-//! starve a large one.
+//! own limit is skipped, so that one offline receiver does not block the others. Shared capacity is
+//! reserved for the first send in the queue, so that small messages cannot starve a large one.
 //!
-//! Contacts that are absent or slow can fill that room. Each therefore also has a *share* of it,
-//! which it gets even then, so the outbox can grow to twice its limits.
+//! Messages to offline or slow contacts can use up the shared capacity. Each contact therefore also
+//! has a fair *share*, which it may use even when the outbox is full, so the outbox can grow to
+//! twice its limits.
 //!
 //! Nothing is saved, and the queue needs no bound: each entry has a caller that waits for it.
 
@@ -182,7 +182,7 @@ impl Mail {
         while let Some((to, ticket)) = self.next_admitted(cx.config())
             && let Some(Waiting { send, id, .. }) = self.admission.remove(to, ticket)
         {
-            // `check_admission` must not make it yield to those behind it.
+            // Hide the queue, or `check_admission` would make this send yield to later ones.
             let behind = core::mem::take(&mut self.admission);
             self.queue_message(send.tag, to, send.draft, send.headers, cx);
             self.admission = behind;

@@ -75,8 +75,9 @@ impl Mail {
     ///
     /// A sender repeats its request until the receiver's acknowledgement returns, each time with a
     /// new ciphertext. A repetition that reaches this function has to be stored and forwarded anew.
-    /// A few of those are free unless the envelope has grown past a power of two; not all, because
-    /// this peer cannot tell them from other messages under the same id.
+    /// Up to `FREE_COPIES` repetitions are free, unless the envelope has grown past a power of two.
+    /// The number is limited because this peer cannot distinguish a repetition from a different
+    /// message with the same id.
     pub(crate) fn charge_holding(
         &mut self,
         from: Public,
@@ -112,8 +113,8 @@ impl Mail {
     }
 
     /// Rewards `friend` for the waiting messages that `receiver` acknowledges in an envelope that
-    /// the friend has brought. Only the receiver can have written that, and each message is
-    /// rewarded only once.
+    /// the friend has forwarded. Only the receiver can have created the acknowledgements, and each
+    /// message is rewarded only once.
     pub(super) fn reward_courier(
         &mut self,
         friend: Public,

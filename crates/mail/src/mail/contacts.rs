@@ -61,7 +61,7 @@ pub(crate) struct ContactState {
     /// The card of the highest precedence, and the latest of the other kind, plain or private.
     pub(crate) card: Card,
     pub(super) other_card: Option<Card>,
-    /// Whether the contact was met on a private transport, and never on a plain one.
+    /// Whether the contact was seen on a private transport, and never on a plain one.
     pub(super) is_private: bool,
     pub(super) private_search: PrivateSearch,
     /// Whether the contact and this peer store and forward messages for each other.
@@ -455,8 +455,8 @@ impl Contacts {
         }
     }
 
-    /// Notes that a contact has authenticated itself on `path`. On a plain one, it knows this
-    /// peer's plain address already.
+    /// Notes that a contact has authenticated itself on `path`. If the path is plain, the contact
+    /// knows this peer's plain address already.
     pub(super) fn note_authenticated_path(
         &mut self,
         peer: Public,

@@ -26,7 +26,7 @@ const READER_FRAMES: usize = 24;
 const MAX_READER_WINDOW: usize = 768 << 10;
 const SLOW_READER_WINDOW: usize = 8 << 10;
 
-/// The copies of one publication that have found room so far.
+/// The copies of one publication for which queue capacity has been reserved so far.
 #[derive(Debug, Default)]
 pub(crate) struct Reserved {
     /// The number of copies for each receiver.
@@ -36,7 +36,8 @@ pub(crate) struct Reserved {
 }
 
 impl Mail {
-    /// Adds a copy of `length` bytes for a contact or for this peer. False if it has no room.
+    /// Reserves capacity for a copy of `length` bytes to a contact or to this peer. Returns false
+    /// if the copy does not fit.
     pub(crate) fn reserve(
         &self,
         to: Public,
@@ -116,8 +117,8 @@ impl Mail {
         copies.any(|(number, _)| self.outbox.get(number).is_some_and(|it| !it.is_private))
     }
 
-    /// Puts a copy for which there is room into the outbox, or into this peer's own inbox. `id` is
-    /// that of `draft` if it has one.
+    /// Puts a copy for which there is room into the outbox, or into this peer's own inbox. If
+    /// `draft` has an id, `id` must equal it.
     pub(crate) fn send_copy(
         &mut self,
         to: Public,

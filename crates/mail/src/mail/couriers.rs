@@ -1,9 +1,9 @@
 //! Store and forward through a courier: a friend of the sender that the receiver has not added.
 //!
-//! The envelope inside authenticates its own sender, so it does not matter who brings it. The
-//! courier does not become a contact, and nothing is saved about it. It gets one reply, which has
-//! its own acknowledgement and the one for the sender. If that is lost, it retransmits and gets
-//! another.
+//! The envelope inside authenticates its own sender, so it does not matter who forwards it. The
+//! courier does not become a contact, and nothing is saved about it. The courier gets one reply,
+//! which contains the acknowledgements for both the courier and the original sender. If the reply
+//! is lost, the courier retransmits the envelope, and the receiver replies again.
 
 use peerglass_core::{Cx, Key};
 
@@ -20,8 +20,9 @@ use crate::outbox::QueueKey;
 use crate::paths::Path;
 
 impl Mail {
-    /// Returns whether a forwarded message may be sent although the window is full. One always may,
-    /// because the courier's own messages fill the window until the receiver adds it as a contact.
+    /// Returns whether a forwarded message may be sent although the window is full. One slot is
+    /// always reserved for forwarded messages, because the courier's own messages fill the window
+    /// until the receiver adds it as a contact.
     pub(super) fn has_spare_slot(&self, contact: &ContactState) -> bool {
         let mut flights = contact.flights.values();
         !contact.is_silent() && !flights.any(|it| !it.is_suspended() && self.is_forward(it.content))
@@ -74,7 +75,7 @@ impl Mail {
         self.send_to_stranger(&card, &Envelope { card: None, items }, path, cx);
     }
 
-    /// Takes an envelope that `courier` has brought, and returns the reply. A peer that ignores
+    /// Handles an envelope that `courier` has forwarded, and returns the reply. A peer that ignores
     /// unknown peers replies only if the envelope is from a contact.
     fn on_forwarded(
         &mut self,

@@ -21,7 +21,8 @@ const MAX_OTHERS: usize = 10_000;
 /// The numbers of finished messages, the oldest first. Some may have left the outbox since.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Finished {
-    /// The maximum number of those with an alias. `None`: new messages get none.
+    /// The maximum number of finished messages that are remembered by an alias. `None`: new
+    /// messages get no alias.
     pub(crate) max_keys: Option<usize>,
     aliased: VecDeque<u64>,
     others: VecDeque<u64>,

@@ -116,8 +116,8 @@ impl Mail {
         self.contacts.has(to) && (is_friend || is_reply())
     }
 
-    /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet
-    /// only through a friend never receive each other's announcements.
+    /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that
+    /// communicate only through a friend never receive each other's announcements.
     pub(super) fn forward_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
         if let Some(path) = self.path_to(to, Constraints::default(), cx)
             && let Some(owner) = self.contacts.get(owner)
@@ -127,8 +127,9 @@ impl Mail {
         }
     }
 
-    /// Sets aside a forwarded envelope that its receiver cannot take yet, so that it blocks no
-    /// others. It is retransmitted once before that: many programs add an unknown sender at once.
+    /// Defers a forwarded envelope that its receiver cannot accept yet, so that it blocks no
+    /// others. The envelope is first retransmitted once, because many applications add an unknown
+    /// sender as a contact immediately.
     pub(super) fn defer(&mut self, peer: Public, id: Id) {
         if let Some(contact) = self.contacts.get_mut(peer)
             && let Some(flight) = contact.flights.get(&id).filter(|flight| !flight.is_first)

@@ -12,10 +12,11 @@
 //! and priority. It is an ordinary message on each leg, and is delivered once, because the inner
 //! message has its own id.
 //!
-//! Every friend who is present gets a copy, since the sender cannot know which of them reaches the
-//! receiver. Only the receiver's acknowledgement ends a message. Until then the sender repeats its
-//! requests with exponential backoff: a friend may have refused or lost the copy, the receiver's
-//! key may have expired, or the acknowledgement may be lost. `forwarding` has the friend's side.
+//! Every friend that is online gets a copy, since the sender cannot know which of them reaches the
+//! receiver. Only the receiver's acknowledgement completes a message. Until then the sender repeats
+//! its requests with exponential backoff: a friend may have refused or lost the copy, the
+//! receiver's key may have expired, or the acknowledgement may be lost. `forwarding` has the
+//! friend's side.
 
 use core::time::Duration;
 
@@ -34,7 +35,7 @@ use crate::outbox::{Draft, QueueKey};
 const MAX_PENDING_HOLDS: usize = 20;
 /// Maximum number of announcements between two repetitions.
 const LONGEST_BACKOFF: u32 = 30;
-/// A repetition takes no further message once it has this many bytes.
+/// The byte budget for one batch of repeated hold requests. The last message may exceed it.
 const REPEATED_BYTES: usize = 4 * LARGE;
 
 /// The backoff between repeated hold requests, counted in announcements.
@@ -128,7 +129,7 @@ impl Mail {
         }
     }
 
-    /// Returns the friends who are present, if `peer` needs them.
+    /// Returns the friends that are online, if `peer` is unreachable and has undelivered messages.
     fn friends_for(&self, peer: Public) -> Vec<Public> {
         if !self
             .contacts
@@ -244,7 +245,8 @@ impl Mail {
             && let Some((recipient, Some(id))) = relayed_for
             && let Some(number) = self.outbox.find(recipient, id)
         {
-            // A friend that takes a further message may soon have room for the next.
+            // The friend has accepted a new message, so it may soon have capacity for the next:
+            // reset the backoff.
             let is_new = |it: &Draft| matches!(it.state, State::Queued | State::Sent);
             if self.outbox.get(number).is_some_and(is_new)
                 && let Some(contact) = self.contacts.get_mut(recipient)

@@ -60,9 +60,9 @@ impl Mail {
         Self::with(Identity::new(secret, old.pool, old.ring, old.name, 0))
     }
 
-    /// Makes a peer that has not started yet report that an unknown peer has written only if the
-    /// body of the message or request begins with `pass`. The application can then admit the
-    /// holders of a secret without adding every unknown peer to read it. The pass is saved.
+    /// Makes a peer that has not started yet report a message from an unknown peer only if the body
+    /// of the message or request begins with `pass`. The application can then admit the holders of
+    /// a secret without adding every unknown peer to read it. The pass is saved.
     #[doc(hidden)]
     #[must_use]
     pub fn with_pass(mut self, pass: &[u8; 16]) -> Self {
@@ -272,7 +272,8 @@ impl Identity {
         cx.emit(Event::Card(self.preferred_card().clone()));
     }
 
-    /// Adds a sealing key if one is due, and returns whether it was. Deletes the expired ones.
+    /// Adds a sealing key if one is due, and returns whether one was added. Deletes the expired
+    /// ones.
     pub(super) fn rotate(&mut self, date: Time, cx: &mut Cx<'_, Mail>) -> bool {
         let is_due = self.ring.needs_rotation(date, cx.config().rotation);
         if is_due {

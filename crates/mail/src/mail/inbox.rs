@@ -31,8 +31,8 @@ use crate::paging::{self, Body, StartupState};
 
 /// The number of broadcasts, and of relayed envelopes, that are remembered.
 const MAX_RECENT: usize = 1_024;
-/// The time for which a relayed envelope is remembered. Its sender retransmits it for as long as it
-/// names it as a predecessor.
+/// The time for which a relayed envelope is remembered. The sender keeps retransmitting the
+/// envelope for as long as later messages name it as their predecessor.
 const RELAYED_LIFE: Duration = Duration::from_secs(600);
 /// The maximum number of unaccepted messages: short ones take far more memory than their bodies.
 const MAX_MESSAGES: usize = 1 << 18;
@@ -308,8 +308,8 @@ impl Inbox {
         }
     }
 
-    /// Delivers a message before which nothing more will arrive: first the earlier ones of its
-    /// stream, then itself, then those that waited for it.
+    /// Delivers a message without waiting any longer for missing predecessors: first the earlier
+    /// messages of its stream, then the message itself, then those that waited for it.
     pub(super) fn release(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
         let mut due = vec![number];
         while let Some(&number) = due.last() {
@@ -385,10 +385,12 @@ impl Inbox {
         }
     }
 
-    /// Forgets the ids that cannot come again, given that the oldest key dates from `since`.
+    /// Forgets the ids that can no longer be replayed, given that the oldest key dates from
+    /// `since`.
     pub(super) fn forget_ids(&mut self, since: Time, date: Time, cx: &mut Cx<'_, Mail>) {
         // A clock that jumps ahead expires all keys at once, while senders still retransmit and
-        // will encrypt for the new one. They have stopped when that key is older than any message.
+        // will encrypt for the new one. Retransmissions have ended once the new key is older than
+        // the maximum time to live of a message.
         if date < since + cx.config().longest_life {
             return;
         }

@@ -22,8 +22,8 @@ pub(super) struct Membership {
 }
 
 impl Mail {
-    /// Returns whether a saved identity has been in a group. Outside one, it would show its card,
-    /// and deliver what waits for former members.
+    /// Returns whether a saved identity has been in a group. Started without a group, it would
+    /// announce its card unencrypted, and deliver the messages that are queued for former members.
     #[doc(hidden)]
     #[must_use]
     pub fn is_member(saved: &Saved) -> bool {

@@ -9,9 +9,9 @@
 //! |---|---|
 //! | a later message of the lane has nothing to wait for | further traffic |
 //! | the sender answers [`Item::Gap`] with [`Item::Skip`] | a live path |
-//! | the lives of all earlier messages are over | nothing |
+//! | all earlier messages have expired | nothing |
 //!
-//! A message that no current path may carry, because it is private or a gateway bars its topic,
+//! A message that no current path may carry, because it is private or a gateway blocks its topic,
 //! does not count as being sent. Senders up to 0.1.1 state no [`Order`], and their messages wait
 //! for [`Config::patience`](crate::Config::patience).
 

@@ -9,10 +9,10 @@
 //! ```
 //!
 //! Only a transport that has reported a rate or back-pressure has a queue, so fast ones pay
-//! nothing. The retransmission timer of a flight stands still while any of its frames is queued.
+//! nothing. The retransmission timer of a flight is paused while any of its frames is queued.
 //! Otherwise waiting would count as loss, and a slow link would fill with copies. A frame whose
-//! message has meanwhile expired, been cancelled or been acknowledged is dropped when its turn
-//! comes.
+//! message has meanwhile expired, been cancelled or been acknowledged is dropped when it is
+//! dequeued.
 
 mod link;
 mod queue;
@@ -36,7 +36,8 @@ use crate::keys::Public;
 use crate::paths::{Path, is_route};
 use crate::sample::Sample;
 
-/// A transport that has no room for this long, and for four times its timeout, counts as broken.
+/// A transport that applies back-pressure for this long, and for four times its timeout, counts as
+/// broken.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The class of transient publications.
@@ -60,7 +61,7 @@ pub(crate) struct TrafficClass {
     pub(crate) priority: Priority,
     pub(crate) sender: Sender,
     /// Whether it carries transient publications. Those are never retransmitted, and the subscriber
-    /// discards one that a shorter one has overtaken.
+    /// discards any that arrive out of order, so a short envelope must not overtake a long one.
     pub(crate) is_transient: bool,
 }
 
@@ -157,7 +158,8 @@ impl Pacer {
         self.link(path).map_or(0, backlog)
     }
 
-    /// Returns whether such bytes wait for `path`, or for the first link of a route to `to`.
+    /// Returns whether bytes of the kind that `backlog` counts are queued for `path`, or for the
+    /// first link of a route to `to`.
     pub(super) fn has_backlog(&self, to: Public, path: Path) -> bool {
         let mut carriers = self.links.range(..=Scope::Carrier(u8::MAX));
         let has_routed = |link: &Link| {
@@ -255,7 +257,7 @@ impl Mail {
         }
     }
 
-    /// Reclaims a frame for which its transport has had no room.
+    /// Requeues a frame that its transport has refused because of back-pressure.
     pub(crate) fn requeue(&mut self, peer: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         let carrier = message.carrier;
         let path = Path { carrier, peer };
@@ -346,7 +348,8 @@ impl Mail {
         None
     }
 
-    /// Sends the frames whose turn has come, and returns the timers for the others.
+    /// Sends the frames that the rate limit and back-pressure allow, and returns the timers for the
+    /// others.
     pub(crate) fn release(&mut self, cx: &mut Cx<'_, Self>) -> Vec<(Duration, Timer)> {
         let now = cx.now();
         let mut timers = Vec::new();

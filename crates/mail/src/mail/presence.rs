@@ -10,8 +10,8 @@
 //! A *target* is a destination for announcements. A search for private traffic skips the plain
 //! transports.
 //!
-//! Contacts are dialled even if nothing waits for them here. A peer that cannot accept connections
-//! has no other way to receive what waits for it there.
+//! Contacts are dialled even if this peer has nothing to send. A peer that cannot accept
+//! connections has no other way to receive the messages that its contacts have queued for it.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
@@ -47,7 +47,7 @@ const MAX_CARD_REPLIES: usize = 256;
 pub(crate) struct Presence {
     /// Unknown peers are added automatically only while there are fewer contacts than this.
     pub(crate) max_peers: Option<usize>,
-    /// The absence after which a visitor is removed.
+    /// The time offline after which a visitor is removed.
     pub(crate) forget_visitors: Option<Duration>,
     /// The discovered addresses, oldest first.
     discovered: VecDeque<Path>,
@@ -173,8 +173,9 @@ impl Mail {
         }
     }
 
-    /// Adds a contact that the application has chosen, and that has just proved itself by `path`.
-    /// Its other addresses on that transport are not dialled, which would waste its connections.
+    /// Adds a contact that the application has chosen, and that has just authenticated itself on
+    /// `path`. Its other addresses on that transport are not dialled, which would waste its
+    /// connections.
     pub(crate) fn add_chosen_contact(
         &mut self,
         card: Card,
@@ -245,7 +246,8 @@ impl Mail {
         }
     }
 
-    /// Looks for a silent contact at all known addresses, if something waits and the time has come.
+    /// Looks for a silent contact at all known addresses, if traffic for it is pending and the
+    /// backoff has elapsed.
     pub(super) fn search_if_due(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {

@@ -5,9 +5,10 @@
 //! * It has two cards, and a transport shows the one with its own kind of address.
 //! * Searches, retransmissions and acknowledgements for private traffic use only private paths, so
 //!   no plain frame mirrors a private one.
-//! * A contact that was met on a private transport is not dialled at plain addresses. An
-//!   automatically added contact that was met on a plain transport is not dialled at private
-//!   addresses. Their cards may be bait to reveal the other address.
+//! * A contact that was first seen on a private transport is not dialled at plain addresses. An
+//!   automatically added contact that was first seen on a plain transport is not dialled at private
+//!   addresses. An attacker could list such an address on its card to learn this peer's address on
+//!   the other kind of transport.
 //!
 //! Both cards have the same key, so an observer on both kinds of transport can link them. Only a
 //! peer without plain transports is anonymous.
@@ -24,7 +25,7 @@ use crate::envelope::Item;
 use crate::keys::Public;
 use crate::paths::{Path, is_route};
 
-/// Bounds of the interval between searches for a private path to a contact that is present.
+/// Bounds of the interval between searches for a private path to a contact that is online.
 const SHORTEST_SEARCH: Duration = Duration::from_secs(2);
 const LONGEST_SEARCH: Duration = Duration::from_secs(300);
 /// Bounds of the interval at which a contact is sent the private card.
@@ -38,6 +39,7 @@ pub(super) struct PrivateSearch {
     last: Option<(Time, Duration)>,
     /// Whether private work waits for the path.
     pub(super) is_needed: bool,
+    /// The earliest time at which the private card is sent to the contact again.
     next_sharing: Time,
     sharing_interval: Duration,
 }
@@ -80,7 +82,7 @@ impl Mail {
         })
     }
 
-    /// Looks for a private path to a contact that is present, unless one works.
+    /// Looks for a private path to a contact that is online, unless such a path already works.
     pub(super) fn search_private_path(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer).filter(|it| !it.is_silent()) else {

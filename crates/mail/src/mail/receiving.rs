@@ -8,7 +8,7 @@
 //! | a corrupt or forged envelope | no | no |
 //! | an envelope for a deleted key | no; the newest card is sent | no |
 //! | an envelope that an unknown peer forwards | see `couriers` | the message in it |
-//! | anything else from an unknown peer | no: that would reveal this peer | that it has written |
+//! | anything else from an unknown peer | no: that would reveal this peer | that it sent data |
 
 use core::time::Duration;
 
@@ -35,8 +35,9 @@ use crate::seal::OpenError;
 
 /// The maximum number of acknowledgements in an envelope, so that it fits into one frame.
 const MAX_ACKS: usize = 20;
-/// The time for which the acknowledgement of a request or an answer waits for one in the other
-/// direction, to share its frame. No caller waits for such an acknowledgement.
+/// The time for which the acknowledgement of a request or an answer is delayed, so that it can
+/// piggyback on a request or answer in the other direction. No caller waits for such an
+/// acknowledgement.
 const ACK_DELAY: Duration = Duration::from_millis(2);
 /// At most this many acknowledgements share the frame of a body of at most this many bytes.
 const MAX_PIGGYBACK: (usize, usize) = (4, 512);
@@ -199,7 +200,8 @@ impl Mail {
             return;
         };
         if asks && acks.is_empty() {
-            // Nothing else tells the congestion window of its sender that it has arrived.
+            // No item is acknowledged, so the sender's congestion control needs a `GOT` to learn
+            // that the envelope has arrived.
             let units = vec![u8::MAX; sealed.len().div_ceil(8 * UNIT)];
             send(
                 path,
@@ -388,7 +390,7 @@ impl Mail {
                 let message = Stored {
                     from: peer,
                     id,
-                    // Its sender may encrypt it again for any later key, until its life is over.
+                    // Its sender may encrypt it again for any later key, until the message expires.
                     until: date + left,
                     after,
                     ordinal,

@@ -6,8 +6,9 @@
 //! only: after a restart, the caller learns that the request may have run. A repeatable request is
 //! not saved.
 //!
-//! A request is *open* at its receiver until the answer is acknowledged or the caller's time is
-//! over. The bounds on open requests apply when one arrives, so none is dropped after it has run.
+//! A request is *open* at its receiver until the answer is acknowledged or the caller's deadline
+//! has passed. The bounds on open requests apply when one arrives, so none is dropped after it has
+//! run.
 
 use core::time::Duration;
 use std::collections::btree_map::Entry;
@@ -31,7 +32,8 @@ const MAX_PER_CALLER: usize = 8_192;
 const TOTAL_LIMIT_FACTOR: usize = 4;
 /// Under overload, a caller that has not acknowledged an answer for this long counts as gone.
 const ABANDON_TIMEOUT: Duration = Duration::from_secs(600);
-/// The same without overload, for callers that would wait for ever.
+/// How long an unacknowledged answer is kept without overload, however distant the caller's
+/// deadline is.
 const ANSWER_LIFE: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The time for which a closed request is remembered. The response to a later copy is that it may
 /// have run.
@@ -111,8 +113,9 @@ pub(super) struct Requests {
     bytes: usize,
     /// Whether a request was refused since the last sweep.
     is_overloaded: bool,
-    /// The latest closed requests, and the same with the times of closing, the oldest first.
+    /// The outcomes of the most recently closed requests.
     closed: BTreeMap<(Public, Id), Closed>,
+    /// The keys of `closed` with their closing times, the oldest first.
     closing_order: VecDeque<((Public, Id), Time)>,
     next: u64,
     /// This peer's start time, if its saved state had not recorded the ids of requests.
@@ -321,8 +324,9 @@ impl Mail {
         self.send_pending(to, cx);
     }
 
-    /// Sends again the requests with distant deadlines to a contact that may have restarted. It
-    /// has then lost those that it had acknowledged, and reports that only when they are repeated.
+    /// Retransmits the requests with distant deadlines to a contact that may have restarted. A
+    /// restart loses even the requests that the contact had acknowledged, and it reports the loss
+    /// only in response to a retransmission.
     pub(super) fn repeat_requests(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         let outgoing = self.requests.outgoing.iter();
         let distant =

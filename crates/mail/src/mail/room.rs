@@ -36,7 +36,7 @@ pub(super) struct Credit {
     bytes: usize,
     /// The earliest time for the next `Want`.
     pub(super) pause: Option<Time>,
-    /// The length of the last pause, for exponential backoff.
+    /// The current interval between `Want` items, for exponential backoff.
     delay: Duration,
     /// Whether the last `Want` still waits for a `Room`.
     is_unanswered: bool,
@@ -60,7 +60,8 @@ pub(super) struct Want {
 }
 
 impl Credit {
-    /// Only the application's own messages go into the inbox.
+    /// Returns whether the credit allows `draft` to be sent. Relayed messages need no credit,
+    /// because only the application's own go into the inbox.
     pub(super) fn covers(&self, draft: &Draft) -> bool {
         draft.kind != Kind::Own || draft.body.len() < self.bytes
     }
@@ -120,7 +121,8 @@ impl Mail {
         }
     }
 
-    /// Ends a pause that is over, and lifts the limit if the receiver is silent or all is sent.
+    /// Clears an elapsed `Want` backoff. Removes the flow-control limit if that `Want` was not
+    /// answered, or if no undelivered messages remain.
     pub(super) fn maintain_credit(&mut self, peer: Public, now: Time) {
         if let Some(contact) = self.contacts.get_mut(peer) {
             contact.credit.take_if(|credit| {
@@ -130,7 +132,8 @@ impl Mail {
         }
     }
 
-    /// Asks for room if the next message needs it, and none is in flight that could take it.
+    /// Sends a `Want` if the next message lacks credit, unless a message in flight could still
+    /// consume the inbox capacity.
     pub(super) fn ask_for_room(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         let Some(draft) = self.blocked_draft(peer, cx) else {
             return;

@@ -220,7 +220,8 @@ impl Mail {
         {
             self.reward(route.hops[0], FORWARDED, flight.len() as u64, now);
         }
-        // A second attempt by another path must not hide that the first one loses everything.
+        // Count a failure for the first path. Otherwise, successful hedging on a second path would
+        // hide that the first drops every frame.
         if let [first, others @ ..] = &flight.paths[..]
             && others.contains(&path)
             && (is_route(first.carrier) || is_route(path.carrier))
@@ -307,8 +308,9 @@ impl Mail {
             return;
         };
         let is_path = contact.paths.iter().any(|known| known.path == path);
-        // Without stored messages, a contact does not count as silent while it has no path. One
-        // that is silent stays so while a gateway only repeats itself.
+        // A contact without queued messages is not marked as silent when it loses its paths, so
+        // report here that it is reachable again. A silent contact stays silent if the gateway only
+        // repeats an unchanged advertisement.
         if !contact.is_silent() && !contact.is_online(cx.now(), cx.config().announce) {
             self.upcalls.reachable(peer);
         }

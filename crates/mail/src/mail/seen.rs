@@ -79,7 +79,8 @@ impl Seen {
 
     /// Forgets the ranges that expired before `since`, and returns their rows.
     pub(super) fn forget(&mut self, since: Time) -> Vec<u64> {
-        // It is called whenever a message expires, but `since` moves only when a key does.
+        // This runs whenever a message expires, but `since` advances only when a sealing key
+        // expires.
         if core::mem::replace(&mut self.swept, since) == since {
             return Vec::new();
         }

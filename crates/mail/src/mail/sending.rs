@@ -105,7 +105,7 @@ impl Mail {
         self.request_holds(peer, cx);
     }
 
-    /// Uses the room that an answer has made in a window.
+    /// Sends more after an acknowledgement has freed space in a congestion window.
     fn use_window(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         match self
             .contacts
@@ -143,7 +143,7 @@ impl Mail {
         }
     }
 
-    /// Dequeues the next item for a contact. A message lacks its body.
+    /// Dequeues the next item for a contact. The body of a message is not loaded yet.
     fn next_for(
         &mut self,
         peer: Public,
@@ -252,7 +252,7 @@ impl Mail {
     }
 
     /// Encrypts items for a contact, with this peer's card if the contact may not have it. `path`
-    /// is `None` if a friend takes the envelope there.
+    /// is `None` if a friend relays the envelope.
     pub(crate) fn seal(
         &mut self,
         peer: Public,
@@ -317,7 +317,7 @@ impl Mail {
         }
     }
 
-    /// Handles a `GOT`, which tells the units of an envelope that have arrived.
+    /// Handles a `GOT`, which lists the units of an envelope that have arrived.
     pub(super) fn on_got(
         &mut self,
         from: Path,

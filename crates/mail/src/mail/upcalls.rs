@@ -23,7 +23,7 @@ pub(crate) struct Upcalls {
     /// Formats the refusal of a request that found no room, given its topic and body, if a layer
     /// has its own format for that.
     pub(crate) busy: Option<fn(&str, &Bytes) -> Option<String>>,
-    /// Whether a contact's send queue of transient publications has got room.
+    /// Whether capacity was freed in a contact's send queue of transient publications.
     pub(super) has_batch_room: bool,
     headers: Vec<Headers>,
     controls: Vec<Control>,

@@ -1,8 +1,8 @@
 //! Visitors: the contacts that [`Strangers::Welcome`] has added, and the members of a group.
 //!
-//! A public peer meets any number of them, so one that has left gives up its place to a newcomer.
-//! It is welcomed again when it returns. The ids of its messages and requests are kept apart from
-//! the contact, so none of them is taken twice.
+//! A public peer sees an unbounded number of visitors, so an offline one is evicted when a new one
+//! needs its slot. An evicted visitor is added again when it returns. The ids of its messages and
+//! requests are stored separately from the contact, so deduplication survives the eviction.
 
 use core::time::Duration;
 
@@ -100,7 +100,8 @@ impl Mail {
     }
 
     /// Returns the visitors that are offline, and with which nothing is pending. Copies for
-    /// subscriptions do not count, because a durable one gets new ones for ever.
+    /// subscriptions do not count, because a durable subscription keeps receiving new copies
+    /// indefinitely.
     fn evictable_visitors(
         &self,
         cx: &Cx<'_, Self>,

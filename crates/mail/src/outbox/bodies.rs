@@ -19,7 +19,7 @@ pub(crate) struct Bodies {
 impl Bodies {
     pub(crate) const ROW: &'static str = "body";
 
-    /// Also returns the contents of the rows.
+    /// Restores the table, and returns it with the saved bodies by row number.
     pub(super) fn restore(startup: StartupState<'_>) -> (Self, BTreeMap<u64, Body>) {
         let mut contents = BTreeMap::new();
         startup.scan(Self::ROW, |row, bytes| {

@@ -24,7 +24,7 @@ use crate::keys::Public;
 
 /// The weight of a new measurement in the moving average of the latency.
 const SMOOTHING: f64 = 0.3;
-/// A measurement counts for ten times the latency, within these bounds.
+/// A measurement stays valid for ten times the latency, within these bounds.
 const SHORTEST_LIFE: Duration = Duration::from_secs(30);
 const LONGEST_LIFE: Duration = Duration::from_secs(300);
 /// Latencies below this count as equal.
@@ -100,8 +100,8 @@ impl<P: Host> Layer<'_, P> {
             })
     }
 
-    /// Probes an instance if it has shown no sign of life for a while. `sent` is the time of an
-    /// attempt at it, which gets that long to be answered first.
+    /// Probes an instance if it has shown no sign of life for a while. `sent` is the send time of a
+    /// pending attempt, which gets one probe timeout to be answered before a probe is sent.
     pub(super) fn probe_if_due(
         &mut self,
         to: Instance,
@@ -129,8 +129,9 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns how long an answer may take on the slowest live path.
     ///
-    /// For a path without a measurement, the delivery layer waits longer than most calls last. So
-    /// its transport's typical round trip counts, until the provider has failed a probe.
+    /// On an unmeasured path, the delivery layer's timeout is longer than that of most calls. The
+    /// probe timeout is therefore based on the transport's typical RTT, until the provider has
+    /// failed a probe.
     fn probe_timeout(&self, peer: Public, is_up: bool, cx: &Cx<'_, P>) -> Duration {
         let timeout = self.mail.contacts.get(peer).and_then(|contact| {
             let heard = contact.paths.iter().filter(|known| known.heard.is_some());

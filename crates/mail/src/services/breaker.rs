@@ -98,13 +98,14 @@ impl Circuits {
         }
     }
 
-    /// Notes that an admitted attempt leaves. It is the trial unless the circuit is closed.
+    /// Notes that an admitted attempt is being sent. It is the trial unless the circuit is closed.
     pub(super) fn begin(&mut self, target: &Target, tag: u64, now: Time, timeout: Duration) {
         if let Some(breaker) = self.breaker
             && let Some(state) = self.states.get_mut(target)
             && !matches!(state, State::Closed { .. })
         {
-            // A trial with a long timeout, or a cancelled one, does not keep the circuit shut.
+            // A trial with a long timeout, or a cancelled one, must not block other attempts for
+            // longer than the cooldown.
             let trial = Some((tag, now + timeout.min(breaker.cooldown)));
             *state = State::HalfOpen { trial };
         }
@@ -123,7 +124,7 @@ impl Circuits {
             Some(State::HalfOpen {
                 trial: Some((trial, _)),
             }) if *trial == tag => breaker.failures,
-            // The attempt left before the circuit opened.
+            // The attempt was sent before the circuit opened.
             Some(_) => return None,
         };
         let state = if failures < breaker.failures {

@@ -5,8 +5,8 @@
 //! | the attempt | repeatable call | other call |
 //! |---|---|---|
 //! | is answered, or refused by the application | ends | ends |
-//! | is declined, so it has not run | moves on | moves on |
-//! | is interrupted by a shutdown | moves on | ends |
+//! | is declined, so it has not run | fails over | fails over |
+//! | is interrupted by a shutdown | fails over | ends |
 //! | is at a provider that fails a probe or leaves | also tries another | waits for the answer |
 //! | has no answer by the deadline | may have run | may have run, and is never retried |
 
@@ -64,7 +64,7 @@ pub(super) struct Call {
 pub(super) struct Round {
     start: Time,
     has_sent: bool,
-    /// The attempts that have no result yet, and when each left.
+    /// The attempts that have no result yet, and when each was sent.
     pub(super) open: Vec<(Instance, Time)>,
     /// The instances that have interrupted the call, and do not get it again.
     pub(super) interrupted: Vec<Instance>,
@@ -178,7 +178,8 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Does what a call needs now. Requests come last, because their results may re-enter.
+    /// Advances a call: times it out, sends an attempt, or probes providers. Requests are sent
+    /// last, because their results may re-enter this layer.
     fn advance_call(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let Some(call) = self.state.calls.calls.get_mut(&tag) else {
@@ -194,7 +195,8 @@ impl<P: Host> Layer<'_, P> {
             set_alarm(&mut call.alarm, next, Timer::Call(tag), cx);
         }
         let call = &self.state.calls.calls[&tag];
-        // An open attempt reports at the deadline whether it has left.
+        // Wait for open attempts even after the deadline: their own timeouts report whether they
+        // were transmitted, and so may have run.
         if call.round.open.is_empty() && (is_late || !call.may_repeat()) {
             let error = self.timeout_error(call, now);
             return self.fail_round(tag, error, cx);

@@ -74,7 +74,7 @@ pub enum Reply {
     Expired(u64),
     /// A provider has arrived, changed or left.
     Change(Change),
-    /// The result of a call, after the id of its last attempt if it has made one.
+    /// The id of a call's last attempt, if it has made one, and the call's result.
     Answered(Option<Id>, Result<(Bytes, Headers), ServiceError>),
 }
 

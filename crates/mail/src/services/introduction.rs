@@ -1,5 +1,5 @@
-//! Providers that only a gateway reports. Only contacts can be asked, so a bounded number of them
-//! become contacts for as long as calls need them.
+//! Providers that only a gateway reports. Requests can be sent only to contacts, so a bounded
+//! number of these providers become contacts for as long as calls need them.
 
 use peerglass_core::{Cx, Time};
 

@@ -100,7 +100,8 @@ impl Query {
         self
     }
 
-    /// Declares calls idempotent. One that may have run then moves on when its provider fails.
+    /// Declares calls idempotent. If a provider fails, a call then fails over to another, even if
+    /// it may have run.
     #[must_use]
     pub fn repeatable(mut self) -> Self {
         self.is_repeatable = true;
@@ -155,7 +156,8 @@ impl Query {
     }
 }
 
-/// Returns whether `peer` is a contact for another reason than that it was called once.
+/// Returns whether `peer` is a contact other than a provider that was introduced by a gateway only
+/// to be called.
 pub(super) fn is_contact(peer: Public, mail: &Mail) -> bool {
     mail.contacts
         .get(peer)

@@ -206,8 +206,8 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Publishes all services above the counter of a record that this peer has signed and, being
-    /// restored from a backup, does not remember.
+    /// Republishes all services with counters above that of `record`. This peer signed that record,
+    /// but has since been restored from a backup with a lower counter.
     pub(super) fn supersede(&mut self, record: &Record, cx: &mut Cx<'_, P>) {
         let serving = &mut self.state.serving;
         if record.provider != self.mail.identity.key() || record.counter <= serving.counter {

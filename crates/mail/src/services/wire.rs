@@ -8,7 +8,7 @@
 //!   decline      = the text "<token in hex> <reason>", as the refusal of the request
 //! ```
 //!
-//! The age is not signed, because it can only shorten the signed life.
+//! The age is not signed, because it can only shorten the signed time to live.
 //!
 //! A decline can move a call to another provider. An application must not be able to produce one,
 //! for example by echoing its input in a refusal, so it starts with a token that the application

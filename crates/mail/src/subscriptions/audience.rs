@@ -90,8 +90,8 @@ impl<P: Host> Layer<'_, P> {
             .is_some_and(|contact| contact.is_untrusted())
     }
 
-    /// Returns whether a contact's connections have closed, or it answers no query. One that only
-    /// acknowledges nothing may be slow.
+    /// Returns whether a contact's connections have closed, or it answers no query. Missing
+    /// acknowledgements alone do not count, because the contact may just be slow.
     pub(super) fn is_dead(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
         let contact = self.mail.contacts.get(peer);
         let exchange = self.state.exchanges.get(peer);
@@ -125,8 +125,8 @@ impl<P: Host> Layer<'_, P> {
         self.find_audiences(publish, false, cx)
     }
 
-    /// Like `audiences`. With `only_next_member`, a group has only the member whose turn it is,
-    /// if one is present and has room for a stored copy.
+    /// Like `audiences`. With `only_next_member`, a group has only the next member in round-robin
+    /// order, if one is online and has room for a stored copy.
     pub(super) fn find_audiences(
         &mut self,
         publish: &Publish,
@@ -156,7 +156,8 @@ impl<P: Host> Layer<'_, P> {
             });
         }
         audiences.retain(|audience| !audience.is_empty());
-        // The last of the shared room goes to those that would otherwise fail the publication.
+        // Reserve the shared outbox capacity first for the audiences that cannot be suspended,
+        // because the publication fails if they get none.
         audiences.sort_by_key(|audience| audience.iter().all(|it| it.may_suspend));
         (audiences, matches.omitted)
     }
@@ -231,7 +232,8 @@ impl<P: Host> Layer<'_, P> {
         draft: &Draft,
         cx: &Cx<'_, P>,
     ) -> Option<Target> {
-        // Only the first job of a group gets more room if a worker is present.
+        // An online worker raises the capacity limit only for a group's first job, so skip the
+        // check if the group already has jobs.
         let is_absent = self.state.jobs.count(group) > 0
             || self.targets(pools, draft, cx).all(|it| it.is_absent);
         let first = self.targets(pools, draft, cx).next()?;

@@ -19,7 +19,7 @@ pub fn cost(bodies: &[Bytes]) -> usize {
     bodies.iter().map(|it| it.len() + OVERHEAD).sum()
 }
 
-/// A place in a stream.
+/// A position in a stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
     /// Higher for each later stream of a publisher.
@@ -37,7 +37,7 @@ pub(super) struct Batch {
     /// The version of the subscriber's list.
     pub(super) version: (u64, u64),
     pub(super) start: Position,
-    /// Whether the publisher wants a credit when it is read.
+    /// Whether the publisher wants a credit when this batch has been read.
     pub(super) asks: bool,
     /// The unread bytes at which the subscriber reports its reader as behind. Zero: never.
     pub(super) window: u64,

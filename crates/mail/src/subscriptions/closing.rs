@@ -27,7 +27,8 @@ impl<P: Host> Layer<'_, P> {
             && state.publishing.is_empty()
             && state.waiting.len() == 0
             && state.outgoing.unsent().next().is_none();
-        // The result is to include the last losses in transit.
+        // Wait for the subscribers' confirmations, so that the totals include the latest losses in
+        // transit.
         if is_drained && self.unconfirmed(cx).is_empty() && !self.mail.has_queued_publications() {
             let state = &mut *self.state;
             state.log_dropped(cx);
@@ -50,8 +51,8 @@ impl<P: Host> Layer<'_, P> {
         self.probe_unacked_streams(Trigger::Finish, cx)
     }
 
-    /// Closes all subscriptions, and counts the publications that are only in memory. The caller of
-    /// a stored one that still waits gets an error instead.
+    /// Closes all subscriptions, and counts the publications that are only in memory. A durable
+    /// publication that still waits for capacity is not counted: its caller gets an error.
     pub(crate) fn close(&mut self, cx: &mut Cx<'_, P>) {
         self.close_subscriptions(|_| true, cx);
         let queued = self.end_streams(cx);
@@ -59,7 +60,7 @@ impl<P: Host> Layer<'_, P> {
         let unplanned = (state.publishing.iter())
             .map(|(_, _, publish)| (publish.draft.topic.as_str(), publish.transient.len()));
         let unsent = unplanned.chain(state.outgoing.unsent());
-        // Those that wait for a link are encoded already, so their topics are unknown.
+        // The publications in send queues are encoded already, so their topics are unknown.
         let unsent = unsent.chain([("", queued)]);
         for (topic, count) in Vec::from_iter(unsent.map(|(topic, n)| (topic.to_owned(), n))) {
             state.warn_dropped(DropReason::Closed, &topic, count, cx, || {

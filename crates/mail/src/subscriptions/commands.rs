@@ -82,7 +82,8 @@ pub struct Publish {
     pub waits: bool,
     /// The maximum time to wait, or `None` for no limit.
     pub timeout: Option<Duration>,
-    /// Bodies that are published without the disk, instead of that of `draft`.
+    /// Bodies that are published without being stored. If there are any, the body of `draft` is not
+    /// sent.
     pub transient: Vec<Bytes>,
 }
 
@@ -115,7 +116,7 @@ impl Backlog {
         self.0.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Takes all publications from the reader, and returns their number.
+    /// Discards all unread publications, and returns their number.
     pub(super) fn discard(self) -> usize {
         self.0.swap(0, Ordering::Relaxed)
     }
@@ -148,7 +149,7 @@ impl Receipt {
 }
 
 impl Delivery {
-    /// The number that its messages have instead of one in the inbox.
+    /// The placeholder inbox number of transient messages, which never enter the inbox.
     pub const NUMBER: u64 = u64::MAX;
 
     /// Returns the receipt if all messages are taken.

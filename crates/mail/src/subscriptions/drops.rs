@@ -63,8 +63,8 @@ impl DropReason {
         }
     }
 
-    /// Returns whether it counts in `publications_missed` and has a line in the log file. Programs
-    /// rely on the reasons that those had in 0.1.3, so later ones are only in
+    /// Returns whether this reason counts in `publications_missed` and has a line in the log file.
+    /// Programs rely on the set of reasons that both had in 0.1.3, so newer reasons are only in
     /// `publications_dropped`.
     pub(super) const fn is_legacy_reason(self) -> bool {
         matches!(
@@ -118,8 +118,8 @@ impl DropReason {
 #[derive(Clone, Debug, Default)]
 pub(super) struct DropCounts {
     totals: BTreeMap<DropReason, u64>,
-    /// The topics that were logged since the last announcement, each with the count after its line.
-    /// Warnings are tracked separately, so that no other line suppresses one.
+    /// The topics that were logged since the last announcement, each with the number of drops since
+    /// its last log line. Warnings are tracked separately, so that no other line suppresses one.
     unlogged: BTreeMap<(DropReason, bool), BTreeMap<String, u64>>,
 }
 
@@ -156,7 +156,7 @@ impl DropCounts {
         lines
     }
 
-    /// Lets each cause and topic be logged at once again. It follows [`Self::take_lines`].
+    /// Resets the log's rate limit for all causes and topics. Call it after [`Self::take_lines`].
     pub(super) fn begin_period(&mut self) {
         self.unlogged.clear();
     }

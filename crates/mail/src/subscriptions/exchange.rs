@@ -48,7 +48,7 @@ pub(super) struct Exchanges {
     /// Grows whenever [`Self::interests`] changes.
     pub(super) revision: u64,
     // The next three fields save each publication a scan of all contacts.
-    /// The revision of the contacts at which each had an exchange.
+    /// The revision of the contact table at which every contact was last known to have an exchange.
     covered: Option<(u64, usize)>,
     /// Whether no exchange is private.
     are_plain: bool,
@@ -72,7 +72,8 @@ pub(super) struct Exchange {
     is_partial: bool,
     /// Whether queries take only private paths.
     is_private: bool,
-    /// Whether the contact's last notice has stated that version. A start or an outage resets it.
+    /// Whether the contact's last notice has confirmed `version`. A restart or an outage resets
+    /// this flag.
     is_current: bool,
     /// The version of this peer's list that the contact has. `None`: it has not reported one.
     acknowledged: Option<Version>,
@@ -359,7 +360,8 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Starts or continues a query. After its timeout, only a contact that `is_expected` is asked.
+    /// Starts or continues a query. After its timeout, the query is repeated only if `is_expected`:
+    /// the contact is online, or has undelivered copies.
     fn query(&mut self, peer: Public, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let own = self.list_version();
@@ -499,9 +501,9 @@ impl Exchange {
             .is_some_and(|query| query.deadline.max(self.heard + PROBE_DELAY) <= now)
     }
 
-    /// Drops a query that has timed out, so that calls wait for the next. It does so once, or a
-    /// contact that announces itself but never answers would keep delaying calls, and never be
-    /// suspended.
+    /// Drops a query that has timed out, so that calls wait for a new query. This happens only once
+    /// until the contact answers. Otherwise a contact that announces itself but never answers would
+    /// keep delaying calls, and never be suspended.
     fn restart_query(&mut self, now: Time) -> bool {
         let is_stale = |it: &mut Query| it.deadline <= now && !self.has_restarted;
         let restarts = self.query.take_if(is_stale).is_some();
@@ -522,7 +524,7 @@ impl Exchange {
             .filter(|query| query.since <= called && now < query.deadline)
     }
 
-    /// Returns whether the list has another version, or has resumed.
+    /// Applies a contact's notice. Returns whether its list has changed, or is no longer suspended.
     fn learn<P: Host>(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
         let before = (self.version, self.is_suspended, self.is_partial);
         if let Some(list) = notice.list {

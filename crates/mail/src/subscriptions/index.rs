@@ -27,7 +27,8 @@ pub(super) struct Pool {
     pub(super) is_worker: bool,
     pub(super) access: Access,
     pub(super) members: Vec<Member>,
-    /// The members of a group by their last turns, as far as [`Index::next_in_turn`] has seen.
+    /// The members of a group in round-robin order, as (when last chosen, tie-breaker, member).
+    /// [`Index::next_in_turn`] updates stale entries lazily.
     order: BTreeSet<(Option<u64>, u64, Member)>,
 }
 
@@ -55,8 +56,8 @@ struct Node {
 }
 
 impl Index {
-    /// Indexes subscriptions, each with the access of its peer. `salt` orders the members that
-    /// have had no turn.
+    /// Indexes subscriptions, each with the access of its peer. `salt` orders the members that were
+    /// never chosen.
     pub(super) fn new<'a>(
         subscriptions: impl Iterator<Item = (Member, &'a Interest, Access)>,
         salt: u64,
@@ -70,7 +71,8 @@ impl Index {
         }
         let mut index = Self::default();
         for ((pattern, group, is_worker, access), members) in pools {
-            // Contacts are not trusted to have checked it, and its length bounds the trie's depth.
+            // Contacts are not trusted to have validated the pattern, and its length bounds the
+            // trie's depth.
             if check_pattern(pattern).is_err() {
                 continue;
             }
@@ -125,7 +127,7 @@ impl Index {
         self.pools.iter().filter(|pool| pool.is_worker)
     }
 
-    /// Returns the member of a pool that has waited longest for a turn, of those that pass a test.
+    /// Returns the eligible member of a pool that was chosen least recently.
     pub(super) fn next_in_turn(
         &mut self,
         pool: usize,

@@ -83,7 +83,8 @@ pub(super) struct Jobs {
     heard: Time,
     /// The silent workers whose last poll has failed while no other responded either.
     unwitnessed: BTreeSet<Member>,
-    /// The peers whose workers could not be polled as witnesses, since one last responded.
+    /// The peers whose workers could not be polled as witnesses, since any remote worker last
+    /// responded.
     unreachable: BTreeSet<Public>,
     /// The earliest time to poll other workers as witnesses.
     next_witnesses: Time,
@@ -114,7 +115,8 @@ impl Jobs {
     }
 
     /// Returns whether a group has room for a job, beside `earlier` ones of the same publication.
-    /// Groups share the limits as contacts share the outbox, so that absent ones stop no other.
+    /// Groups share the limits as contacts share the outbox, so that a group whose workers are
+    /// offline does not block the others.
     pub(super) fn has_room(
         &self,
         group: &str,
@@ -169,7 +171,8 @@ impl<P: Host> Layer<'_, P> {
             jobs.workers.schedule(lease.member, now);
         }
         if jobs.workers.next_poll().is_some() {
-            // The backoff of a worker may have grown for any time.
+            // The length of the downtime is unknown, so assume that the workers' redial backoff has
+            // reached its maximum.
             jobs.recover_from(Duration::MAX, now);
         }
         self.rebuild_free_list();

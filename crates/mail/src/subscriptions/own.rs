@@ -31,7 +31,8 @@ pub(super) struct Entry {
     pub(super) interest: Interest,
     /// The name of a durable subscription. `None`: it is not durable.
     name: Option<String>,
-    /// The request that has opened it, and whether that has had its first reply.
+    /// The tag of the request that opened the subscription, and whether `Reply::Subscribed` has
+    /// been sent for it.
     pub(super) reader: Option<(Tag, bool)>,
 }
 
@@ -100,7 +101,8 @@ impl OwnSubscriptions {
         Ok(())
     }
 
-    /// Notes a reader's first reply. `None`: its subscription has ended.
+    /// Records that `Reply::Subscribed` is being sent to a reader, and returns the reader's
+    /// interest. `None`: its subscription has ended.
     pub(super) fn confirm(&mut self, tag: Tag) -> Option<&Interest> {
         let mut entries = self.entries.values_mut();
         let entry = entries.find(|it| it.reader == Some((tag, false)))?;

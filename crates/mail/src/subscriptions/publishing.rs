@@ -121,7 +121,7 @@ impl<P: Host> Layer<'_, P> {
             Some((peer, _)) if !publish.skips_full => {
                 self.state
                     .note_dropped(DropReason::Refused, &publish.draft.topic, 1, cx);
-                // A retry must not count them twice.
+                // A retry must not count the suspended subscriptions twice.
                 omitted.suspended = 0;
                 Err(no_room(&publish.draft.topic, *peer))
             }
@@ -218,7 +218,7 @@ impl<P: Host> Layer<'_, P> {
                     .reserve(it.member.0, length, &mut reserved, config),
             };
             if let Some(state) = id.and_then(|id| self.mail.state_of_copy(id)) {
-                // One that has failed may have arrived all the same, so it is not made again.
+                // A copy that has failed may still have arrived, so it is not created again.
                 plan.repeated += usize::from(state == State::Delivered || !state.is_final());
             } else if !self.state.waiting.has_earlier(&members, tag)
                 && let Some(target) = audience.iter().find(fits)

@@ -1,7 +1,7 @@
 //! [`Report`]: the control item of work queues.
 //!
-//! Peers up to 0.1.3 know four outcomes. Each later one is encoded as the nearest of those,
-//! followed by a field that they skip.
+//! Peers up to 0.1.3 know four outcomes. Each newer outcome is encoded as the closest of those
+//! four, followed by a field that they skip.
 
 use core::time::Duration;
 
@@ -18,7 +18,7 @@ const REFUSED: u32 = 6;
 const LOST: u32 = 7;
 /// The application has read the job that the preceding field names.
 const BEGUN: u32 = 8;
-/// It has rejected that job for this many milliseconds.
+/// The application has rejected that job, with a retry delay of this many milliseconds.
 const DELAY: u32 = 9;
 
 /// The state of a job at a member.

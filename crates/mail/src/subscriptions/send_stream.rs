@@ -1,9 +1,9 @@
 //! [`SendStream`]: the publisher's end of a stream of transient publications.
 //!
-//! Delivery decides how much may be in flight. This decides only whether the *reader* has room. It
-//! has none while the subscriber reports it as behind, or when the subscriber could not hold more
-//! if it were. Credits confirm what is read or lost, and a *probe*, which is an empty batch, asks
-//! for one.
+//! The delivery layer does congestion control. This module does only flow control for the *reader*.
+//! The stream is blocked while the subscriber reports that its reader is behind, or while the
+//! unconfirmed bytes have reached the limit that the subscriber could buffer. Credits confirm what
+//! is read or lost, and a *probe*, which is an empty batch, asks for one.
 
 use core::time::Duration;
 
@@ -35,8 +35,8 @@ pub(super) struct SendStream {
     /// The end of what is sent, and whether the last of it was private.
     pub(super) sent: Position,
     pub(super) is_private: bool,
-    /// Whether the subscriber reports a reader that is behind. One up to 0.1.3 does not, so all
-    /// that it has not confirmed counts as unread.
+    /// Whether the subscriber reports a reader that is behind. A subscriber up to 0.1.3 does not,
+    /// so all that it has not confirmed counts as unread.
     pub(super) has_reports: bool,
     /// The bytes that a reader may be behind.
     pub(super) window: u64,
@@ -55,12 +55,13 @@ pub(super) struct SendStream {
     pub(super) stalls_at: Option<Time>,
     /// The time when a publication was last offered to the stream.
     offered: Time,
-    /// The deadline for waiting although the subscriber has stalled. `None` if it has answered
-    /// since.
+    /// The time until which publications wait for a stalled subscriber that is being retried.
+    /// `None` once the subscriber has answered.
     retried_until: Option<Time>,
     /// The time since which the subscriber's reader has been behind. `None`: it keeps up.
     pub(super) behind_since: Option<Time>,
-    /// Whether it has been skipped, and has not caught up since. It is not waited for then.
+    /// Whether the subscriber was skipped for a full window, and has not caught up since.
+    /// Publications that skip full subscriptions then give it no grace period.
     pub(super) is_slow: bool,
 }
 
@@ -100,7 +101,8 @@ impl SendStream {
         arrived.saturating_sub(self.read) < self.window / 2
     }
 
-    /// The allowance grows with what is read, so a subscriber that never reads gets little.
+    /// Returns the limit on unconfirmed bytes. It grows with the bytes read, so little is sent to a
+    /// subscriber that never reads.
     fn allowance(&self) -> u64 {
         match self.has_reports {
             true => (2 * (self.window + self.read)).min(MAX_UNCONFIRMED),
@@ -133,7 +135,8 @@ impl SendStream {
     ) -> bool {
         let is_urgent =
             !self.has_room() || self.stalls_at.is_some() || condition == WaitCondition::Room;
-        // The batches that ask may be lost, or the window has shrunk and none does.
+        // A credit may not be coming: the batches that requested one may be lost, or the window may
+        // have shrunk before any batch requested one.
         let needs_credit = match self.has_reports {
             true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
             false => self.asked <= self.read,
@@ -144,7 +147,7 @@ impl SendStream {
             return false;
         }
         self.stalls_at.get_or_insert(now + timeout);
-        // A stalled one is probed only once in a timeout.
+        // A stalled stream is probed only once per timeout.
         let from = if is_stalled { now + timeout } else { now };
         self.probed = (from, self.sent.offset);
         self.probes = self.probes.saturating_add(1);
@@ -173,7 +176,7 @@ impl SendStream {
         self.retried_until.is_some_and(|end| now < end)
     }
 
-    /// Waits again for a subscriber that has stalled.
+    /// Clears the stall, so that publications wait for the subscriber again.
     pub(super) fn clear_stall(&mut self) {
         (self.stalls_at, self.probed.0, self.probes) = (None, Time::ZERO, 0);
     }

@@ -1,20 +1,20 @@
 //! Work queues, at a member: it holds at most `prefetch` jobs, from all publishers together.
 //!
 //! A publisher knows only its own leases, so a job may arrive when all slots are taken. It is then
-//! given back, and its publisher queues for a slot. Publishers get slots in turn.
+//! given back, and its publisher queues for a slot. Publishers get slots round robin.
 //!
 //! A job belongs to its publisher until the publisher learns that it is done, so a member that
-//! closes or restarts discards those that it holds. It only saves which ones its application has
-//! read, because no other can have caused a crash:
+//! closes or restarts discards those that it holds. The member only saves a mark for each job that
+//! its application has read, because an unread job cannot have caused a crash:
 //!
 //! | lost before | the application gets it |
 //! |---|---|
-//! | never | at once; the mark follows, so a sudden crash may go uncounted |
+//! | never | at once; the mark is saved afterwards, so a sudden crash may go uncounted |
 //! | once or more | when the mark is on disk and the publisher is notified |
-//! | [`SUSPECT_LOSSES`] times | also only alone, so that the jobs that ran beside it are cleared |
+//! | [`SUSPECT_LOSSES`] times | as above, and alone, so that a crash counts against no other job |
 //!
-//! An application may keep a job for ever, so one that has held up another for
-//! [`MAX_CONFLICT_WAIT`] stops doing so. Two suspects never run together.
+//! An application may never finish a job, so a running job blocks another for at most
+//! [`MAX_CONFLICT_WAIT`]. Two suspects never run together.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -48,7 +48,7 @@ pub(super) struct Slots {
     held: BTreeMap<u64, Held>,
     /// The numbers of those that the application has read, also before a restart.
     begun: BTreeSet<u64>,
-    /// By the ids of the open subscriptions.
+    /// The slots of each open subscription, by its id.
     readers: BTreeMap<u64, Reader>,
     /// The publisher, id and outcome of the latest jobs that have left the inbox, oldest first.
     outcomes: VecDeque<(Public, Id, Outcome)>,
@@ -65,7 +65,7 @@ struct Held {
     is_suspect: bool,
     /// Whether it waits here after a rejection, or has done so.
     was_rejected: bool,
-    /// Whether the application has got it. The read that had a permit may have been cancelled.
+    /// Whether the application has got it. A read can still be cancelled after `Reply::MayBegin`.
     is_read: bool,
     /// Whether another job has waited too long for it.
     is_overdue: bool,
@@ -143,7 +143,8 @@ impl Slots {
 }
 
 impl<P: Host> Layer<'_, P> {
-    /// Gives a job that has arrived a slot, and returns whether it has one. Otherwise it is gone.
+    /// Assigns a slot to a job that has arrived. If none is free, removes the job from the inbox
+    /// and returns false.
     pub(super) fn hold_job(
         &mut self,
         subscription: u64,
@@ -232,7 +233,8 @@ impl<P: Host> Layer<'_, P> {
         {
             slots.readers.entry(subscription).or_default().asked = None;
             slots.begin(number, cx);
-            // If the job kills this peer for good, the publisher learns of it in no other way.
+            // Report before the job runs. If it crashes this peer permanently, this report is the
+            // publisher's only evidence that the job had begun.
             self.report(&job, Outcome::Running, self.has_slot(subscription), cx);
             reply(tag, Reply::MayBegin, cx);
         }
@@ -244,8 +246,8 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns a rejected message to its publisher, if it is a job. It waits there for `delay`,
-    /// without a slot. A publisher up to 0.1.3 cannot take it, so its job waits here.
-    /// Returns whether it has left the inbox.
+    /// without a slot. A publisher up to 0.1.3 cannot take a job back, so the job waits here
+    /// instead. Returns whether the job has left the inbox.
     pub(crate) fn return_job(&mut self, number: u64, delay: Duration, cx: &mut Cx<'_, P>) -> bool {
         let Some(&job) = self.state.slots.held.get(&number) else {
             return false;
@@ -338,7 +340,7 @@ impl<P: Host> Layer<'_, P> {
         } else if let Some(reader) = slots.readers.get_mut(&subscription) {
             reader.queue.retain(|it| it.0 != from);
         }
-        // One that waits for an earlier message is in the inbox, and has no slot yet.
+        // A job that waits for an earlier message is in the inbox, and has no slot yet.
         let outcome = |id| match self.mail.find_unaccepted(from, id) {
             Some(number) if slots.begun.contains(&number) => Outcome::Running,
             Some(_) => Outcome::Held,
@@ -401,8 +403,8 @@ impl<P: Host> Layer<'_, P> {
 }
 
 /// Returns a sort key that moves lost jobs to the end of a youngest-first list. A publisher up to
-/// 0.1.3 blames a lost job only if it is the oldest that is left, so an older one that was not read
-/// has to end before it.
+/// 0.1.3 counts a lost job as a failed attempt only if it is the oldest remaining lease, so older
+/// unread jobs have to be reported first.
 const fn blame_order(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Lost | Outcome::Failed)
 }

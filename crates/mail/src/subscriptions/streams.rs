@@ -1,9 +1,9 @@
 //! Transient publications, at the subscriber.
 //!
-//! A batch states its position in its stream. One that starts before the end of the last is a
-//! duplicate or has been overtaken, and is dropped; a gap is counted. That makes delivery ordered
-//! and at most once. The positions are only in memory, so a stream begins only with a batch that
-//! names a recent version of this peer's list, which no replay from before a restart does.
+//! A batch states its position in its stream. A batch that starts before the end of the previous
+//! one is a duplicate or was reordered, and is dropped; a gap is counted. That makes delivery
+//! ordered and at most once. The positions are only in memory, so a stream begins only with a batch
+//! that names a recent version of this peer's list, which no replay from before a restart does.
 //!
 //! Only the subscriber knows whether its reader is behind. It reports that in a *credit* when
 //! batches pile up, and sends further credits as they are read. A gap therefore never holds a
@@ -27,7 +27,7 @@ use crate::mail::control::Control;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Incoming {
     streams: BTreeMap<Member, Stream>,
-    /// By open subscription. What a former contact has published stays readable.
+    /// The backlog of each open subscription. What a former contact has published stays readable.
     backlogs: BTreeMap<u64, Backlog>,
     /// The lowest version with which a stream may begin.
     floor: Option<Version>,
@@ -72,7 +72,7 @@ impl Stream {
         if is_marked {
             self.marked = self.end.offset;
         }
-        // One long batch says nothing about its reader.
+        // A single large batch can fill the window, which does not show that the reader is slow.
         (is_marked, is_marked && is_full && before >= window / 2)
     }
 }
@@ -206,7 +206,8 @@ impl<P: Host> Layer<'_, P> {
         if to == self.mail.identity.key() {
             return self.on_credit(member, &credit, cx);
         }
-        // It must not wait behind this peer's own publications.
+        // Send the credit outside the batch queue, so that it does not queue behind this peer's own
+        // publications.
         let body = credit.encode().into();
         self.with_mail(cx, |mail, cx| {
             mail.send_control(to, Channel::Transient, body, is_private, cx)
@@ -235,7 +236,8 @@ impl<P: Host> Layer<'_, P> {
         });
     }
 
-    /// Forgets the streams of former contacts. Their batches must not count again if they return.
+    /// Forgets the streams of former contacts. Their old batches must not be accepted as new if
+    /// they become contacts again.
     pub(super) fn maintain_streams(&mut self) {
         let me = self.mail.identity.key();
         let streams = &mut self.state.incoming.streams;

@@ -41,7 +41,7 @@ impl<P: Host> Layer<'_, P> {
         let own = &self.state.own;
         let entry = headers.subscription.and_then(|id| own.get(id));
         if entry.is_none() && headers.is_job() {
-            // It is not lost, because its publisher gives it to another worker.
+            // The job is not lost, because its publisher gives it to another worker.
             return self.remove_received(letter.number, cx);
         }
         let entry = entry.filter(|it| pattern::matches(&it.interest.pattern, &letter.topic));
@@ -63,7 +63,8 @@ impl<P: Host> Layer<'_, P> {
         is_closing: impl Fn(Tag) -> bool,
         cx: &mut Cx<'_, P>,
     ) {
-        // The jobs that they have not read are given back, so they must not read them later.
+        // Unread jobs return to their publishers, so stop the closing workers from reading them
+        // later.
         for tag in self.state.own.workers().filter(|it| is_closing(*it)) {
             reply(tag, Reply::Ended, cx);
         }
@@ -92,7 +93,8 @@ impl<P: Host> Layer<'_, P> {
 
     fn end_subscription(&mut self, id: u64, cx: &mut Cx<'_, P>) {
         self.state.own.remove(id);
-        // They are not lost, because their publishers give them to another member.
+        // The subscription's jobs are not lost, because their publishers give them to another
+        // member.
         self.release_jobs(cx);
         for (letter, _) in self.mail.received_copies(id, false) {
             self.discard_copy(&letter, cx);

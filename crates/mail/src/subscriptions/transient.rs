@@ -1,10 +1,10 @@
 //! Transient publications, at the publisher: batches that are sent once, without the disk.
 //!
-//! Each subscription has a *stream*. A publication waits while its reader lags (`send_stream`),
-//! or while delivery has a queue for its path. A subscriber that answers no probe is not waited for
-//! until it does, except briefly after a pause. The subscriptions with room get a publication at
-//! once, so only the caller is held up. `probing` learns what has arrived, and `streams` is the
-//! subscriber's side.
+//! Each subscription has a *stream*. A publication waits while its reader lags (`send_stream`), or
+//! while delivery has a queue for its path. Publications do not wait for a subscriber that has
+//! stopped answering probes, except briefly after the publisher has been idle. Subscriptions with
+//! free capacity get a publication at once, so a slow subscriber blocks only the caller. `probing`
+//! learns what has arrived, and `streams` is the subscriber's side.
 //!
 //! A *member* is a (peer key, subscription id) pair. A *credit* is the subscriber's report of what
 //! it has read or lost, and a *probe* is an empty batch that asks for one. A stream has *stalled*
@@ -36,7 +36,8 @@ const TICK: Duration = Duration::from_millis(250);
 /// up so far. Any window fills in a burst, so a full one alone does not show that its reader is
 /// slow.
 const GRACE: Duration = Duration::from_millis(250);
-/// A reader that is behind for less than this has only got several batches at once.
+/// The time for which a reader must be behind to count as slow. A shorter lag may just be a burst
+/// of batches.
 const LAG: Duration = Duration::from_millis(50);
 
 /// The publisher's streams, and the publications that wait for one.
@@ -44,11 +45,11 @@ const LAG: Duration = Duration::from_millis(50);
 pub(super) struct Outgoing {
     streams: BTreeMap<Member, SendStream>,
     waiting: VecDeque<Pending>,
-    /// The subscriptions that those wait for. A window can grow without a credit, and later
-    /// publications must not overtake them then.
+    /// The subscriptions on which the publications in `waiting` are blocked. A window can grow
+    /// without a credit, and new publications must not overtake the waiting ones then.
     held: BTreeSet<Member>,
     alarm: Alarm,
-    /// Whether a credit has come since those were last tried.
+    /// Whether a credit has come since the waiting publications were last retried.
     has_credit: bool,
     /// The epoch of the stream that was begun last.
     epochs: u64,
@@ -59,17 +60,20 @@ pub(super) struct Outgoing {
 struct Pending {
     tag: Tag,
     call: Call,
-    /// The audiences that are left. `None`: it has gone to none, and may still be refused.
+    /// The audiences that have yet to get the batch. `None`: it has not been sent to any, and the
+    /// call may still be refused.
     left: Option<BTreeSet<AudienceId>>,
-    /// The subscriptions that it waits for. One that goes to all or to none keeps those that have
-    /// room again, or other publications could fill them in turns for ever.
+    /// The subscriptions on which the batch is blocked. An all-or-nothing batch keeps a
+    /// subscription here even after its window reopens. Otherwise other publications could fill the
+    /// windows alternately, and starve this batch.
     awaited: BTreeSet<Member>,
     /// The number of subscriptions that it has reached.
     count: usize,
 }
 
 impl Pending {
-    /// Returns whether it may go on before earlier ones: at a deadline, or to a new group member.
+    /// Returns whether this batch may become unblocked before earlier ones, because its deadline
+    /// passes or a queue group gains a member.
     fn depends_on_time(&self) -> bool {
         let is_group = |it: &AudienceId| matches!(it, AudienceId::Group(_));
         self.call.deadline.is_some() || self.left.iter().flatten().any(is_group)
@@ -97,7 +101,7 @@ impl AudienceId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trigger {
     Timer,
-    /// The periodic maintenance, which also tries those that have stalled.
+    /// The periodic maintenance, which also probes the streams that have stalled.
     Maintenance,
     /// `drain` or `close` waits, so the last batches are probed at once.
     Finish,
@@ -141,7 +145,7 @@ impl Outgoing {
         self.streams.values().map(SendStream::unacked).sum()
     }
 
-    /// Waits again for a contact that has stalled, because it has shown a sign of life.
+    /// Clears the stall of a contact's streams, because the contact has responded.
     pub(super) fn clear_stall(&mut self, peer: Public) {
         for (member, stream) in self.streams.range_mut(of_peer(peer)) {
             stream.clear_stall();
@@ -149,6 +153,7 @@ impl Outgoing {
         }
     }
 
+    /// Queues a blocked batch, and sets the timer for its next retry.
     fn hold<P: Host>(&mut self, pending: Pending, cx: &mut Cx<'_, P>) {
         self.held.extend(&pending.awaited);
         let next = match pending.call.deadline {
@@ -165,7 +170,8 @@ impl Outgoing {
         }
     }
 
-    /// Forgets the streams of subscriptions that have ended. The unacked ones are counted before.
+    /// Forgets the streams of subscriptions that have ended. The caller must count their
+    /// unacknowledged publications first.
     pub(super) fn retain(&mut self, members: &BTreeSet<Member>) {
         self.streams.retain(|member, _| members.contains(member));
     }
@@ -183,7 +189,8 @@ impl<P: Host> Layer<'_, P> {
         self.try_transient(pending, cx);
     }
 
-    /// Withdraws a publication. If some may have got it, the other audiences have missed it.
+    /// Withdraws a publication. If it was already sent to some audiences, counts it as dropped for
+    /// the rest.
     pub(super) fn abandon_transient(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
         let waiting = &mut self.state.outgoing.waiting;
         let at = waiting.iter().position(|it| it.tag == tag);
@@ -193,8 +200,8 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Sends a batch to the audiences that have room, and lets it wait for the others. One that may
-    /// be refused goes to all or to none.
+    /// Sends a batch to the audiences that have room, and lets it wait for the others. A batch
+    /// whose call can time out with an error is sent to all audiences or to none.
     fn try_transient(&mut self, mut pending: Pending, cx: &mut Cx<'_, P>) {
         let Call { publish, deadline } = &mut pending.call;
         let (mut audiences, omitted) = self.audiences(publish, cx);
@@ -328,7 +335,8 @@ impl<P: Host> Layer<'_, P> {
             };
         }
         match stalled {
-            // A lost probe must cost no publication, so a stalled one is sent to while it has room.
+            // A lost probe must not cause drops, so keep sending on a stalled stream while its
+            // window is open.
             Some(target) if !is_answered => Choice::Send(target.clone()),
             _ if !is_answered && is_retried => Choice::Wait,
             _ if !is_answered => Choice::Absent,
@@ -378,7 +386,8 @@ impl<P: Host> Layer<'_, P> {
         self.send_on_stream(target.member, batch, publish.draft.is_private, cx)
     }
 
-    /// A subscriber up to 0.1.2 gets stored copies instead, while there is room for them.
+    /// Sends the publications as stored copies, as far as the outbox has capacity. Subscribers up
+    /// to 0.1.2 do not support transient ones.
     fn send_stored(&mut self, target: &Target, publish: &Publish, cx: &mut Cx<'_, P>) -> bool {
         let mut one = publish.clone();
         let mut has_sent = false;

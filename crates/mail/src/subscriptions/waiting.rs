@@ -82,8 +82,8 @@ impl Waiting {
 impl<P: Host> Layer<'_, P> {
     /// Retries the waiting publications in the order of their calls.
     ///
-    /// Unlike sends, they are not admitted after each call into delivery, which would be between
-    /// the copies of another publication.
+    /// Unlike waiting sends, they are not retried after each call into the delivery layer: that
+    /// could happen in the middle of another publication's fan-out.
     pub(super) fn admit_publications(&mut self, cx: &mut Cx<'_, P>) {
         let mut last = None;
         while let Some(tag) = self.state.waiting.head_after(last)

@@ -38,7 +38,7 @@ pub(super) struct Interest {
     pub(super) prefetch: u32,
     /// Whether it accepts transient publications. False up to version 0.1.2.
     pub(super) takes_transient: bool,
-    /// Whether it tells which jobs its application has read. False up to 0.1.3.
+    /// Whether it reports which jobs its application has read. False up to 0.1.3.
     pub(super) reports_begun: bool,
     /// Whether it answers batches, and reports when its reader is behind. False up to 0.1.3.
     pub(super) reports_backlog: bool,

@@ -8,9 +8,10 @@ use super::queue::{Class, Contents, Queue, Queued, Sender};
 use crate::flight::{INITIAL_UNITS, Limits};
 use crate::frame::UNIT;
 
-/// The shortest timer. A faster link releases several frames for each.
+/// The shortest timer. A faster link releases several frames per tick.
 const TICK: Duration = Duration::from_millis(1);
-/// Idle time that may be made up for. Timers are coarse, and a late one must not lower the rate.
+/// The burst size of the token bucket, as transmission time. Timers are coarse, and a late one must
+/// not lower the rate.
 const BURST: Duration = Duration::from_millis(5);
 /// A frame takes a quarter of a second at most, because nothing overtakes one that has begun.
 const FRAMES_PER_SECOND: usize = 4;
@@ -33,7 +34,7 @@ const TOTAL_BACKLOG_FACTOR: usize = 16;
 /// The same for one sender of forwarded frames.
 const SENDER_BACKLOG_FACTOR: usize = 3;
 /// Transient publications may exceed a sender's share by this much, or by the limit if that is
-/// less. It holds the smallest congestion window, below which no sender can slow down.
+/// less. The reserve covers the smallest congestion window, below which no sender can slow down.
 const TRANSIENT_RESERVE: usize = 64 << 10;
 
 /// The event that a link's timer waits for.

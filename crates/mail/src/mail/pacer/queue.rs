@@ -71,19 +71,20 @@ pub(super) enum Subqueue {
 /// The bytes of waiting frames that are sent only once. The others are bounded by their flights.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backlog {
-    /// Of one sender, in one class and for one address.
+    /// The bytes of one sender, in one class and for one address.
     pub(super) flow: usize,
-    /// Of that sender.
+    /// The bytes of that sender, over all classes and addresses.
     pub(super) sender: usize,
-    /// Of all senders but this peer, and their number.
+    /// The bytes of all senders other than this peer.
     pub(super) forwarded: usize,
+    /// The number of those other senders.
     pub(super) senders: usize,
 }
 
 /// The frames that wait for one transport.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
-    /// Frames that have had their turn, and that the transport has refused.
+    /// Frames that were already dequeued, but that the transport has refused.
     refused: VecDeque<Queued>,
     /// The number of those that were put back since the last `pop`. They precede the others.
     just_refused: usize,
@@ -123,9 +124,9 @@ impl Queue {
             .chain(subqueues.flatten())
     }
 
-    /// Requeues a frame that the transport refused, ahead of the waiting ones. Room can vanish
-    /// after it was reported, and at the end of its subqueue the frame would be overtaken by those
-    /// that have to follow it.
+    /// Requeues a frame that the transport refused, ahead of the waiting ones. A transport can
+    /// refuse a frame after it has reported capacity, and at the end of its subqueue the frame
+    /// would be overtaken by those that have to follow it.
     pub(super) fn put_back(&mut self, queued: Queued) {
         self.frames += 1;
         self.refused.insert(self.just_refused, queued);

@@ -1,6 +1,6 @@
 //! Admission of messages from the outbox to the congestion window.
 //!
-//! A new message needs space in its path's congestion window, for which it takes turns with the
+//! A new message needs space in its path's congestion window, which it shares round robin with the
 //! unsent rounds of earlier envelopes. Each lane (priority and size class) also has a small
 //! *reserve* that it may use while the window is full, so that an urgent message never waits for
 //! bulk traffic, and retransmission goes on when no answer opens the window.
@@ -81,7 +81,8 @@ impl Mail {
                 has_unsent |= flight.has_unsent();
             }
         }
-        // On a slow link, a message that shared its rounds with later ones would be minutes late.
+        // Finish sending earlier messages first: on a slow link, interleaving their rounds with
+        // those of later messages would delay them by minutes.
         let may_follow = count < MAX_FLIGHTS && !has_unsent;
         bytes < RESERVE
             || may_follow && path.is_some_and(|it| self.may_send_first(peer, lane.0, it, cx))

@@ -17,7 +17,7 @@ use crate::paths::{Constraints, Path};
 
 /// A contact counts as silent after this multiple of its longest path timeout without a response.
 const SILENT_TIMEOUT_FACTOR: u32 = 4;
-/// Maximum backoff between attempts at a peer that is present but acknowledges nothing.
+/// Maximum backoff between attempts to reach a peer that announces itself but acknowledges nothing.
 const MAX_SEARCH_BACKOFF: Duration = Duration::from_secs(60);
 
 impl Mail {

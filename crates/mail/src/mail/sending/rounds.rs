@@ -10,8 +10,8 @@
 //!
 //! Both are [`Flight`]s. A batch of transient publications differs in that it waits in memory, in
 //! order, and that none of its lost units is sent again. Its path is chosen when it is the first of
-//! its queue. The subscriber drops what is overtaken, so a queue changes its path only when the
-//! earlier batches have arrived or are overdue.
+//! its queue. The subscriber drops batches that arrive out of order, so a queue changes its path
+//! only when the earlier batches have arrived or are overdue.
 //!
 //! A flight or queue with no round outstanding may send one even if the window is full. This
 //! prevents starvation, and the response to that round frees the bytes of all earlier lost ones.
@@ -55,7 +55,8 @@ enum Source {
 
 impl Mail {
     /// Sends the control item of a batch of transient publications, after the earlier ones. False
-    /// if there is no path. `is_answered`: the receiver is later than 0.1.3.
+    /// if there is no path. `is_answered`: the receiver acknowledges complete batches with a `GOT`,
+    /// as versions after 0.1.3 do.
     pub(crate) fn send_batch(
         &mut self,
         to: Public,
@@ -85,8 +86,8 @@ impl Mail {
         Some(&mut self.contacts.get_mut(peer)?.queues[number])
     }
 
-    /// Makes the first batch of a queue its head, and returns its path. Those without a path are
-    /// dropped, and their streams count them.
+    /// Makes the first batch of a queue its head, and returns its path. Batches without a path are
+    /// dropped, and their streams count them as lost.
     fn choose_head(&mut self, peer: Public, number: usize, cx: &mut Cx<'_, Self>) -> Option<Path> {
         loop {
             let queue = self.queue_mut(peer, number)?;
@@ -185,13 +186,13 @@ impl Mail {
         })
     }
 
-    /// Returns whether a queue of batches has got room since the last call.
+    /// Returns whether capacity was freed in a queue of batches since the last call.
     pub(crate) fn take_send_path_ready(&mut self) -> bool {
         core::mem::take(&mut self.upcalls.has_batch_room)
     }
 
-    /// Sends rounds by the paths in use, and by those that queues then change to. Sets the
-    /// contact's alarm.
+    /// Sends rounds on the paths in use, and then on any paths to which batch queues switch. Sets
+    /// the contact's alarm.
     pub(super) fn send_rounds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.get(peer) else {
             return;
@@ -233,7 +234,7 @@ impl Mail {
                     return None;
                 }
             }
-            // The probes that have waited for this are not late.
+            // Time spent waiting for the path switch must not count towards the timeout of probes.
             let progressed = if is_paced { now } else { window.answered };
             queue.progressed = queue.progressed.max(progressed);
         }
@@ -269,7 +270,7 @@ impl Mail {
         }
     }
 
-    /// Sends the round whose turn it is on a path, and returns whether there is one.
+    /// Sends the next scheduled round on a path, and returns whether there is one.
     pub(super) fn send_next_round(
         &mut self,
         peer: Public,
@@ -551,7 +552,8 @@ impl ContactState {
     ) -> Option<(usize, Duration)> {
         let window = self.windows.get_mut(&path)?;
         let (bytes, rtt) = window.acknowledge(envelope_id, |unit| has_unit(received, unit), now)?;
-        // At a known rate, most of that is the wait in the pacer, which no timeout counts.
+        // On a rate-limited link, the RTT sample is mostly queueing delay in the pacer, which
+        // timeouts exclude.
         if limits.slack.is_zero() {
             self.paths.measure(path, rtt);
         }
@@ -567,8 +569,9 @@ impl ContactState {
         self.remove_flight(id)
     }
 
-    /// Removes a request that has its answer. That may overtake the acknowledgements of earlier
-    /// flights, and includes the handler's time, so it shows neither a loss nor a round trip.
+    /// Removes a request that has its answer. The answer may overtake the acknowledgements of
+    /// earlier flights, and its delay includes the handler's run time, so it is used neither for
+    /// loss detection nor as an RTT sample.
     pub(in crate::mail) fn finish_request(&mut self, id: Id) {
         if let Some(flight) = self.flights.get(&id)
             && let Some(window) = flight.path.and_then(|path| self.windows.get_mut(&path))

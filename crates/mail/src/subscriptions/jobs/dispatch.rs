@@ -160,7 +160,7 @@ impl<P: Host> Layer<'_, P> {
         self.with_mail(cx, |mail, cx| mail.send_copy(to, id, draft, headers, cx));
     }
 
-    /// Returns whether a subscription takes jobs, is present, and has not gone silent.
+    /// Returns whether a subscription takes jobs, is reachable, and has not gone silent.
     pub(super) fn is_working(&self, peer: Public, interest: &Interest, cx: &Cx<'_, P>) -> bool {
         let worker = self.state.jobs.workers.get((peer, interest.id));
         interest.prefetch > 0

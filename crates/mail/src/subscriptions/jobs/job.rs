@@ -33,13 +33,16 @@ pub(super) struct Job {
 /// The outcomes of a job's earlier leases.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Attempts {
-    /// The number of workers that may have seen it and lost it, and of those that had read it.
+    /// The number of leases that ended with the job lost or failed, so that a worker may have seen
+    /// it.
     pub(super) deliveries: u32,
+    /// The number of failed attempts, mainly leases that were lost after the application had read
+    /// the job.
     pub(super) failures: u32,
     pub(super) rejections: u32,
-    /// The date until which a rejection delays it. Zero: none does.
+    /// The date until which a rejection delays the job's redelivery. Zero: no delay.
     pub(super) not_before: Time,
-    /// The date until which a rejection has extended its life. Zero: none has.
+    /// The job's expiry date as extended by a rejection. Zero: not extended.
     pub(super) renewed_until: Time,
 }
 

@@ -44,7 +44,8 @@ impl<P: Host> Layer<'_, P> {
         self.reclaim(member, &self.undeliverable_leases(member, cx), cx);
     }
 
-    /// Reclaims the jobs that a member loses, and forgets the revoked ones that are over.
+    /// Reclaims the jobs of a member's revocable leases, and forgets the revoked leases whose jobs
+    /// have finished.
     pub(super) fn revoke_leases(&mut self, member: Member, cx: &mut Cx<'_, P>) {
         let revocable_leases = self.revocable_leases(member, cx);
         self.reclaim(member, &revocable_leases, cx);
@@ -75,7 +76,8 @@ impl<P: Host> Layer<'_, P> {
             }
         } else if worker.leases.iter().any(|it| it.id == id) {
             self.end_lease(member, id, outcome, true, cx);
-            // Its acknowledgement is lost, and the worker may exit before it is asked again.
+            // The outcome proves that the copy has arrived. If its acknowledgement was lost, stop
+            // retransmitting, because the worker may exit before it acknowledges again.
             let has_arrived = matches!(outcome, Outcome::Done | Outcome::Rejected(_));
             if has_arrived && self.mail.outbox().is_open(member.0, id) {
                 self.cancel_copy(member.0, id, cx);
@@ -88,7 +90,8 @@ impl<P: Host> Layer<'_, P> {
         self.with_mail(cx, |mail, cx| mail.execute(cancel, Headers::default(), cx));
     }
 
-    /// Returns whether the lease counts against its job.
+    /// Ends a lease, and removes or requeues its job. Returns whether the lease counts as a failed
+    /// attempt.
     fn end_lease(
         &mut self,
         member: Member,
@@ -126,8 +129,8 @@ impl<P: Host> Layer<'_, P> {
             Outcome::Rejected(delay) => {
                 attempts.rejections = attempts.rejections.saturating_add(1);
                 attempts.not_before = date + delay.min(cx.config().longest_life).max(MIN_DELAY);
-                // A rejection extends the job's life: the worker's policy decides how its retries
-                // end, as for any other message.
+                // A rejection extends the job's time to live: the worker's policy decides how its
+                // retries end, as for any other message.
                 attempts.renewed_until = attempts.not_before + cx.config().life;
             }
             _ => {}
@@ -148,7 +151,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns whether a job that its worker cannot account for counts as a failed attempt.
     fn counts_as_failure(&self, member: Member, held: Held, is_oldest: bool) -> bool {
-        // One that is too long for its workers would otherwise be redelivered until it expires.
+        // A job that is too long for its workers would otherwise be redelivered until it expires.
         let copy = self.mail.outbox().by_id(member.0, held.id);
         let is_too_long = copy.is_some_and(|it| it.state == State::Refused(Refusal::TooLong));
         // A worker up to 0.1.3 does not report what it has read, so its oldest job is the best
@@ -177,9 +180,9 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Returns the leases that a member loses. A silent one keeps those that no other could take,
-    /// because it may still be working on them, until they expire. One that has closed its
-    /// subscription but still answers reports the outcomes itself: the subscription may be open
+    /// Returns the leases to revoke from a member. A silent member may still be working, so it
+    /// keeps the jobs that no other worker could take, until they expire. A member that has closed
+    /// its subscription but still answers reports the outcomes itself: the subscription may be open
     /// again when a copy arrives.
     fn revocable_leases(&mut self, member @ (peer, _): Member, cx: &mut Cx<'_, P>) -> Vec<Held> {
         let now = cx.now();
@@ -214,8 +217,9 @@ impl<P: Host> Layer<'_, P> {
         leases.filter(is_revocable).collect()
     }
 
-    /// Returns the leases of a member that answers, whose copies it has not acknowledged and may
-    /// never get: it has left, or they are private and have no path.
+    /// Returns the leases of a responsive member whose copies are unacknowledged and may never
+    /// arrive: its subscription is closed or gone, or the copies are private and there is no
+    /// private path.
     fn undeliverable_leases(&self, member: Member, cx: &Cx<'_, P>) -> Vec<Held> {
         let has_left = self.has_left(member);
         let is_undeliverable = |held: &Held| {

@@ -1,10 +1,10 @@
 //! Polling workers for their reports, and detecting failed workers.
 //!
 //! An unanswered poll does not show which end is cut off. A worker's silence therefore counts only
-//! while it is *witnessed*: while workers on other peers answer. Idle ones are polled for that.
-//! After an outage of the publisher, workers redial with a backoff that has grown with the outage,
-//! so until that backoff is over, one worker's return does not mark the others as lost. A restart
-//! and a suspension are outages too.
+//! while it is *witnessed*: while workers on other peers answer. Idle workers are polled to serve
+//! as witnesses. After an outage of the publisher, workers redial with a backoff that has grown
+//! with the outage, so until that backoff is over, one worker's return does not mark the others as
+//! lost. A restart and a suspension are outages too.
 
 use core::time::Duration;
 
@@ -21,7 +21,7 @@ use crate::subscriptions::{Host, Layer, Timer};
 /// The grace period after a poll's timeout, after which a member counts as silent. This much of the
 /// silence must also be witnessed before the member loses its jobs.
 const SILENCE_GRACE: Duration = Duration::from_secs(10);
-/// The interval between the polls of a silent member, unless its jobs are about to move.
+/// The interval between the polls of a silent member, unless its jobs are about to be reassigned.
 const SILENT_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// The longest backoff with which a transport redials.
 const MAX_REDIAL_BACKOFF: Duration = Duration::from_secs(60);

@@ -17,7 +17,7 @@ use crate::subscriptions::index::Index;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Class {
     priority: Priority,
-    /// Whether they return after a rejection.
+    /// Whether the jobs are being retried after a rejection.
     is_retry: bool,
     pub(super) is_public: bool,
     pub(super) is_private: bool,
@@ -32,7 +32,7 @@ pub(super) struct Class {
 pub(super) struct Run {
     first: u64,
     count: u32,
-    /// The length of the longest, for which the outbox must have room.
+    /// The length of the longest job, for which the outbox must have room.
     pub(super) length: u32,
     /// The date at which they expire, rounded up to seconds.
     until: Time,
@@ -75,7 +75,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Enqueues a job. One that was taken back returns to its place, and a retry goes last.
+    /// Enqueues a job. A reclaimed job returns to its original position, and a retry goes last.
     pub(super) fn push(&mut self, number: u64, job: &Job, attempts: Attempts, index: &Index) {
         let is_retry = attempts.rejections > 0;
         let pools = index.workers_for(&job.group, &job.topic);
@@ -126,7 +126,8 @@ impl Queue {
         self.pop_lane(class)
     }
 
-    /// Notes that the lanes lack a pattern. They still serve the workers with the others.
+    /// Marks all lanes as outdated, because a worker with a new pattern has joined. They still
+    /// serve the workers with the earlier patterns.
     pub(super) const fn outdate_lanes(&mut self) {
         self.generation += 1;
     }
@@ -164,8 +165,8 @@ impl Queue {
         true
     }
 
-    /// Moves the jobs that have expired to `expired`, until that has `limit`. Returns when the
-    /// first of the others expires.
+    /// Moves the jobs that have expired to `expired`, up to a total of `limit` entries. Returns
+    /// when the first of the others expires.
     pub(super) fn take_expired(
         &mut self,
         date: Time,

@@ -1,7 +1,8 @@
 //! [`Table`]: the jobs of a publisher, in memory and on disk.
 //!
 //! A job is in exactly one place: a lane of its group's [`Queue`], `leased`, `delayed` or `failed`.
-//! A method that takes it from there leaves it to its caller to lease, requeue or remove it.
+//! After a method has taken a job out of its place, the caller must lease, requeue or remove the
+//! job.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,14 +39,14 @@ pub(super) struct Table {
     resident_bytes: usize,
     /// The storage for the rows that are paged out.
     disk: Option<Arc<dyn Rows>>,
-    /// By the names of their groups.
+    /// The queue of each group, by the group's name.
     queues: BTreeMap<String, Queue>,
     /// The groups that have outdated lanes.
     unsorted: BTreeSet<String>,
     /// The attempts of the jobs that have been leased at least once.
     attempts: BTreeMap<u64, Attempts>,
     leased: BTreeMap<u64, (Job, Lease)>,
-    /// The rejected jobs, by the dates at which they return.
+    /// The rejected jobs, by the dates at which they are requeued.
     delayed: BTreeSet<(Time, u64)>,
     /// The jobs that are to become dead letters.
     failed: BTreeSet<u64>,
@@ -341,6 +342,7 @@ impl Table {
         self.next_sweep = Some(self.next_sweep.map_or(sweep, |next| next.min(sweep)));
     }
 
+    /// Records a job as leased, in memory only.
     fn hold(&mut self, number: u64, job: Job, lease: Lease) {
         if let Some(queue) = self.queues.get_mut(&job.group) {
             queue.leased += 1;
@@ -348,6 +350,7 @@ impl Table {
         self.leased.insert(number, (job, lease));
     }
 
+    /// Adds a job to the counts and byte totals of the table and of its group.
     fn count(&mut self, job: &Job) {
         let queue = self.queues.entry(job.group.clone()).or_default();
         queue.count += 1;
@@ -356,11 +359,13 @@ impl Table {
         self.bytes += job.length;
     }
 
+    /// Keeps a job's row in memory until it is paged out.
     fn keep(&mut self, number: u64, row: &[u8]) {
         self.resident_bytes += row.len() + OVERHEAD;
         self.resident.insert(number, Bytes::copy_from_slice(row));
     }
 
+    /// Drops a job's row from memory.
     fn forget(&mut self, number: u64) {
         if let Some(row) = self.resident.remove(&number) {
             self.resident_bytes -= row.len() + OVERHEAD;
