@@ -33,7 +33,7 @@ use crate::paging::{self, Body, StartupState};
 const MAX_RECENT: usize = 1_024;
 /// The time for which a relayed envelope is remembered. The sender keeps retransmitting the
 /// envelope for as long as later messages name it as their predecessor.
-const RELAYED_LIFE: Duration = Duration::from_secs(600);
+const RELAYED_TTL: Duration = Duration::from_secs(600);
 /// The maximum number of unaccepted messages: short ones take far more memory than their bodies.
 const MAX_MESSAGES: usize = 1 << 18;
 
@@ -277,7 +277,7 @@ impl Inbox {
 
     pub(super) fn note_relayed(&mut self, from: Public, id: Id, now: Time) {
         self.relayed
-            .retain(|(_, stored)| now < *stored + RELAYED_LIFE);
+            .retain(|(_, stored)| now < *stored + RELAYED_TTL);
         self.relayed.push_back(((from, id), now));
         if self.relayed.len() > MAX_RECENT {
             self.relayed.pop_front();

@@ -39,8 +39,10 @@ const MAX_ACKS: usize = 20;
 /// piggyback on a request or answer in the other direction. No caller waits for such an
 /// acknowledgement.
 const ACK_DELAY: Duration = Duration::from_millis(2);
-/// At most this many acknowledgements share the frame of a body of at most this many bytes.
-const MAX_PIGGYBACK: (usize, usize) = (4, 512);
+/// The maximum number of acknowledgements that piggyback on one request or response.
+const MAX_PIGGYBACK_ACKS: usize = 4;
+/// The maximum size in bytes of a request or response on which acknowledgements piggyback.
+const MAX_PIGGYBACK_BODY: usize = 512;
 /// A row that never exists. Deleting it forces a flush: see [`Mail::concerns_only_messages`].
 const BARRIER: &str = "barrier";
 
@@ -484,12 +486,12 @@ impl Mail {
         };
         let mut items = Vec::new();
         // In a queue, acknowledgements must not wait with the body.
-        if length <= MAX_PIGGYBACK.1
+        if length <= MAX_PIGGYBACK_BODY
             && !self.pacer.has_queue(path)
             && let Some(pending) = self.contacts.get_mut(peer).map(|it| &mut it.pending)
             && (pending.path == Some(path)
                 && !pending.has_duplicate
-                && pending.acks.len() <= MAX_PIGGYBACK.0)
+                && pending.acks.len() <= MAX_PIGGYBACK_ACKS)
         {
             items.extend(pending.acks.drain(..).map(Item::ack));
         }

@@ -34,10 +34,10 @@ const TOTAL_LIMIT_FACTOR: usize = 4;
 const ABANDON_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long an unacknowledged answer is kept without overload, however distant the caller's
 /// deadline is.
-const ANSWER_LIFE: Duration = Duration::from_secs(7 * 24 * 3600);
+const ANSWER_TTL: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The time for which a closed request is remembered. The response to a later copy is that it may
 /// have run.
-const CLOSED_LIFE: Duration = Duration::from_secs(6 * 3600);
+const CLOSED_TTL: Duration = Duration::from_secs(6 * 3600);
 const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
 /// The margin by which a request may have arrived earlier than its stated age implies.
 const SLACK: Duration = Duration::from_secs(1);
@@ -248,7 +248,7 @@ impl Mail {
     /// Forgets the requests whose callers no longer wait, and stops sending their answers.
     pub(super) fn sweep_requests(&mut self, now: Time) {
         let requests = &mut self.requests;
-        let is_old = |(_, closed): &mut (_, Time)| *closed + CLOSED_LIFE <= now;
+        let is_old = |(_, closed): &mut (_, Time)| *closed + CLOSED_TTL <= now;
         while let Some((old, _)) = requests.closing_order.pop_front_if(is_old) {
             requests.closed.remove(&old);
         }
@@ -256,7 +256,7 @@ impl Mail {
         let life = if is_overloaded {
             ABANDON_TIMEOUT
         } else {
-            ANSWER_LIFE
+            ANSWER_TTL
         };
         let is_abandoned = |answered: Time| answered + life <= now;
         let is_over = |it: &Incoming| it.until <= now || it.answered.is_some_and(is_abandoned);

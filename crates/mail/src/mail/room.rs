@@ -24,10 +24,10 @@ use crate::keys::Public;
 use crate::outbox::Draft;
 
 /// The maximum interval between a sender's `Want` items, unless its path is slower.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_WANT_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum interval between `Full` items to a sender that has sent no `Want`. Senders up to
 /// 0.1.2 ignore `Full`, and would never back off if they kept getting replies from the receiver.
-const OLD_SENDER_PAUSE: Duration = Duration::from_secs(8);
+const MIN_FULL_INTERVAL: Duration = Duration::from_secs(8);
 
 /// A sender's flow-control credit at a receiver whose inbox was full.
 #[derive(Clone, Copy, Debug, Default)]
@@ -153,7 +153,7 @@ impl Mail {
             .get_mut(peer)
             .and_then(|contact| contact.credit.as_mut())
         {
-            credit.delay = (credit.delay * 2).min(LONGEST_PAUSE).max(timeout);
+            credit.delay = (credit.delay * 2).min(MAX_WANT_INTERVAL).max(timeout);
             (credit.pause, credit.is_unanswered) = (Some(cx.now() + credit.delay), true);
         }
     }
@@ -208,7 +208,7 @@ impl Mail {
             && let Some(refused) = self.contacts.get_mut(origin.peer).map(|it| &mut it.refused)
             && (refused.has_asked || refused.quiet_until <= cx.now())
         {
-            refused.quiet_until = cx.now() + OLD_SENDER_PAUSE;
+            refused.quiet_until = cx.now() + MIN_FULL_INTERVAL;
             self.send_unreliable(origin.peer, vec![Item::Full { id }], path, cx);
         }
     }

@@ -27,7 +27,7 @@ const VIRTUAL: u32 = 1 << 31;
 /// The maximum number of return routes, because gateways can fabricate them.
 const MAX_RETURNS: usize = 1_024;
 /// The lifetime of an unused return route: as long as a request may wait for its answer.
-const RETURN_LIFE: Duration = Duration::from_secs(600);
+const RETURN_ROUTE_TTL: Duration = Duration::from_secs(600);
 /// The maximum number of queued, never retransmitted envelopes whose metadata is remembered.
 const MAX_SENT_ONCE: usize = 1_024;
 
@@ -361,7 +361,7 @@ impl Mail {
     ) {
         let now = cx.now();
         let is_expired =
-            |known: &RouteEntry| known.advert.is_none() && known.used + RETURN_LIFE < now;
+            |known: &RouteEntry| known.advert.is_none() && known.used + RETURN_ROUTE_TTL < now;
         let known = self.routed.known.iter();
         let gone = known.filter(|(_, known)| !keep(known) || is_expired(known));
         for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {

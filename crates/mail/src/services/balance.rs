@@ -25,8 +25,8 @@ use crate::keys::Public;
 /// The weight of a new measurement in the moving average of the latency.
 const SMOOTHING: f64 = 0.3;
 /// A measurement stays valid for ten times the latency, within these bounds.
-const SHORTEST_LIFE: Duration = Duration::from_secs(30);
-const LONGEST_LIFE: Duration = Duration::from_secs(300);
+const MIN_LATENCY_TTL: Duration = Duration::from_secs(30);
+const MAX_LATENCY_TTL: Duration = Duration::from_secs(300);
 /// Latencies below this count as equal.
 const MIN_LATENCY: Duration = Duration::from_micros(100);
 /// The timeout of a probe to a provider without a known path.
@@ -175,7 +175,9 @@ impl<P: Host> Layer<'_, P> {
         if let Some(took) = took {
             let old = observed.latency(cx.now() - took).unwrap_or(took);
             let new = old.mul_f64(1.0 - SMOOTHING) + took.mul_f64(SMOOTHING);
-            let life = new.saturating_mul(10).clamp(SHORTEST_LIFE, LONGEST_LIFE);
+            let life = new
+                .saturating_mul(10)
+                .clamp(MIN_LATENCY_TTL, MAX_LATENCY_TTL);
             observed.measured = Some((new, cx.now() + life));
         }
     }

@@ -146,7 +146,7 @@ impl<P: Host> Layer<'_, P> {
             let only = if workers == pools.len() && publish.transient.is_empty() {
                 self.queue_target(group, pools, &publish.draft, cx)
             } else if workers == 0 && only_next_member {
-                self.target_in_turn(pools, &publish.draft, cx)
+                self.round_robin_target(pools, &publish.draft, cx)
             } else {
                 None
             };
@@ -244,7 +244,12 @@ impl<P: Host> Layer<'_, P> {
         })
     }
 
-    fn target_in_turn(&mut self, pools: &[usize], draft: &Draft, cx: &Cx<'_, P>) -> Option<Target> {
+    fn round_robin_target(
+        &mut self,
+        pools: &[usize],
+        draft: &Draft,
+        cx: &Cx<'_, P>,
+    ) -> Option<Target> {
         // The closures below borrow the rest of the layer.
         let mut index = core::mem::take(&mut self.state.index);
         let last_chosen = |member| self.state.round_robin.last_chosen(member);
@@ -254,7 +259,7 @@ impl<P: Host> Layer<'_, P> {
                 && self.mail.has_room(peer, draft.length(), cx.config())
         };
         let firsts =
-            (pools.iter()).filter_map(|it| index.next_in_turn(*it, last_chosen, is_eligible));
+            (pools.iter()).filter_map(|it| index.next_round_robin(*it, last_chosen, is_eligible));
         let first = firsts.min_by_key(|member| last_chosen(*member));
         self.state.index = index;
         self.target(first?, draft, cx)

@@ -28,7 +28,7 @@ pub(super) struct Pool {
     pub(super) access: Access,
     pub(super) members: Vec<Member>,
     /// The members of a group in round-robin order, as (when last chosen, tie-breaker, member).
-    /// [`Index::next_in_turn`] updates stale entries lazily.
+    /// [`Index::next_round_robin`] updates stale entries lazily.
     order: BTreeSet<(Option<u64>, u64, Member)>,
 }
 
@@ -128,7 +128,7 @@ impl Index {
     }
 
     /// Returns the eligible member of a pool that was chosen least recently.
-    pub(super) fn next_in_turn(
+    pub(super) fn next_round_robin(
         &mut self,
         pool: usize,
         last_chosen: impl Fn(Member) -> Option<u64>,
@@ -136,7 +136,8 @@ impl Index {
     ) -> Option<Member> {
         let order = &mut self.pools[pool].order;
         loop {
-            let is_outdated = |(turn, _, member): &(_, _, Member)| *turn != last_chosen(*member);
+            let is_outdated =
+                |(chosen_at, _, member): &(_, _, Member)| *chosen_at != last_chosen(*member);
             let first @ (_, tie, member) = *order
                 .iter()
                 .find(|entry| is_outdated(entry) || is_eligible(entry.2))?;

@@ -293,7 +293,7 @@ impl<P: Host> Layer<'_, P> {
             };
             ended.push((number, job, outcome));
         }
-        ended.sort_by_key(|(.., outcome)| blame_order(*outcome));
+        ended.sort_by_key(|(.., outcome)| lost_jobs_last(*outcome));
         for (number, job, outcome) in ended {
             self.remove_received(number, cx);
             self.report(&job, outcome, false, cx);
@@ -347,7 +347,7 @@ impl<P: Host> Layer<'_, P> {
             None => slots.outcome(from, id),
         };
         let mut jobs = Vec::from_iter(poll.jobs.iter().rev().map(|(id, _)| (*id, outcome(*id))));
-        jobs.sort_by_key(|(_, outcome)| blame_order(*outcome));
+        jobs.sort_by_key(|(_, outcome)| lost_jobs_last(*outcome));
         let answer = Report {
             subscription,
             is_poll: false,
@@ -405,6 +405,6 @@ impl<P: Host> Layer<'_, P> {
 /// Returns a sort key that moves lost jobs to the end of a youngest-first list. A publisher up to
 /// 0.1.3 counts a lost job as a failed attempt only if it is the oldest remaining lease, so older
 /// unread jobs have to be reported first.
-const fn blame_order(outcome: Outcome) -> bool {
+const fn lost_jobs_last(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Lost | Outcome::Failed)
 }

@@ -154,7 +154,7 @@ impl Outgoing {
     }
 
     /// Queues a blocked batch, and sets the timer for its next retry.
-    fn hold<P: Host>(&mut self, pending: Pending, cx: &mut Cx<'_, P>) {
+    fn queue_blocked<P: Host>(&mut self, pending: Pending, cx: &mut Cx<'_, P>) {
         self.held.extend(&pending.awaited);
         let next = match pending.call.deadline {
             Some(deadline) if deadline <= cx.now() => cx.now() + LAG,
@@ -247,7 +247,7 @@ impl<P: Host> Layer<'_, P> {
                 return self.refuse_transient(pending.tag, publish, full[0][0].member.0, cx);
             }
             pending.awaited.extend(awaited);
-            return self.state.outgoing.hold(pending, cx);
+            return self.state.outgoing.queue_blocked(pending, cx);
         }
         let size = publish.transient.len();
         for (audience, choice) in audiences.iter().zip(choices) {
@@ -273,7 +273,7 @@ impl<P: Host> Layer<'_, P> {
         }
         pending.awaited = awaited.collect();
         pending.left = Some(full.iter().map(|it| AudienceId::of(it)).collect());
-        self.state.outgoing.hold(pending, cx);
+        self.state.outgoing.queue_blocked(pending, cx);
     }
 
     fn refuse_transient(&mut self, tag: Tag, publish: &Publish, peer: Public, cx: &mut Cx<'_, P>) {

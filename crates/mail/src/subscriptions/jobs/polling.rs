@@ -29,7 +29,7 @@ const MAX_REDIAL_BACKOFF: Duration = Duration::from_secs(60);
 const WITNESSES: usize = 3;
 /// The shortest interval between those polls, which is below any timeout. A polling round that
 /// begins within this interval might have no witness.
-const WITNESS_PAUSE: Duration = Duration::from_secs(1);
+const WITNESS_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Jobs {
     /// Gives workers the time to reconnect after an outage of this peer.
@@ -92,7 +92,7 @@ impl<P: Host> Layer<'_, P> {
         jobs.heard = now;
         for member in core::mem::take(&mut jobs.unwitnessed) {
             if member.0 != peer {
-                self.schedule_poll(member, WITNESS_PAUSE, cx);
+                self.schedule_poll(member, WITNESS_INTERVAL, cx);
             }
         }
     }
@@ -175,7 +175,7 @@ impl<P: Host> Layer<'_, P> {
             && !self.is_lost(member, cx.now());
         let is_private = worker.leases.iter().all(|it| it.is_private);
         if worker.is_silent(cx.now()) && !(is_in_doubt && was_witnessed) {
-            self.poll_with_pause(member, SILENT_POLL_INTERVAL, cx);
+            self.poll_and_reschedule(member, SILENT_POLL_INTERVAL, cx);
         } else {
             self.poll(member, cx);
         }
@@ -236,7 +236,7 @@ impl<P: Host> Layer<'_, P> {
         };
         let members = self.state.index.workers().flat_map(|pool| &pool.members);
         let witnesses = Vec::from_iter(members.copied().filter(is_candidate).take(WITNESSES));
-        self.state.jobs.next_witnesses = cx.now() + WITNESS_PAUSE;
+        self.state.jobs.next_witnesses = cx.now() + WITNESS_INTERVAL;
         self.state.jobs.unreachable.extend(unreachable);
         for member in witnesses {
             self.state.jobs.workers.activate(member).was_private = is_private;
@@ -254,7 +254,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     fn poll(&mut self, member: Member, cx: &mut Cx<'_, P>) {
-        self.poll_with_pause(
+        self.poll_and_reschedule(
             member,
             self.mail.exchange_timeout(member.0, cx.config()),
             cx,
@@ -262,7 +262,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Polls a member, and schedules the next poll after `pause`.
-    fn poll_with_pause(&mut self, member: Member, pause: Duration, cx: &mut Cx<'_, P>) {
+    fn poll_and_reschedule(&mut self, member: Member, pause: Duration, cx: &mut Cx<'_, P>) {
         let (to, subscription) = member;
         let now = cx.now();
         let timeout = self.mail.exchange_timeout(to, cx.config());

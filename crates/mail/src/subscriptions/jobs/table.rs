@@ -78,11 +78,11 @@ impl Table {
                 return;
             };
             if table.disk.is_none() {
-                table.keep(number, row);
+                table.insert_resident(number, row);
             }
             table.count(&job);
             match leases.remove(&number) {
-                Some(lease) => table.hold(number, job, lease),
+                Some(lease) => table.insert_leased(number, job, lease),
                 None => table.place(number, &job, index),
             }
         });
@@ -166,7 +166,7 @@ impl Table {
         let number = self.next;
         self.next += 1;
         let row = job.encode(body);
-        self.keep(number, &row);
+        self.insert_resident(number, &row);
         cx.save((JOB, number), row);
         self.count(job);
         self.place(number, job, index);
@@ -187,7 +187,7 @@ impl Table {
         let attempts = self.attempts.entry(number).or_default();
         attempts.not_before = Time::ZERO;
         cx.save((LEASE, number), attempts.encode(Some(lease)));
-        self.hold(number, job, lease);
+        self.insert_leased(number, job, lease);
     }
 
     /// Takes a job whose lease has ended.
@@ -236,7 +236,7 @@ impl Table {
     }
 
     pub(super) fn remove(&mut self, number: u64, job: &Job, cx: &mut Cx<'_, impl Protocol>) {
-        self.forget(number);
+        self.remove_resident(number);
         cx.unsave((JOB, number));
         if self.attempts.remove(&number).is_some() {
             cx.unsave((LEASE, number));
@@ -343,7 +343,7 @@ impl Table {
     }
 
     /// Records a job as leased, in memory only.
-    fn hold(&mut self, number: u64, job: Job, lease: Lease) {
+    fn insert_leased(&mut self, number: u64, job: Job, lease: Lease) {
         if let Some(queue) = self.queues.get_mut(&job.group) {
             queue.leased += 1;
         }
@@ -360,13 +360,13 @@ impl Table {
     }
 
     /// Keeps a job's row in memory until it is paged out.
-    fn keep(&mut self, number: u64, row: &[u8]) {
+    fn insert_resident(&mut self, number: u64, row: &[u8]) {
         self.resident_bytes += row.len() + OVERHEAD;
         self.resident.insert(number, Bytes::copy_from_slice(row));
     }
 
     /// Drops a job's row from memory.
-    fn forget(&mut self, number: u64) {
+    fn remove_resident(&mut self, number: u64) {
         if let Some(row) = self.resident.remove(&number) {
             self.resident_bytes -= row.len() + OVERHEAD;
         }

@@ -18,7 +18,7 @@ use crate::subscriptions::{Host, Layer, Member, Timer};
 /// The interval at which streams are checked for losses that no credit has reported.
 const LOSS_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// After this time without a publication, a stream without an answer is tried again.
-const PAUSE: Duration = Duration::from_secs(2);
+const IDLE_THRESHOLD: Duration = Duration::from_secs(2);
 
 impl Outgoing {
     pub(super) fn schedule_loss_check<P: Host>(&mut self, cx: &mut Cx<'_, P>) {
@@ -46,7 +46,7 @@ impl<P: Host> Layer<'_, P> {
         let now = cx.now();
         let peer = member.0;
         if let Some(stream) = self.state.outgoing.streams.get_mut(&member)
-            && stream.restart_idle_time(now) >= PAUSE
+            && stream.restart_idle_time(now) >= IDLE_THRESHOLD
             && (stream.stalls_at.is_some() || self.mail.is_silent(peer))
         {
             stream.retry(self.mail.answer_time(peer, cx.config()).max(GRACE), now);
