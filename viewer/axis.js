@@ -41,12 +41,16 @@ export class TimeAxis {
     const faults = view.model.failures
       .during(from, to)
       .filter((row) => isChosen(row) && (isBrief(row) || row.kind === "partition"));
+    // In the small picture, a second line of labels would cover the first peer.
+    const lines = surface.isLarge ? [0, LINE] : [0];
+    const isTerse = !surface.isLarge && faults.length > 1;
     for (const fault of faults.length <= MOST_SHADED ? faults : []) {
       const [left, right] = span(fault);
       surface.faded(0.06, () => surface.box(left, 0, right - left, bottom, ALARM));
-      const spots = [0, LINE].map((y) => ({ x: left + 2, y, dx: 1, dy: 1 }));
+      const spots = lines.map((y) => ({ x: left + 2, y, dx: 1, dy: 1 }));
       const kind = faultLabel(view.model, [fault]);
-      surface.label(bandLabel(view.model, fault) ?? kind, spots, { colour: ALARM, shorter: kind });
+      const text = isTerse ? null : bandLabel(view.model, fault);
+      surface.label(text ?? kind, spots, { colour: ALARM, shorter: kind });
     }
   }
 

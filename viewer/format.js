@@ -1,5 +1,7 @@
 // Numbers and rows as text.
 
+import { SHORTLIST } from "./palette.js";
+
 /** How times are written: a moment in full and in brief, a tick of an axis, and a length. */
 export const SECONDS = {
   moment: (time) => `${time.toFixed(3)} s`,
@@ -58,7 +60,17 @@ export function ticks(low, high, count, finest) {
 
 /** The records call a request an ask. */
 export function spoken(text) {
-  return text.replace(/\bask (?=\d)/g, "request ");
+  return withStateWords(text).replace(/\bask (?=\d)/g, "request ");
+}
+
+/** Rewrites a lookup's step: `shortlist=[p1], states=w` reads "shortlist=[p1 asked]". */
+function withStateWords(text) {
+  return text.replace(/shortlist=\[([^\]]+)\], states=([hwsaf]+)\b/, (whole, list, states) => {
+    const peers = list.split(" ");
+    if (peers.length !== states.length) return whole;
+    const entries = peers.map((peer, i) => `${peer} ${SHORTLIST.get(states[i]).word}`);
+    return `shortlist=[${entries.join(", ")}]`;
+  });
 }
 
 const STRING_LITERAL = /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"/g;

@@ -1,11 +1,10 @@
 // The network picture: partitions and load at the back, then links, messages and peers.
 
 import { Watch } from "./dom.js";
-import { ALARM, FAINT, INK, SHAPES, sideColour } from "./palette.js";
+import { ALARM, FAINT, INK, SHAPES, SHORTLIST, sideColour } from "./palette.js";
 import { Crowd, drawPeers, pulledSoFar } from "./peers.js";
 import { Placement } from "./placement.js";
 import { PlanePlacement, drawPlane } from "./plane.js";
-import { SHORTLIST } from "./operation.js";
 import { between, hull } from "./geometry.js";
 import { around } from "./labels.js";
 import { drawEdges, drawGroups, drawRing, drawRingMarks } from "./overlay.js";

@@ -2,18 +2,9 @@
 
 import { Panel, button, element } from "./dom.js";
 import { isRequest } from "./drawings.js";
-import { ACCENT, ALARM, MUTED } from "./palette.js";
+import { SHORTLIST } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
-
-/** The states of a shortlisted peer, by the letters of the `progress` table. */
-export const SHORTLIST = new Map([
-  ["h", { word: "not asked yet", glyph: "·", colour: MUTED }],
-  ["w", { word: "asked", glyph: "?", colour: ACCENT }],
-  ["s", { word: "slow", glyph: "!", colour: "#a36f00" }],
-  ["a", { word: "answered", glyph: "✓", colour: "#007a59" }],
-  ["f", { word: "failed", glyph: "✕", colour: ALARM }],
-]);
 
 export class OperationPanel extends Panel {
   constructor() {

@@ -10,6 +10,15 @@ export const ACCENT = "#0072b2";
 export const TINT = "#e9edf3";
 export const [HIGHLIGHT, HIGHLIGHT_TINT] = ["#d55e00", "#fde5cf"];
 
+/** The states of a shortlisted peer, by the letters of the `progress` table. */
+export const SHORTLIST = new Map([
+  ["h", { word: "not asked yet", glyph: "·", colour: MUTED }],
+  ["w", { word: "asked", glyph: "?", colour: "#6f42c1" }],
+  ["s", { word: "slow", glyph: "!", colour: "#a36f00" }],
+  ["a", { word: "answered", glyph: "✓", colour: "#007a59" }],
+  ["f", { word: "failed", glyph: "✕", colour: ALARM }],
+]);
+
 const STRONG = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#333333"];
 // Tints on which black text is readable.
 const NEUTRAL = "#dde3ec";

@@ -181,6 +181,9 @@ class Player {
     const [view, shadow] = [this.#view, this.#host.shadowRoot];
     const hadFocus = shadow.activeElement !== null;
     this.#root.classList.toggle("alone", view.isAlone);
+    // Only the state tables show what the entries of a log are.
+    const hasLogs = view.model.strips.rows.length > 0 && view.model.swarm.length === 0;
+    this.#root.classList.toggle("with-logs", hasLogs);
     // Pictures go first: text on a canvas would force the changed panels to be styled early.
     this.#legend.draw(view, this.#drawPictures());
     const { title, warnings } = view.model.header;
@@ -192,7 +195,7 @@ class Player {
     this.#controls.draw(view, this.#playback);
     this.#story.draw(view);
     this.#live?.draw();
-    if (!view.isAlone) this.#side.draw(view);
+    if (!view.isAlone || hasLogs) this.#side.draw(view);
     // Rebuilding a panel may remove the focused button, and the keys must keep working.
     if (hadFocus && shadow.activeElement === null) this.#focus();
   }

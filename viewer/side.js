@@ -53,10 +53,9 @@ export class Side {
     const parent = isTall && favoursState(view) ? this.#stage.node : this.node;
     if (small.parentNode !== parent) parent.append(small);
     for (const panel of this.#panels) panel.draw(view, width);
-    if (
-      this.#watch.hasChanged([width, height, parent, ...this.#panels.map((panel) => panel.builds)])
-    )
-      this.#fit(height, parent === this.node);
+    const builds = this.#panels.map((panel) => panel.builds);
+    if (this.#watch.hasChanged([width, height, parent, view.isAlone, ...builds]))
+      this.#fit(height, parent === this.node && !view.isAlone);
   }
 
   #fit(height, hasPreview) {

@@ -5,8 +5,9 @@
 // where it is on the screen.
 
 import { element } from "./dom.js";
+import { spoken } from "./format.js";
 import { drawSample, legendKeys } from "./legend.js";
-import { PAPER } from "./palette.js";
+import { ALARM, PAPER } from "./palette.js";
 import { LINE, Surface, TEXT } from "./surface.js";
 
 /** The width of the file in pixels, which is sharp on a projector whatever the window's size. */
@@ -33,14 +34,12 @@ function slideOf(view, picture) {
   surface.hairline = hairline;
   picture.draw(view);
 
-  const text = view.captions.at(view.cursor)[0]?.text;
-  const caption = text && sheet.block(text, { size: 1.25 * TEXT, wrap: whole });
-  const top = SLIDE_MARGIN + (caption ? caption.height + SLIDE_MARGIN : 0);
+  const { headings, top } = slideHeadings(sheet, view, whole);
   const keys = flowed(sheet, legendKeys(view.model, [surface]), whole);
   const bottom = top + tall + (keys.at(-1)?.y ?? 0) + LINE / 2 + SLIDE_MARGIN;
   sheet.resize(whole + 2 * SLIDE_MARGIN, bottom, scale);
   sheet.box(0, 0, sheet.width + 1, sheet.height + 1, PAPER);
-  if (caption) sheet.inscribe(caption, { x: sheet.width / 2, y: top / 2 }, {});
+  for (const { block, y, look } of headings) sheet.inscribe(block, { x: sheet.width / 2, y }, look);
   sheet.pen.drawImage(surface.node, SLIDE_MARGIN, top, width, height);
   state.draw(sheet, SLIDE_MARGIN + width, top + (tall - state.height) / 2);
   for (const { key, x, y, indent } of keys) {
@@ -53,6 +52,22 @@ function slideOf(view, picture) {
   surface.measure();
   picture.draw(view);
   return sheet.node;
+}
+
+/** Stacks the caption and any violation so far. The picture begins below them, at `top`. */
+function slideHeadings(sheet, { model, captions, cursor }, wrap) {
+  const headings = [];
+  let top = SLIDE_MARGIN;
+  const add = (text, look) => {
+    const block = sheet.block(text, { ...look, wrap });
+    headings.push({ block, y: top + block.height / 2, look });
+    top += block.height + SLIDE_MARGIN;
+  };
+  const [caption] = captions.at(cursor);
+  const [violation] = model.notes.where("kind", "violation").latest(cursor, 1);
+  if (caption?.text) add(caption.text, { size: 1.25 * TEXT });
+  if (violation) add(`✕ ${spoken(violation.text)}`, { colour: ALARM, bold: true });
+  return { headings, top };
 }
 
 /** Returns the size of the visible state tables in the picture's units, and how to draw them. */

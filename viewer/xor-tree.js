@@ -1,14 +1,13 @@
 // The XOR tree of a Kademlia lookup. The document has laid it out, so this only paints its marks.
 
-import { Way, between } from "./geometry.js";
+import { Way, between, nearestInBox } from "./geometry.js";
 import { along } from "./labels.js";
-import { SHORTLIST } from "./operation.js";
-import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, TINT } from "./palette.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, SHORTLIST, TINT } from "./palette.js";
 import { LINE, Surface } from "./surface.js";
 import { explainTypes, flights } from "./traffic.js";
 
-/** The width from which the columns have room for their texts. */
-const WORDY = 640;
+/** The widths from which the columns have room for short texts, and for whole ones. */
+const [TERSE, WORDY] = [440, 640];
 /** The most height that a row takes. */
 const ROW = 56;
 
@@ -53,7 +52,7 @@ class TreePainter {
       ...marks.filter((it) => it.kind === "bucket").map((it) => it.bottom - it.top),
     );
     this.height = Math.min(surface.height - 4, ROW / row);
-    this.hasWords = surface.width >= WORDY && row * this.height >= LINE;
+    this.hasWords = surface.width >= TERSE && row * this.height >= LINE;
     for (const kind of PAINT_ORDER)
       for (const mark of marks.filter((it) => it.kind === kind)) this[`${kind}Mark`](mark);
     this.#messages();
@@ -65,7 +64,8 @@ class TreePainter {
   bucketMark({ top, bottom, text, is_shaded: isShaded }) {
     const [corner, far] = [this.#point([0, top]), this.#point([1, bottom])];
     if (isShaded) this.surface.box(0, corner.y, far.x, far.y - corner.y, TINT);
-    this.#write(text, [0.997, (top + bottom) / 2], { dx: -1 });
+    const fitting = this.surface.width < WORDY ? text.replace(/^bucket /, "") : text;
+    this.#write(fitting, [0.997, (top + bottom) / 2], { dx: -1 });
   }
 
   branchMark({ points, leads_to_key: leadsToKey }) {
@@ -116,7 +116,9 @@ class TreePainter {
       operation === this.name && this.#peers.has(from) && this.#peers.has(to);
     const drawn = flights(view).filter(isDrawn);
     for (const { message, share, isLost } of drawn) {
-      const [from, to] = [message.from, message.to].map((peer) => this.#peers.get(peer));
+      const [sender, receiver] = [message.from, message.to].map((peer) => this.#peers.get(peer));
+      // From edge to edge, so that the message covers neither name.
+      const [from, to] = [nearestInBox(sender, receiver), nearestInBox(receiver, sender)];
       const point = between(from, to, share);
       const { colour, shape } = view.model.styles.types.of(message.type);
       surface.faded(0.45, () => surface.path([from, point]).stroke(colour));

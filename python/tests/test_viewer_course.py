@@ -213,3 +213,28 @@ def test_the_state_is_that_of_the_peer_in_the_caption(name: str, page: Page) -> 
         page.press("End")
         assert f"lookup of {peer} ends" in page.text(".caption")
         assert f"{peer} looks up" in page.written()
+
+
+def test_the_partitions_of_a_small_picture_are_labelled_above_the_first_peer(page: Page) -> None:
+    page.open(course.load("raft").run_bug("old-term-commit").replay(), "", *LAPTOP[:2])
+    top = page.run("$('.spacetime').getBoundingClientRect().top")
+    boxes = [box for box in page.run("painted()") if abs(box["top"] - top - 20) < 22]
+    first = next(box for box in boxes if box["text"] == "p0")
+    labels = [box for box in boxes if box["text"].startswith("partition")]
+    assert len(labels) > 1 and all(box["bottom"] < first["top"] for box in labels)
+
+
+def test_the_xor_tree_has_labels_in_the_playground_of_a_laptop(page: Page) -> None:
+    dht = course.load("dht")
+    page.open(dht._demo("kademlia")._simulate(dht.scenario("kademlia")).replay(), "", 820, 650)
+    assert {"p4", "p35", "◆ key", "1: 4 of 13"} <= page.places().keys() and page.flaws() == []
+
+
+def test_the_states_of_a_shortlist_are_words(page: Page) -> None:
+    class Steps(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            cx.trace(1, "answer", shortlist=[cx.me, cx.me], states="wa")
+
+    replay = pg.Scenario(Steps, peers=1, duration=1).simulate().replay()
+    page.open(replay)
+    assert len(page.run("""player.search('"p0 asked, p0 answered"')""")) == 1

@@ -34,6 +34,13 @@ DIFFERENCE = """async (png) => {
     return Math.min(...Array.from({ length: 40 }, (_, i) => from(margin + 2 * i)));
 }"""
 
+# Collects in `texts` what is written on a saved file.
+RECORD_TEXTS = """var texts = [], { fillText } = CanvasRenderingContext2D.prototype;
+    CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+        if (!this.canvas.isConnected) texts.push(text);
+        fillText.call(this, text, x, y);
+    }; 0"""
+
 
 @cache
 def story() -> pg.Replay:
@@ -87,11 +94,7 @@ def test_the_saved_file_has_the_picture_on_the_screen(page: Page, tmp_path: Path
 
 def test_the_saved_file_has_the_caption_and_the_legend_as_text(page: Page, tmp_path: Path) -> None:
     page.open(story().presented(captions={0: HOSTILE}), "#t=4.3&view=picture")
-    page.run("""var texts = [], { fillText } = CanvasRenderingContext2D.prototype;
-        CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
-            if (!this.canvas.isConnected) texts.push(text);
-            fillText.call(this, text, x, y);
-        }; 0""")
+    page.run(RECORD_TEXTS)
     page.browser.download(tmp_path / "saved", lambda: page.press("s"))
     legend = page.run("[...$('.legend').children].map((entry) => entry.lastChild.data)")
     assert page.run("texts") == [HOSTILE, *legend] and "successor" in legend
@@ -111,3 +114,17 @@ def test_the_saved_file_has_the_state_tables_beside_the_picture(page: Page, tmp_
     page.browser.download(tmp_path / "saved", lambda: page.press("s"))
     tables = page.run("[...$('.state').querySelectorAll('table')].map((it) => it.textContent)")
     assert "log" in "".join(tables) and "".join(tables) in page.run("text")
+
+
+def test_a_slide_keeps_the_logs_and_states_a_violation_once_it_has_happened(
+    page: Page, tmp_path: Path
+) -> None:
+    replay = course.load("raft").run_bug("old-term-commit").replay()
+    for time, is_violated in [(2.9, False), (3, True)]:
+        page.open(replay, f"#t={time}&view=picture", 1280, 720)
+        assert set(visible(page)) == {*ALONE, ".side"} and page.flaws() == []
+        assert "t3: x=3" in page.text(".side") and "In flight" not in page.text(".side")
+        page.run(RECORD_TEXTS)
+        page.browser.download(tmp_path / str(time), lambda: page.press("s"))
+        saved = "".join(page.run("texts"))
+        assert "t3: x=3" in saved and ("leader_completeness" in saved) == is_violated

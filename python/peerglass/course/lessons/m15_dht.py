@@ -4,8 +4,7 @@ remaining distance. In Kademlia it means the smallest XOR, and a node keeps k co
 power of two. The demonstration `fingers` follows one lookup on a ring of 64 identifiers. `chord`
 and `kademlia` run the protocols in crates/overlay and crates/kad; the latter shows a lookup in the
 XOR tree, with the buckets of the node that starts it. The state panel's last bucket includes the
-tree's deeper ones, because it splits only when it overflows. If the playground's tree has no room
-for names, press "Player only".
+tree's deeper ones, because it splits only when it overflows.
 
 Fingers only make Chord fast. It is correct as long as each node knows its successor, and
 `stabilization` shows how that is kept. Seven nodes join p0 at once, and all take it for their
