@@ -213,8 +213,8 @@ struct Search<'s, 'l, S: System> {
     steps: u64,
     /// Set if runs were skipped for exceeding the event limit.
     is_cut: bool,
-    /// Set if an event of this round led to a state that is no deeper. Every cycle has such an
-    /// event.
+    /// Set if an event of this round led to a known state whose depth is at most that of the
+    /// event's source state. Every cycle has such an event.
     may_cycle: bool,
     /// Set once a run without a missed request has become quiescent.
     has_rested: bool,

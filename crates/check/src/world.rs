@@ -63,8 +63,8 @@ pub(crate) struct Packet<M> {
 }
 
 impl<M> Packet<M> {
-    /// Returns whether it can be lost or duplicated. A message to oneself crosses no link. An
-    /// unreachable notice is optional anyway, and the driver gives at most one for a message.
+    /// Returns whether the packet can be lost or duplicated. A message to oneself crosses no link.
+    /// An unreachable notice is optional anyway, and the driver gives at most one for a message.
     pub(crate) fn can_fail(&self) -> bool {
         !self.is_notice && !self.is_streamed && self.from != self.to
     }
@@ -155,7 +155,7 @@ fn is_sampled(effects: &[Effect]) -> bool {
 pub(crate) struct Step {
     /// The message that is no longer in flight.
     removed: Option<u32>,
-    /// The packets that move up on a FIFO link, before and after.
+    /// The old and the new interned index of each packet that advances in a FIFO link's queue.
     moved: Vec<(u32, u32)>,
     /// The peer whose handler was called. `effects` has one entry for each random outcome.
     peer: u32,

@@ -14,9 +14,9 @@
 //!
 //! # Residual life
 //!
-//! An observer at a random instant meets long sessions more often than short ones (the inspection
-//! paradox): the observed session has density `x f(x) / E[X]`, and a uniform fraction of it
-//! remains. This *residual* life has mean `E[X²] / 2 E[X]`, which for Weibull with k < 1 far
+//! An observer at a random instant falls in long sessions more often than in short ones (the
+//! inspection paradox): the observed session has density `x f(x) / E[X]`, and a uniform fraction of
+//! it remains. This *residual* life has mean `E[X²] / 2 E[X]`, which for Weibull with k < 1 far
 //! exceeds the mean of a whole session. A simulation that starts with fresh sessions takes several
 //! such periods to reach steady state; [`Distribution::residual`] starts it there.
 

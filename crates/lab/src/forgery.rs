@@ -13,7 +13,8 @@ use crate::scenario::{Behaviour, Lie};
 pub type Forgery<M> =
     fn(message: &mut M, from: Peer, to: Peer, rng: &mut Rng) -> Option<&'static str>;
 
-/// Returns whether the built-in equivocators deceive `receiver`. Other peers get true messages.
+/// Returns whether the built-in equivocators deceive `receiver`. Other peers get unaltered
+/// messages.
 pub(crate) fn is_deceived(receiver: Peer) -> bool {
     receiver.0 % 2 == 1
 }

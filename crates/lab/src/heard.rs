@@ -15,6 +15,7 @@ use crate::interface::Call;
 pub struct Heard<P: Protocol> {
     events: Vec<(Time, P::Event)>,
     resumption: Option<Box<Resumption<P>>>,
+    /// Set if the peer leaves some time after its last download.
     seeding: Option<Box<(Seeding, Completes<P::Event>)>>,
 }
 

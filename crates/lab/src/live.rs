@@ -45,6 +45,7 @@ pub(crate) struct LiveRun<S: Subject> {
     adapter: SubjectAdapter<S>,
     config: Arc<Config<S>>,
     plan: Schedule<Command<S>>,
+    /// The operations that the workloads issue to peers.
     asked: Vec<Asked>,
     link_faults: Arc<LinkFaults>,
     /// The events that each peer emitted, with their times on the scenario's clock.

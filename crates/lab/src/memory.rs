@@ -4,8 +4,9 @@
 //! linear in the number of peers, operations, faults and blocks. It is deliberately rough and
 //! conservative; `peerglass sim --force` overrides it.
 //!
-//! Only the blocks of libraries count. Those of `[[content]]` would add about 350 MiB per TiB, and
-//! could refuse a scenario that released versions run.
+//! Only the blocks of libraries (generated contents) are counted. Counting those of `[[content]]`
+//! would add about 350 MiB per TiB, and the check could then refuse a scenario that released
+//! versions run.
 
 use std::path::PathBuf;
 
@@ -20,11 +21,11 @@ use crate::units::Size;
 /// joins (`[join] within = "60 s"`, 120 s, log-normal latency of 40 ms): 130,624 KiB at
 /// `--peers 20000` and 626,656 KiB at `--peers 100000`, which is 6,349 bytes per additional peer.
 const PEER_BYTES: u64 = 7_000;
-/// Bytes of an operation: its command and its place in the queue.
+/// Bytes of an operation: its command and its entry in the event queue.
 const OPERATION_BYTES: u64 = 400;
 /// Bytes of a scheduled fault event, in the plan and in the queue.
 const FAULT_BYTES: u64 = 120;
-/// Bytes of a block of a content: its CID, its size, and its place in two indexes.
+/// Bytes of a block of a content: its CID, its size, and its entries in two indexes.
 const BLOCK_BYTES: u64 = 350;
 /// The fixed overhead of a run without peers, in bytes.
 const BASE_BYTES: u64 = 32 << 20;

@@ -76,7 +76,7 @@ pub(crate) struct Attempt {
     /// The time from `start` to `end`.
     pub(crate) seconds: Option<f64>,
     pub(crate) result: Status,
-    /// Whether the summary counts it.
+    /// Whether the summary counts the operation.
     pub(crate) measured: bool,
 }
 

@@ -9,9 +9,9 @@
 //! ```
 //!
 //! A repetition gives the same records as [`Scenario::start`] without invariants, however it is
-//! sliced and copied. One that continues a first run gives the same records with different
-//! record numbers, except for the state that peers show. This is the interface of
-//! `peerglass-runner`, and is not stable.
+//! sliced and copied. A repetition that starts from a checkpoint of the first run numbers its
+//! records differently. Its records are otherwise the same, except for those of the peers' shown
+//! state. This is the interface of `peerglass-runner`, and is not stable.
 //!
 //! The *first run* computes the metrics, and a *repetition* executes it again to compute records. A
 //! *view* is anything computed from records, and a `Focus` selects the records that one view needs.
@@ -137,7 +137,8 @@ pub struct FirstRun {
 
 impl FirstRun {
     /// Estimates the bytes of a checkpoint, like [`Repetition::memory`]. Returns `None` if the
-    /// protocol has no checkpoints, or the run has no logs for choosing the one that a view needs.
+    /// protocol has no checkpoints, or the run has no logs for choosing the checkpoint that a view
+    /// needs.
     #[must_use]
     pub fn checkpoint_memory(&self) -> Option<u64> {
         let run = &self.runner;

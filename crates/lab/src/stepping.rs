@@ -5,8 +5,8 @@
 //!                        host, in_flight, timers the simulator's state
 //!                        inject, ask             more `[[fault]]` and `[[workload]]` tables
 //!                        add_peer                one more peer
-//!                        request, reply          a call of file sharing at one peer, and its result
-//!                        intervene               a change to what is pending
+//!                        request, reply          a file-sharing call at one peer, and its result
+//!                        intervene               a change to a message, a timer or the partitions
 //!                        intercept               a tap on every message
 //!                        advance, refocus        a recording of one time window
 //! ```

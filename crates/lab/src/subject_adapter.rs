@@ -299,6 +299,7 @@ pub(crate) struct FinishedRun<'a, S: Subject> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,
     pub(crate) plan: &'a Schedule<Command<S>>,
+    /// The operations that the workloads issue to peers.
     pub(crate) asked: &'a [Asked],
     pub(crate) end: Time,
     /// True if real peers ran in real time.

@@ -31,7 +31,8 @@ impl Scenario {
 pub(crate) struct Threads {
     /// The current number of threads, or zero before the first change.
     current: usize,
-    /// The events executed since another number of threads became better.
+    /// The number of events executed since the current number of threads stopped being the best
+    /// choice.
     suboptimal_events: u64,
     /// The available parallelism, which is queried on first use.
     cores: Option<usize>,

@@ -1,8 +1,8 @@
 //! [`Burst`]: consecutive deliveries during which the network is never empty.
 //!
 //! A run cannot wait for ever for a burst to end. One that only visits the same states again, as a
-//! circulating token does, has shown all that it can. Any other may have a bug further on, so its
-//! run is undecided.
+//! circulating token does, can reveal no further violation. Any other burst may still lead to a
+//! bug, so a run that reaches the message limit is undecided.
 
 use std::collections::HashSet;
 

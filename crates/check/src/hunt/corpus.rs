@@ -61,7 +61,7 @@ pub(super) struct Corpus {
     /// The number of times that each pair has been seen or chosen.
     counts: Counts,
     /// The entries by stage. In one pool, late stages would displace the others, since they have
-    /// the most states and the fewest options.
+    /// the most states, although they have the fewest requests and faults left to try.
     stages: BTreeMap<Stage, Vec<Entry>>,
     /// The new pairs of the current run, each with its stage, number of cues and weight.
     found: Vec<(Pair, Stage, usize, u64)>,

@@ -99,13 +99,13 @@ pub(super) struct Totals {
     /// The number of short runs that were cut, and their reasons.
     pub(super) cut_runs: u64,
     pub(super) cuts: Gaps,
-    /// The reasons of the cuts after [`Runner::saved_until`], which are not counted.
+    /// The reasons for cuts after [`Runner::saved_until`]. `cut_runs` excludes these cuts.
     pub(super) late_cuts: Gaps,
 }
 
 pub(super) struct Runner<'s, 'l, S: System> {
-    /// Its own ordering of FIFO links is bypassed (`unordered_step`), because [`Run::in_flight`]
-    /// keeps that order.
+    /// The interned states and transitions. The world's own ordering of FIFO links is bypassed
+    /// (`unordered_step`), because [`Run::in_flight`] keeps that order.
     pub(super) world: World<'s, S>,
     pub(super) options: &'s Hunt,
     pub(super) run: Run,

@@ -54,14 +54,16 @@ pub(super) struct Stuck {
 #[derive(Default)]
 struct Streak {
     is_violated: bool,
-    /// The event count at the start of the streak. `since` is the time.
+    /// The event count at the start of the streak.
     start: usize,
+    /// The time at the start of the streak.
     since: Duration,
     /// The event count at which a counterexample for a stall ends. It includes the first few timers
     /// that send a message, to illustrate the stall.
     events: usize,
-    /// The number of those timers, and whether the last timer is one of them.
+    /// The number of timer firings near the start of the streak that sent a message.
     sending: u32,
+    /// Set if the counterexample should extend to the latest of those firings.
     is_shown: bool,
     /// The minimum duration of a violation that counts as a stall.
     timeout: Duration,

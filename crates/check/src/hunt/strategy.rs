@@ -38,10 +38,11 @@ pub(super) struct Strategy {
     max_faults: u64,
     /// The kinds of faults that this run may inject.
     kinds: Vec<Kind>,
-    /// The probability that messages are held back, and which of them share that decision.
+    /// The probability that a group of messages is held back.
     hold_chance: f64,
     hold_group: HoldGroup,
-    /// Seeds that decision. With `HoldGroup::Link` it changes occasionally.
+    /// Seeds the choice of the groups that are held back. With `HoldGroup::Link` it changes
+    /// occasionally.
     hold_seed: u64,
     /// All messages sent before the cue with this index are held back.
     first_prompt: u32,
@@ -54,7 +55,7 @@ pub(super) struct Strategy {
     weights: [u64; 6],
     /// The peers in order of priority. Empty if all are equal.
     priorities: Vec<u32>,
-    /// The probability that the peer whose turn it is drops to the lowest priority.
+    /// The probability that the peer that was just scheduled drops to the lowest priority.
     demote_chance: f64,
     /// If set, time passes equally at all peers when a timer fires.
     is_timely: bool,

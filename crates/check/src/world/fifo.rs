@@ -29,7 +29,8 @@ impl<S: System> World<'_, S> {
         self.packet(later).is_streamed || !self.packet(packet).is_streamed
     }
 
-    /// Adapts a step: the packets behind the one that is gone move up, and new ones queue last.
+    /// Applies queue order to a step: the packets behind the removed one advance by one position,
+    /// and newly sent packets join the back of their queue.
     pub(super) fn in_order(&mut self, row: &Row, mut step: Step) -> Step {
         let mut left = row.packets.clone();
         left.retain(|packet| Some(*packet) != step.removed);

@@ -56,7 +56,7 @@ impl Rules<'_> {
                 })?;
             }
             match &settings.seed_for {
-                // Unlike a session, it may be zero.
+                // Unlike a churn session, a constant seeding time may be zero.
                 None | Some(DistributionSpec::Constant { .. }) => {}
                 Some(time) => self.distribution(table, "seed_for", time, Start::Fresh)?,
             }

@@ -131,7 +131,7 @@ impl<'a> Unused<'a> {
                 continue;
             }
             let fetch = Operation::Fetch(Item::Content(content.name.clone()));
-            // The caller of a stepped run may fetch it later.
+            // The caller of a stepped run may fetch the content later.
             let is_fetched =
                 scenario.origin.is_stepped || scenario.workload.iter().any(|it| it.what == fetch);
             let is_rarest_first = content.order == BlockOrder::RarestFirst;

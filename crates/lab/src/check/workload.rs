@@ -29,6 +29,8 @@ impl Rules<'_> {
         Ok(())
     }
 
+    /// Checks that the interval is positive, and that the operations expected in `seconds` fit in a
+    /// plan.
     fn pace(
         &self,
         table: Table<'_>,

@@ -12,11 +12,11 @@
 //! [experiment.measures]
 //! "hops of a lookup" = "lookups.hops.mean"
 //!
-//! [compare]                       # side by side: each says what is different
+//! [compare]                       # variants, each with the keys that it overrides
 //! "alpha 3" = {}
 //! "alpha 1" = { kademlia.alpha = 1 }
 //!
-//! [sweep]                         # all of it again for each of these
+//! [sweep]                         # every variant runs with each of these values
 //! "network.loss" = [0.0, 0.1]
 //! ```
 //!

@@ -62,7 +62,8 @@ fn sort_topologically(
                 .filter(|one| precedes(**one, remaining[*at]))
                 .count()
         };
-        // Tests over different seeds can form a cycle; then the fewest predecessors win.
+        // Tests over different seeds can form a cycle; the variant with the fewest predecessors
+        // then comes next.
         let next = (0..remaining.len()).min_by_key(ahead).unwrap_or(0);
         sorted.push(remaining.remove(next));
     }

@@ -8,7 +8,8 @@ const POWER: f64 = 0.8;
 const MAX_RUNS: u64 = 1 << 20;
 
 /// Returns the fewest runs with which a paired t test at `confidence` has [`POWER`], if the pairs'
-/// standard deviation is `spread` times the difference to detect. 0 if that exceeds [`MAX_RUNS`].
+/// standard deviation is `spread` times the difference to detect. Returns 0 if the number of runs
+/// exceeds [`MAX_RUNS`].
 ///
 /// The noncentral t is approximated by a shifted central one: √n ≥ (t(1 − α/2) + t(power)) ·
 /// spread.

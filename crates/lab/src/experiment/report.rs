@@ -7,8 +7,8 @@
 //!
 //! | variants | the chart |
 //! |---|---|
-//! | side by side | a point for each, with its interval |
-//! | swept over | the same along the values, with a line for each variant |
+//! | without a sweep | a point for each variant, with its confidence interval |
+//! | with a sweep | such a point at each swept value, and a line for each variant |
 
 use std::fmt::Write;
 

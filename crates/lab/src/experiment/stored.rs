@@ -12,8 +12,9 @@ use super::{Experiment, ExperimentError, Row, Shard};
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 impl Experiment {
-    /// Returns another version of Peerglass whose runs in `rows` complete this experiment, or the
-    /// last one stored if there are several. Returns `None` if this version's runs complete it too.
+    /// Returns another version of Peerglass for which `rows` has every run of this experiment. Of
+    /// several such versions, returns the one stored last. Returns `None` if `rows` also has every
+    /// run for the current version.
     #[must_use]
     pub fn made_by_other<'a>(&self, rows: &'a [Row]) -> Option<&'a str> {
         let mut seen = BTreeSet::from([VERSION]);

@@ -11,7 +11,8 @@
 //! An implementation only gives access to these parts of its messages ([`Messages`]), so the
 //! built-in stack and a Python class misbehave alike.
 //!
-//! An *accomplice* is a colluding peer: a Sybil attacker, or any other peer while it lies.
+//! An *accomplice* is a colluding peer: a Sybil attacker, or any other peer while it has the
+//! Byzantine behaviour `lie`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

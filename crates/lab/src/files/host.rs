@@ -207,8 +207,8 @@ pub struct LabHost {
     /// is invalid if it belongs to no content of the run or has the wrong size. See
     /// [`crate::laws::Blocks`].
     pub wrong: Option<(Cid, u64)>,
-    /// Whether the peer shares a DAG after fetching it. A scenario limits that to the contents that
-    /// ask for it.
+    /// Whether the peer shares a DAG after fetching it. In a scenario, this applies only to the
+    /// contents that set `reshare` or `swarm`.
     pub reshare: bool,
     /// The contents to which `reshare` is limited. Empty if it applies to all.
     reshared: Box<[usize]>,

@@ -1,8 +1,9 @@
 //! [`Seeding`]: the departure of a peer whose `[[group]]` in the scenario sets `seed_for`, the time
 //! for which it stays after its last download.
 //!
-//! Unlike churn, it cannot be planned: it depends on when the peer's downloads complete. The plan
-//! has only the seeding time, and the peer's application tells the simulator when it leaves.
+//! Unlike churn, the departure cannot be planned: it depends on when the peer's downloads complete.
+//! The plan has only the seeding time, and the peer's application tells the simulator when it
+//! leaves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,8 +13,9 @@ use peerglass_core::{Peer, Time};
 /// One peer's progress towards its departure.
 #[derive(Clone, Debug)]
 pub(crate) struct Seeding {
-    /// The ids of the planned fetches that have not completed. They are tags, unless
-    /// `crate::hosted` runs another file-sharing protocol: then they number its commands.
+    /// The ids of the planned fetches that have not completed. The ids are command tags. If
+    /// `crate::hosted` runs another file-sharing protocol, they are that protocol's command numbers
+    /// instead.
     pub(crate) pending: Vec<u64>,
     /// The time for which the peer stays after its last fetch.
     lasts: Duration,

@@ -40,6 +40,7 @@ struct Harness {
     simulation: LabSimulation<Off>,
     catalogue: Arc<Catalogue>,
     root: Cid,
+    /// The correlation id of the latest command.
     tag: Tag,
 }
 

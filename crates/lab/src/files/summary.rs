@@ -203,6 +203,7 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
         })
     }
 
+    /// Summarizes the measured fetches of the contents whose numbers satisfy `of`.
     fn fetches(&self, of: impl Fn(usize) -> bool) -> FetchSummary {
         let mut summary = FetchSummary::default();
         let mut seconds = Vec::new();

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use peerglass_check::{Limits, Model, Partitions, Surprise};
 use thiserror::Error;
 
-/// A kind of fault that a search may inject. The model checker has those up to
+/// A kind of fault that a search may inject. The model checker supports the variants up to
 /// [`FaultKind::HealingPartition`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -25,7 +25,7 @@ pub enum FaultKind {
     HealingPartition,
     /// Peers pause.
     Freeze,
-    /// Peers take time for each event.
+    /// Peers have a processing delay for each event.
     Slow,
     /// Clocks are skewed, or drift.
     Clock,

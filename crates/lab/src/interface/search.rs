@@ -102,13 +102,14 @@ pub trait ExternalLaws: Send + Sync + RefUnwindSafe {
     fn judge(&self, peers: &[DescribedPeer]) -> Option<String>;
 }
 
-/// A peer as records describe it.
+/// A peer's state and events, in the form of trace records.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct DescribedPeer {
     /// Whether it is running.
     pub is_up: bool,
-    /// A state record for each field that it shows, at time 0 of its clock.
+    /// A state record for each field that the peer exposes through `Protocol::show`, evaluated at
+    /// time 0 of its clock.
     pub fields: Vec<Step>,
     /// The events that it has emitted.
     pub events: Vec<Step>,

@@ -1,7 +1,8 @@
 //! The periods in which peers collude.
 //!
 //! An *accomplice* is a colluding peer: an attacker of a `sybil` or `eclipse` fault, or any peer
-//! while it lies. A peer that is down or has not joined is not an accomplice.
+//! while it has the Byzantine behaviour `lie`. A peer that is down or has not joined is not an
+//! accomplice.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

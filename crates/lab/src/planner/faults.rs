@@ -151,6 +151,7 @@ impl Planner<'_> {
         }
     }
 
+    /// Returns those of `members` that are down at `at`.
     fn down(&self, members: &Members, at: Time) -> Members {
         let affected_peers = self.outages.affected_peers();
         Members::of(
@@ -163,6 +164,7 @@ impl Planner<'_> {
         )
     }
 
+    /// Resolves `scope` to the set of peers at one end of a link rule.
     fn set(&self, scope: &Scope, rng: &mut peerglass_core::Rng) -> PeerSet {
         if scope.is_all() {
             PeerSet::All

@@ -218,6 +218,7 @@ impl Groups {
         }
     }
 
+    /// Resolves `scope` without sampling: a fraction or a count gives its whole group.
     fn exact(&self, scope: &Scope) -> Members {
         match scope {
             Scope::Peers(peers) => Members::of(

@@ -61,7 +61,8 @@ pub(crate) struct Schedule<C> {
     pub(crate) fault_events: Vec<(Time, Strike)>,
     /// The planned crashes and restarts, for looking up whether a peer is online.
     pub(crate) presence: Presence,
-    /// The periods in which each peer is an accomplice, which lying peers name in their responses.
+    /// The periods in which each peer is an accomplice, a colluding peer that Byzantine peers name
+    /// in their forged responses.
     pub(crate) accomplices: Vec<(Peer, Range<Time>)>,
 }
 
@@ -121,6 +122,7 @@ pub struct Planner<'a, C = ()> {
     fault_events: Vec<(Time, Strike)>,
     /// The number of link rules so far, which is also the next rule's number.
     rules: u32,
+    /// Marks the type parameter that is kept for backward compatibility.
     released: PhantomData<C>,
 }
 

@@ -1,4 +1,4 @@
-//! Plans when and through whom each peer joins, its access links, and its seeding time.
+//! Plans when and through which contacts each peer joins, its access links, and its seeding time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -61,7 +61,7 @@ impl Planner<'_> {
         let leaving = self.groups_with(|group| group.seed_for.clone());
         let mut preferred: Vec<Peer> = Vec::new();
         for (i, peer) in order.iter().enumerate() {
-            // An arriving peer would be isolated if its contacts had left before it came.
+            // An arriving peer would be isolated if its contacts had left before it joined.
             let is_selective = bootstrap.is_some() || self.arrivals.contains_key(peer);
             let known = match is_selective && !preferred.is_empty() {
                 true => &preferred[..],

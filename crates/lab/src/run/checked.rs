@@ -57,7 +57,8 @@ impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
         while let Some(until) = self.next_pause() {
             let simulation = self.simulation_mut();
             while (0..EVENTS_PER_REPORT).all(|_| simulation.step_watched(until)) {
-                // A run that stopped within the instant of a pause could not be continued.
+                // Do not stop at the time `until` itself: a run that had executed only some of that
+                // instant's events could not be continued.
                 let now = simulation.now();
                 if now < until && simulation.recorder().violation().is_none() && !progress(now) {
                     return None;

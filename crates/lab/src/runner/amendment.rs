@@ -1,7 +1,8 @@
 //! Adds tables to the scenario of a run in progress, and computes the changes to its plan.
 //!
-//! Faults depend on each other: a peer that two of them hold down restarts when the later one ends.
-//! So the scenario is planned with and without the new fault, and the engine gets the difference.
+//! Faults depend on each other: a peer with two overlapping crash faults restarts when the later
+//! fault ends. So the scenario is planned with and without the new fault, and the engine gets the
+//! difference.
 
 use std::collections::BTreeMap;
 

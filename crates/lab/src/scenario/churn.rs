@@ -2,8 +2,8 @@
 //!
 //! ```toml
 //! [churn]                                             # or several [[churn]], for several groups
-//! session = { kind = "weibull", preset = "debian" }   # how long a peer stays
-//! downtime = { kind = "exponential", mean = "30 min" }  # how long it is away; or interarrival: how long until the next comes in
+//! session = { kind = "weibull", preset = "debian" }   # time online
+//! downtime = { kind = "exponential", mean = "30 min" }  # time offline; or set `interarrival`
 //! diurnal = { period = "24 h", amplitude = 0.5, peak = "20 h" }
 //! ```
 //!

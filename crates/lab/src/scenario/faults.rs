@@ -5,8 +5,8 @@
 //! kind = "partition"
 //! sides = ["europe", "america"]
 //! at = "60 s"
-//! for = "10 s"              # ended by the opposite: here, the link is whole again
-//! every = "30 s"            # and again
+//! for = "10 s"              # the duration; the partition then heals
+//! every = "30 s"            # the interval between repetitions
 //! times = 4
 //! ```
 //!

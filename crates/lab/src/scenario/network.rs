@@ -183,9 +183,9 @@ pub enum LossSpec {
     Bernoulli(Share),
     /// Packets are lost in bursts, following a two-state Markov chain (Gilbert 1960, Elliott 1963).
     GilbertElliott {
-        /// The probability that a packet turns a good link bad.
+        /// The probability that the link changes from the good state to the bad state, per packet.
         to_bad: Share,
-        /// The probability that a packet turns a bad link good.
+        /// The probability that the link changes from the bad state to the good state, per packet.
         to_good: Share,
         /// The probability that a packet is lost while the link is good.
         loss_good: Share,

@@ -36,7 +36,8 @@ pub struct ProtocolSpec {
     parameters: toml::Table,
     /// A fixed order of events (`[[order]]`). If it is empty, the simulator chooses the order.
     pub(crate) order: Vec<Turn>,
-    /// Further invariants for the model checker. No file holds them.
+    /// Further invariants for the model checker. They are set by the caller, and are not part of
+    /// the scenario file.
     pub(crate) external_laws: Option<Arc<dyn ExternalLaws>>,
 }
 

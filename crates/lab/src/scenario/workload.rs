@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! [[workload]]
-//! kind = "fetch"                                   # what the protocol offers
+//! kind = "fetch"                                   # an operation of the protocol
 //! rate = "5 /s"                                    # Poisson; or every = "200 ms"; or count = 100
 //! from = "60 s"
 //! until = "160 s"

@@ -33,7 +33,7 @@ const RECEIVER: &str = " to p";
 const REPORTS: &str = " reports ";
 
 /// Returns whether the model checker could not replay this event. [`Turn`] is a released type, so
-/// only its description can hold that.
+/// it cannot gain a field, and the divergence is marked in its description.
 #[must_use]
 pub fn has_diverged(turn: &Turn) -> bool {
     turn.says.ends_with(DIVERGES)

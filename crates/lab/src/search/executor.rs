@@ -32,6 +32,7 @@ pub(crate) struct OrderExecutor<S: Subject> {
     config: Config<S>,
     frames: Frames<Message<S>>,
     plan: Schedule<Command<S>>,
+    /// The operations that the workloads issue to peers.
     asked: Vec<Asked>,
     nodes: Vec<PeerState<S>>,
     in_flight: Vec<Packet<Message<S>>>,
@@ -177,6 +178,7 @@ impl<S: Subject> OrderExecutor<S> {
         &self.nodes[peer as usize].life
     }
 
+    /// Returns the indices of the messages in flight from `from` to `to`, oldest first.
     fn between(&self, from: u32, to: u32) -> impl Iterator<Item = usize> + '_ {
         let packets = self.in_flight.iter().enumerate();
         packets
@@ -296,7 +298,7 @@ impl<S: Subject> OrderExecutor<S> {
         Ok(())
     }
 
-    /// Delivers the unreachable notice that a turn names. Returns whether it names one.
+    /// If `turn` refers to a pending unreachable notice, delivers that notice and returns `true`.
     fn notify(&mut self, turn: &Turn) -> bool {
         let me = turn.peer;
         let mut notices = self.notices.iter();
@@ -319,6 +321,7 @@ impl<S: Subject> OrderExecutor<S> {
         true
     }
 
+    /// Delivers, duplicates or drops the message that `turn` refers to.
     fn packet(&mut self, turn: &Turn) -> Result<(), String> {
         let from = turn.from.unwrap_or(u32::MAX);
         let to = turn.peer;

@@ -9,7 +9,7 @@ use peerglass_sim::laws::Shown;
 
 pub use crate::interface::{DescribedPeer, ExternalLaws};
 
-/// The name under which their violations are reported.
+/// The name under which violations of external invariants are reported.
 pub(super) const NAME: &str = "external";
 
 type Events<P> = [(Time, <P as Protocol>::Event)];

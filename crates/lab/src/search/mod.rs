@@ -246,7 +246,7 @@ fn search<Y: Checked>(
     should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Result<Searched, SearchError> {
     let (invariants, skipped) = select(scenario, options)?;
-    // The random runs can meet several violations, of which any may be the one reported.
+    // The random runs can find several violations, of which any may be the one reported.
     let mut laws = BTreeMap::new();
     let mut search = |system: &Y| {
         let mut check_state = |views: &[View<'_, Y>]| {

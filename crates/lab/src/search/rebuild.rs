@@ -64,6 +64,7 @@ impl<S: Subject> Rebuilder<S> {
         cached.unwrap_or_else(|| self.keep(last, self.rebuild(last.peer, Some(last))))
     }
 
+    /// Caches `life`, the peer's state after the call `last`.
     fn keep(&self, last: &Call, life: Life<S::Protocol>) -> Rc<Life<S::Protocol>> {
         let mut cache = self.cache.borrow_mut();
         if cache.len() >= MAX_CACHED {
@@ -89,7 +90,8 @@ impl<S: Subject> Rebuilder<S> {
         life
     }
 
-    /// Makes a call. Returns its effects, and whether it is a crash that restored the peer.
+    /// Runs the handler for `call`. Returns its effects, and whether the call is a crash after
+    /// which the peer's state was restored from its disk.
     fn apply(
         &self,
         life: &mut Life<S::Protocol>,

@@ -5,9 +5,9 @@
 //! each peer itself, and each answers with closer ones.
 //!
 //! ```text
-//!   A ──GET_PROVIDERS──▶ B     "C is nearer"
-//!   A ──GET_PROVIDERS──▶ C     "D is nearer"
-//!   A ──GET_PROVIDERS──▶ D     "E has it"
+//!   A ──GET_PROVIDERS──▶ B     closer peer: C
+//!   A ──GET_PROVIDERS──▶ C     closer peer: D
+//!   A ──GET_PROVIDERS──▶ D     provider: E
 //! ```
 //!
 //! In those commands, `thing` is the key of the item. A pending search keeps this protocol's own

@@ -24,7 +24,7 @@ use crate::subject::{Ask, Checkpoints, Ended, Heard, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
 
-/// The time that a fault-free network gets to deliver pending messages. It exceeds the backoff for
+/// The timeout for delivering pending messages on a fault-free network. It exceeds the backoff for
 /// an unresponsive peer.
 const DRAIN_TIME: Duration = Duration::from_secs(900);
 

@@ -101,8 +101,9 @@ impl ContactReport {
 struct PeerState {
     /// The time of the peer's first start.
     started: Option<Time>,
-    /// Set once the peer has had a contact. `has_enough` is set once it has had enough.
+    /// Set once the peer has had a contact.
     has_one: bool,
+    /// Set once the peer has had `watch.enough` contacts.
     has_enough: bool,
     /// The number of live peers that have this one as a contact.
     known_by: u32,

@@ -26,12 +26,14 @@ pub struct Healing {
 /// The last partition, and the contacts across it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionTracker {
-    /// The partitions when the last one began. `part` tells whether they separate two peers.
+    /// The partitions that were in effect when the latest one began. [`Partitions::part`] returns
+    /// whether they separate two peers.
     sides: Partitions,
     /// The number of partitions in effect.
     active: usize,
-    /// The contacts across `sides` when the last partition began. `across` is their number now.
+    /// The number of contacts across `sides` when the latest partition began.
     before: usize,
+    /// The current number of contacts across `sides`.
     across: usize,
     /// The time at which the partition ended, and the number of contacts left across it.
     ended: Option<(Time, usize)>,

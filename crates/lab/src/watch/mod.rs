@@ -2,8 +2,8 @@
 //! peers find contacts, the overlay graph, and its resilience to crashes and partitions.
 //!
 //! ```text
-//!   simulation ──records──▶ Counting ─┬─▶ Load, Contacts: counted as they come
-//!                                     └─▶ the recorder that the run has anyway
+//!   simulation ──records──▶ Counting ─┬─▶ Load, Contacts: updated with each record
+//!                                     └─▶ the run's own recorder
 //!   findings ◀── Watched ◀── at the end
 //! ```
 //!

@@ -34,7 +34,7 @@
 //! is misrouted. This is intended, as it exposes a stack that lacks defences. A k that is too small
 //! can also violate it. With k = 4, all four peers closest to a key may respond late. A lookup
 //! skips peers that exceed its soft timeout, because it cannot tell them from dead ones; otherwise
-//! every lookup that meets a dead peer would take 10 s instead of 2. With k = 20, enough other
+//! every lookup that queries a dead peer would take 10 s instead of 2. With k = 20, enough other
 //! close peers remain.
 //!
 //! # Overwritten values

@@ -222,6 +222,7 @@ impl FaultKeys {
         }
     }
 
+    /// Returns the value of a required `key`, or an error that describes the key as `what`.
     fn need<T>(&self, value: Option<T>, key: &str, what: &str) -> Result<T, String> {
         value.ok_or_else(|| format!("{} needs `{key}`: {what}", self.kind.with_article()))
     }
@@ -356,6 +357,7 @@ impl FaultKeys {
         })
     }
 
+    /// Returns keys in which only `kind` and the schedule of `fault` are set.
     fn blank(kind: Kind, fault: &FaultSpec) -> Self {
         let at = fault.at;
         let within = fault.within;

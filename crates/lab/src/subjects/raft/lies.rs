@@ -30,7 +30,7 @@ pub(super) fn equivocate(
         Body::Vote { granted } if !*granted => {
             *granted = true;
             if is_pre_vote {
-                // A refusal does not carry the requested term. A grant without a term fits any
+                // A refusal does not carry the requested term. A grant without a term matches any
                 // request.
                 message.term = 0;
             }

@@ -1,8 +1,9 @@
 //! [`Server`]: Raft together with the application that scenarios replicate.
 //!
-//! Raft compacts its log only when the application hands back its state (section 7 of the paper).
-//! The application here is a hash chain over the committed commands. It is composed with Raft, so
-//! it takes snapshots alike in the simulator, in the model checker and on real sockets.
+//! Raft compacts its log only when the application supplies a snapshot of its state (section 7 of
+//! the paper). The application here is a hash chain over the committed commands. It is composed
+//! with Raft, so it takes snapshots alike in the simulator, in the model checker and on real
+//! sockets.
 
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{self, Command, Event, Message, Timer};
@@ -182,7 +183,7 @@ fn show_commands(raft: &Raft, show: &mut Show<'_>) {
 }
 
 /// Returns "c4" for a scenario's fourth command, and "-" for a new leader's empty entry. Any other
-/// command is forged, and is given by two digits of its hash.
+/// command is forged, and is labelled with two digits of its hash.
 fn label(command: Option<&[u8]>) -> String {
     match command {
         None => "-".to_owned(),
