@@ -513,8 +513,9 @@ impl<'s, S: System> World<'s, S> {
                     ..
                 } = *self.packet(packet);
                 let removed = (!copy).then_some(packet);
-                let can_return = self.system.handles_unreachable() && !is_notice && from != to;
-                if !self.local(row.peers[to]).up && !can_return {
+                let can_notify_sender =
+                    self.system.handles_unreachable() && !is_notice && from != to;
+                if !self.local(row.peers[to]).up && !can_notify_sender {
                     return Ok(only(removed));
                 }
                 (to as u32, Call::Message(packet), removed)

@@ -118,7 +118,8 @@ impl<P: Protocol> Host<P> for Heard<P> {
     }
 
     fn leaves_at(&self) -> Option<Time> {
-        self.seeding.as_ref()?.0.until
+        let (seeding, _) = self.seeding.as_deref()?;
+        seeding.until
     }
 
     fn on_event(&mut self, event: P::Event, cx: &mut HostCx<'_, P>) {

@@ -327,8 +327,8 @@ impl<S: Subject> Seen<'_, S> {
     /// Returns the total online time of all peers since [`Seen::from`].
     #[must_use]
     pub fn presence(&self) -> Duration {
-        let away = self.all_absences();
-        let away: Duration = away
+        let offline = self.all_absences();
+        let offline: Duration = offline
             .map(|gone| gone.until.since(gone.from.max(self.from)))
             .sum();
         let peers = self.peers.iter();
@@ -336,7 +336,7 @@ impl<S: Subject> Seen<'_, S> {
             self.end
                 .since(self.joins[peer.peer.index()].at.max(self.from))
         });
-        since.sum::<Duration>().saturating_sub(away)
+        since.sum::<Duration>().saturating_sub(offline)
     }
 
     fn all_absences(&self) -> impl Iterator<Item = Absence> {

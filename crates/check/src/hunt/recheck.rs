@@ -92,8 +92,8 @@ pub fn recheck<'l, S: System>(
                     .extend(is_outdated.then_some(Gap::Outdated));
             }
             Err(found) => {
-                let shrunk = shrink(&mut runner, found);
-                (stop, cues) = (Some(shrunk.0), shrunk.1);
+                let (shrunk_stop, shrunk_cues) = shrink(&mut runner, found);
+                (stop, cues) = (Some(shrunk_stop), shrunk_cues);
             }
         }
     }

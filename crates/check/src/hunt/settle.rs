@@ -310,7 +310,7 @@ impl<S: System> Runner<'_, '_, S> {
 
     /// Returns the earliest timer, if it is due no later than `at`.
     pub(super) fn timer_due_by(&self, at: Duration) -> Option<(Duration, u32, u32)> {
-        (self.next_timer()).filter(|it| self.run.now.saturating_add(it.0) <= at)
+        (self.next_timer()).filter(|(delay, ..)| self.run.now.saturating_add(*delay) <= at)
     }
 
     /// Returns the earliest timer's remaining delay, peer and index.

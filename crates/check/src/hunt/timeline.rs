@@ -90,8 +90,8 @@ impl<S: System> Runner<'_, '_, S> {
         for peer in 0..self.peers() {
             self.perform(Cue::drawn(peer, Act::Start, rng))?;
         }
-        let asks = self.options.asks.iter().filter(|ask| ask.0 <= self.until);
-        let mut plan = Vec::from_iter(asks.map(|ask| (ask.0, Planned::Event(ask.1, Act::Ask))));
+        let asks = self.options.asks.iter().filter(|(at, _)| *at <= self.until);
+        let mut plan = Vec::from_iter(asks.map(|&(at, peer)| (at, Planned::Event(peer, Act::Ask))));
         if has_faults {
             plan.extend(self.draw_faults(rng));
         }

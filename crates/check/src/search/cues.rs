@@ -110,8 +110,13 @@ impl<'t, S: System> Script<'t, S> {
             return;
         }
         for (peer, other) in [(from, to), (to, from)] {
-            let mut notices = self.in_flight.iter().map(|it| it.0).filter(|it| it.3);
-            if !(self.down.contains(&peer) || notices.any(|it| (it.0, it.1) == (other, peer))) {
+            let is_notified =
+                self.in_flight
+                    .iter()
+                    .any(|&((sender, receiver, _, is_notice), _)| {
+                        is_notice && (sender, receiver) == (other, peer)
+                    });
+            if !(self.down.contains(&peer) || is_notified) {
                 self.send((other, peer, message, true));
             }
         }
@@ -119,8 +124,9 @@ impl<'t, S: System> Script<'t, S> {
 
     fn send(&mut self, packet: Packet<'t, S>) {
         let cue = self.cues.len() as u32 - 1;
-        let nth = self.sent_to.iter().filter(|to| **to == packet.1).count() as u32;
-        self.sent_to.push(packet.1);
+        let (_, receiver, ..) = packet;
+        let nth = self.sent_to.iter().filter(|to| **to == receiver).count() as u32;
+        self.sent_to.push(receiver);
         self.in_flight.push((packet, Origin { cue, nth }));
     }
 }

@@ -102,16 +102,16 @@ impl Rules<'_> {
         &self,
         table: Table<'_>,
         churn: &ChurnSpec,
-        lasts: Duration,
+        duration: Duration,
     ) -> Result<(), ScenarioError> {
         let members =
             f64::from(scope_size(self.scenario, &churn.who).unwrap_or(self.scenario.peers));
         let mean = |spec: &DistributionSpec| crate::planner::distribution_of(spec).mean();
         let cycles = match (&churn.downtime, &churn.interarrival) {
             (Some(downtime), _) => {
-                members * lasts.as_secs_f64() / (mean(&churn.session) + mean(downtime))
+                members * duration.as_secs_f64() / (mean(&churn.session) + mean(downtime))
             }
-            (None, Some(gap)) => lasts.as_secs_f64() / mean(gap) + members,
+            (None, Some(gap)) => duration.as_secs_f64() / mean(gap) + members,
             (None, None) => 0.0,
         };
         self.require(cycles <= MOST as f64 / 2.0, table, "session", || {

@@ -119,7 +119,7 @@ impl Rules<'_> {
                 .at
                 .0
                 .saturating_add(last)
-                .saturating_add(fault.lasts()),
+                .saturating_add(fault.occurrence_length()),
         )?;
         let is_too_frequent = fault
             .moments(self.scenario.duration)
@@ -200,12 +200,12 @@ impl Rules<'_> {
         let bootstrap = self.scenario.origin.population.bootstrap.as_ref();
         let first = bootstrap.and_then(|scope| fixed_members(self.scenario, scope));
         let first = first.unwrap_or_default();
-        let joins_in_turn = |peer: &u32| !first.iter().any(|it| (it.from..it.to).contains(peer));
+        let is_not_bootstrap = |peer: &u32| !first.iter().any(|it| (it.from..it.to).contains(peer));
         let named = fixed_members(self.scenario, who)
             .unwrap_or_default()
             .into_iter();
         let last = named
-            .filter_map(|range| (range.from..range.to).rfind(joins_in_turn))
+            .filter_map(|range| (range.from..range.to).rfind(is_not_bootstrap))
             .max();
         let joins = last.map(|last| (last, self.scenario.joins_at(last)));
         self.require(

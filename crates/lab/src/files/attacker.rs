@@ -131,8 +131,9 @@ impl<M> Attacker<M> {
         let at = self
             .pending
             .iter()
-            .position(|query| (query.0, query.1) == (to, id))?;
-        Some((self.pending.remove(at)?.2, response))
+            .position(|&(requester, query_id, _)| (requester, query_id) == (to, id))?;
+        let (_, _, key) = self.pending.remove(at)?;
+        Some((key, response))
     }
 
     /// Forges a response. `accomplices(n)` returns up to `n` colluding peers, those closest to the

@@ -119,14 +119,14 @@ impl Rules<'_> {
                 )
             },
         )?;
-        let apart = match (
+        let are_disjoint = match (
             fixed_members(self.scenario, &content.publishers_from),
             fixed_members(self.scenario, &content.fetchers_from),
         ) {
             (Some(publishers), Some(fetchers)) => disjoint(&publishers, &fetchers),
             _ => false,
         };
-        let taken = if apart { 0 } else { content.publishers };
+        let taken = if are_disjoint { 0 } else { content.publishers };
         let fetchers = count(&content.fetchers_from).saturating_sub(taken);
         self.require(content.fetchers <= fetchers, table, "fetchers", || {
             format!(
@@ -243,10 +243,10 @@ fn disjoint(a: &[PeerRange], b: &[PeerRange]) -> bool {
         .collect();
     all.sort_by_key(|(range, _)| range.from);
     // Ranges of the same set may touch or overlap, so track only the furthest end of each set.
-    let mut reach = [0, 0];
+    let mut furthest_end = [0, 0];
     all.iter().all(|(range, first)| {
         let (own, other) = (usize::from(*first), usize::from(!*first));
-        reach[own] = reach[own].max(range.to);
-        range.from >= reach[other]
+        furthest_end[own] = furthest_end[own].max(range.to);
+        range.from >= furthest_end[other]
     })
 }

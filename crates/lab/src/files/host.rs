@@ -351,7 +351,7 @@ impl LabHost {
         let Some(dag) = dag.filter(|dag| dag.links(block).is_empty()) else {
             return;
         };
-        let known = self.receipts.iter().rposition(|it| it.0 == tag);
+        let known = self.receipts.iter().rposition(|(fetch, _)| *fetch == tag);
         let index = known.unwrap_or(self.receipts.len());
         if known.is_none() {
             self.receipts.push((tag, Receipt::new(dag.bytes())));
@@ -361,7 +361,8 @@ impl LabHost {
     }
 
     pub(super) fn receipt(&self, tag: Tag) -> Option<Receipt> {
-        Some(self.receipts.iter().find(|it| it.0 == tag)?.1.clone())
+        let (_, receipt) = self.receipts.iter().find(|(fetch, _)| *fetch == tag)?;
+        Some(receipt.clone())
     }
 
     /// Introduces the peer to random members of a content's swarm. A real node learns of them from

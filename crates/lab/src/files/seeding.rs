@@ -18,7 +18,7 @@ pub(crate) struct Seeding {
     /// instead.
     pub(crate) pending: Vec<u64>,
     /// The time for which the peer stays after its last fetch.
-    lasts: Duration,
+    seed_for: Duration,
     /// The time of the departure, once all fetches have completed.
     pub(crate) until: Option<Time>,
 }
@@ -31,10 +31,10 @@ impl Seeding {
     ) -> BTreeMap<Peer, Self> {
         let mut peers = BTreeMap::new();
         for (peer, tag) in fetches {
-            if let Some(&lasts) = times.get(&peer) {
+            if let Some(&seed_for) = times.get(&peer) {
                 let seeding = peers.entry(peer).or_insert(Self {
                     pending: Vec::new(),
-                    lasts,
+                    seed_for,
                     until: None,
                 });
                 seeding.pending.push(tag);
@@ -47,7 +47,7 @@ impl Seeding {
     pub(crate) fn complete(&mut self, now: Time, is_complete: impl Fn(u64) -> bool) {
         self.pending.retain(|fetch| !is_complete(*fetch));
         if self.pending.is_empty() {
-            self.until.get_or_insert(now + self.lasts);
+            self.until.get_or_insert(now + self.seed_for);
         }
     }
 }

@@ -70,7 +70,7 @@ pub enum FaultKindError {
 impl FaultKind {
     /// Returns all kinds.
     pub fn all() -> impl Iterator<Item = Self> {
-        NAMES.into_iter().map(|it| it.0)
+        NAMES.into_iter().map(|(kind, _)| kind)
     }
 
     /// Returns whether only simulations have this kind, and the model checker does not.
@@ -114,8 +114,8 @@ impl FromStr for FaultKind {
     type Err = FaultKindError;
 
     fn from_str(name: &str) -> Result<Self, FaultKindError> {
-        let known = NAMES.iter().find(|it| it.1 == name.trim());
-        (known.map(|it| it.0)).ok_or_else(|| FaultKindError::Unknown(name.to_owned()))
+        let known = NAMES.iter().find(|(_, known)| *known == name.trim());
+        (known.map(|(kind, _)| *kind)).ok_or_else(|| FaultKindError::Unknown(name.to_owned()))
     }
 }
 

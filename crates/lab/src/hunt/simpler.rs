@@ -267,7 +267,8 @@ fn cut(scenario: &mut Scenario, end: Span) {
             .lasting
             .filter(|lasting| is_freeze || lasting.0 + fault.within.0 <= left);
         if let Some(every) = fault.every {
-            let rounds = left.saturating_sub(fault.lasts()).as_nanos() / every.0.as_nanos().max(1);
+            let rounds = left.saturating_sub(fault.occurrence_length()).as_nanos()
+                / every.0.as_nanos().max(1);
             fault.times = fault.times.map(|times| times.min(rounds as u32 + 1));
         }
         if fault.lasting.is_none() || fault.times == Some(1) {

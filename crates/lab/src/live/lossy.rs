@@ -108,33 +108,34 @@ impl AnyPeer for LossyPeer {
     }
 
     fn start(&mut self, saved: &Saved, world: &mut dyn World, cause: Cause) -> Turn {
-        let mut world = LossyWorld(world, &self.link_faults);
+        let mut world = LossyWorld::new(world, &self.link_faults);
         self.peer.start(saved, &mut world, cause)
     }
 
     fn on_frame(&mut self, from: Peer, body: &[u8], world: &mut dyn World) -> Turn {
         self.received.fetch_add(1, Ordering::Relaxed);
-        let mut world = LossyWorld(world, &self.link_faults);
+        let mut world = LossyWorld::new(world, &self.link_faults);
         self.peer.on_frame(from, body, &mut world)
     }
 
     fn on_timer(&mut self, world: &mut dyn World) -> Turn {
         self.peer
-            .on_timer(&mut LossyWorld(world, &self.link_faults))
+            .on_timer(&mut LossyWorld::new(world, &self.link_faults))
     }
 
     fn on_command(&mut self, command: Box<dyn Any + Send>, world: &mut dyn World) -> Turn {
-        let mut world = LossyWorld(world, &self.link_faults);
+        let mut world = LossyWorld::new(world, &self.link_faults);
         self.peer.on_command(command, &mut world)
     }
 
     fn on_unreachable(&mut self, peer: Peer, world: &mut dyn World, cause: Cause) -> Turn {
-        let mut world = LossyWorld(world, &self.link_faults);
+        let mut world = LossyWorld::new(world, &self.link_faults);
         self.peer.on_unreachable(peer, &mut world, cause)
     }
 
     fn saved(&mut self, world: &mut dyn World) {
-        self.peer.saved(&mut LossyWorld(world, &self.link_faults));
+        self.peer
+            .saved(&mut LossyWorld::new(world, &self.link_faults));
     }
 
     fn next_timer(&self) -> Option<Time> {
@@ -151,48 +152,57 @@ impl AnyPeer for LossyPeer {
 }
 
 /// Wraps a driver's `World` to drop some of the messages sent through it.
-struct LossyWorld<'a>(&'a mut dyn World, &'a LinkFaults);
+struct LossyWorld<'a> {
+    inner: &'a mut dyn World,
+    link_faults: &'a LinkFaults,
+}
+
+impl<'a> LossyWorld<'a> {
+    fn new(inner: &'a mut dyn World, link_faults: &'a LinkFaults) -> Self {
+        Self { inner, link_faults }
+    }
+}
 
 impl World for LossyWorld<'_> {
     fn now(&self) -> Time {
-        self.0.now()
+        self.inner.now()
     }
 
     fn me(&self) -> Peer {
-        self.0.me()
+        self.inner.me()
     }
 
     fn dice(&mut self) -> Rng {
-        self.0.dice()
+        self.inner.dice()
     }
 
     fn peers(&self) -> &dyn Peers {
-        self.0.peers()
+        self.inner.peers()
     }
 
     fn peers_mut(&mut self) -> &mut dyn Peers {
-        self.0.peers_mut()
+        self.inner.peers_mut()
     }
 
     fn watches_steps(&self) -> bool {
-        self.0.watches_steps()
+        self.inner.watches_steps()
     }
 
     fn note(&mut self, cause: Cause, note: Note<'_>) -> Cause {
-        self.0.note(cause, note)
+        self.inner.note(cause, note)
     }
 
     fn send(&mut self, frame: Frame<'_>, cause: Cause) {
         let now = self.now();
         let me = self.me();
         let mut rng = self.dice();
-        match self.1.drop_cause(now, me, frame.to, &mut rng) {
-            Some(why) => self.0.lose(frame, cause, why),
-            None => self.0.send(frame, cause),
+        match self.link_faults.drop_cause(now, me, frame.to, &mut rng) {
+            Some(why) => self.inner.lose(frame, cause, why),
+            None => self.inner.send(frame, cause),
         }
     }
 
     fn lose(&mut self, frame: Frame<'_>, cause: Cause, why: DropCause) {
-        self.0.lose(frame, cause, why);
+        self.inner.lose(frame, cause, why);
     }
 }

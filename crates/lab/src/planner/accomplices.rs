@@ -15,10 +15,10 @@ use crate::scenario::{Behaviour, Join};
 /// Returns the periods in which each peer is an accomplice. `fault_events` must be sorted by time.
 pub(super) fn periods(joins: &[Join], fault_events: &[(Time, Strike)]) -> Vec<(Peer, Range<Time>)> {
     let sybils = joins.iter().zip(0..).filter(|(join, _)| join.key.is_some());
-    let liars = of_peers(fault_events).filter(|(_, _, what)| is_lie(what));
+    let lie_faults = of_peers(fault_events).filter(|(_, _, what)| is_lie(what));
     let mut candidates: BTreeMap<Peer, Candidate> = sybils
         .map(|(_, peer)| Peer(peer))
-        .chain(liars.map(|(_, peer, _)| peer))
+        .chain(lie_faults.map(|(_, peer, _)| peer))
         .filter_map(|peer| Some((peer, Candidate::of(joins.get(peer.index())?))))
         .collect();
     let mut periods = Vec::new();

@@ -115,16 +115,16 @@ impl Planner<'_> {
     fn alternate(&mut self, churn: &Churn, downtime: &Distribution, peer: Peer, rng: &mut Rng) {
         let mut now = churn.from.max(self.joined(peer));
         let up = churn.session.mean() / (churn.session.mean() + downtime.mean());
-        let mut first = Some(churn.start)
+        let mut starts_online = Some(churn.start)
             .filter(|start| *start == Start::Equilibrium)
             .map(|_| rng.chance(up));
         while now < churn.until {
-            let session = match first {
+            let session = match starts_online {
                 Some(true) => churn.session.residual(rng),
                 Some(false) => 0.0,
                 None => churn.session.sample(rng),
             };
-            let from = if first == Some(false) {
+            let from = if starts_online == Some(false) {
                 now
             } else {
                 now + span(session)
@@ -132,14 +132,14 @@ impl Planner<'_> {
             if from >= churn.until {
                 return;
             }
-            let until = self.return_time(churn, downtime, from, first == Some(false), rng);
+            let until = self.return_time(churn, downtime, from, starts_online == Some(false), rng);
             self.outages.downtimes.push(Outage {
                 peer,
                 from,
                 until,
                 fresh: churn.fresh,
             });
-            (now, first) = (until, None);
+            (now, starts_online) = (until, None);
         }
     }
 

@@ -71,11 +71,11 @@ fn kind(what: &PeerTrouble) -> u8 {
 
 /// Returns the state that applies at `at`. `intervals` must be of one kind and sorted by start.
 fn effective(intervals: &[FaultInterval], at: Time) -> PeerStrike {
-    let lasting = intervals
+    let active = intervals
         .iter()
         .rev()
         .find(|interval| interval.from <= at && at < interval.until);
-    match (intervals[0].what, lasting.map(|interval| interval.what)) {
+    match (intervals[0].what, active.map(|interval| interval.what)) {
         (_, Some(PeerTrouble::Slow { each })) => PeerStrike::Slow(each.0),
         (_, Some(PeerTrouble::Throttle { up, down })) => {
             PeerStrike::Access(Some(Box::new(Throttle { up, down })))
@@ -102,10 +102,10 @@ fn clock(intervals: &[FaultInterval], at: Time) -> PeerStrike {
         }
         if interval.until == at {
             // Undo the offset that the jump and the drift have accumulated.
-            let lasted = interval.until.since(interval.from).as_nanos() as f64;
+            let elapsed = interval.until.since(interval.from).as_nanos() as f64;
             jump = jump.saturating_sub(
                 skew.0
-                    .saturating_add((lasted * drift_ppm * 1e-6).round() as i64),
+                    .saturating_add((elapsed * drift_ppm * 1e-6).round() as i64),
             );
         }
         if interval.from <= at && at < interval.until {

@@ -231,7 +231,7 @@ impl FaultSpec {
     pub fn moments(&self, end: Span) -> impl Iterator<Item = Span> + use<> {
         let at = self.at;
         let every = self.every.map(|every| every.0);
-        let lasts = self.lasts();
+        let occurrence_length = self.occurrence_length();
         let times = if every.is_some() {
             self.times.unwrap_or(u32::MAX)
         } else {
@@ -241,11 +241,11 @@ impl FaultSpec {
             move |n: u32| Span(at.0.saturating_add(every.unwrap_or_default().saturating_mul(n)));
         (0..times)
             .map(nth)
-            .take_while(move |moment| moment.0.saturating_add(lasts) <= end.0)
+            .take_while(move |moment| moment.0.saturating_add(occurrence_length) <= end.0)
     }
 
     /// Returns the time from the start of an occurrence until it has ended for every peer.
-    pub(crate) fn lasts(&self) -> std::time::Duration {
+    pub(crate) fn occurrence_length(&self) -> std::time::Duration {
         self.within
             .0
             .saturating_add(self.lasting.unwrap_or_default().0)

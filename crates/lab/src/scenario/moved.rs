@@ -11,14 +11,14 @@ impl Scenario {
     pub fn moved_to(&self, file: &Path) -> Scenario {
         let mut moved = self.clone();
         let folder = absolute(file.parent().unwrap_or(Path::new("")));
-        let follow = |path: &mut PathBuf| *path = relative(&folder, &absolute(&self.resolve(path)));
+        let rebase = |path: &mut PathBuf| *path = relative(&folder, &absolute(&self.resolve(path)));
         moved
             .content
             .iter_mut()
             .filter_map(|content| content.path.as_mut())
-            .for_each(follow);
+            .for_each(rebase);
         if let LatencySpec::Matrix { path } = &mut moved.network.latency {
-            follow(path);
+            rebase(path);
         }
         let churns = moved.churn.iter_mut().flat_map(|churn| {
             let others = churn.downtime.iter_mut().chain(&mut churn.interarrival);
@@ -27,7 +27,7 @@ impl Scenario {
         let groups = moved.origin.population.groups.values_mut();
         for distribution in churns.chain(groups.filter_map(|group| group.seed_for.as_mut())) {
             if let DistributionSpec::Trace { path } = distribution {
-                follow(path);
+                rebase(path);
             }
         }
         moved

@@ -105,8 +105,8 @@ fn expand_until(fault: &mut DeTable<'_>) -> Result<(), ParseError> {
         let message = format!("{name} would end at {end}, before it begins: set a later end");
         return Err(error(&until, message));
     }
-    let lasts = format!("{} ns", end.nanos() - start.nanos());
-    default(fault, "for", &lasts, until.span());
+    let duration = format!("{} ns", end.nanos() - start.nanos());
+    default(fault, "for", &duration, until.span());
     Ok(())
 }
 

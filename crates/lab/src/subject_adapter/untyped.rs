@@ -104,7 +104,7 @@ pub(super) fn attempts(
             None if stays_online(asked.peer, asked.at) => Status::Running,
             _ => Status::Failed,
         };
-        let end = end.map(|it| it.1);
+        let end = end.map(|(_, at)| *at);
         let from = *measured.start();
         (
             *asked,
@@ -139,7 +139,7 @@ pub(super) fn lookups(
 /// Counts the measured operations, by kind.
 pub(super) fn operations(attempts: &[(Asked, Attempt)]) -> BTreeMap<&'static str, OperationReport> {
     let mut reports: BTreeMap<&'static str, (OperationReport, Vec<f64>)> = BTreeMap::new();
-    for (asked, attempt) in attempts.iter().filter(|it| it.1.measured) {
+    for (asked, attempt) in attempts.iter().filter(|(_, attempt)| attempt.measured) {
         let (report, seconds) = reports.entry(asked.kind).or_default();
         report.asked += 1;
         match attempt.result {

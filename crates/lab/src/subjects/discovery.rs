@@ -340,8 +340,8 @@ fn find_outcomes<S: Subject>(
 
 /// Returns the success rate of the finds since `from`, and their duration, hops and stretch.
 fn success(outcomes: &[(Asked, Option<Hit>)], from: Time) -> Vec<Measure> {
-    let counted = outcomes.iter().filter(|it| it.0.at >= from);
-    let hits = Vec::from_iter(counted.clone().filter_map(|it| it.1.as_ref()));
+    let counted = outcomes.iter().filter(|(find, _)| find.at >= from);
+    let hits = Vec::from_iter(counted.clone().filter_map(|(_, hit)| hit.as_ref()));
     let hops = Vec::from_iter(hits.iter().map(|hit| f64::from(hit.hops)));
     let seconds = Vec::from_iter(hits.iter().map(|hit| hit.seconds));
     let stretch = Vec::from_iter(hits.iter().filter_map(|hit| hit.stretch));

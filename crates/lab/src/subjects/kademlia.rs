@@ -144,7 +144,8 @@ impl Protocol for Kademlia {
                         return self.finds.found(id, vec![cx.me()], 0, cx);
                     }
                     let search = |cx: &mut Cx<'_, Kad>| self.kad.find_providers(name, wanted, cx);
-                    find.way.0 = cx.child(&mut events, search).number;
+                    let (kad_operation, _) = &mut find.way;
+                    *kad_operation = cx.child(&mut events, search).number;
                 }
             }
         }
@@ -186,7 +187,8 @@ impl Kademlia {
                 } => {
                     if let Some(find) = self.search(operation).and_then(|id| self.finds.get_mut(id))
                     {
-                        find.way.1.extend(providers);
+                        let (_, found_providers) = &mut find.way;
+                        found_providers.extend(providers);
                     }
                 }
                 kad::Event::ProvidersEnded {
@@ -204,7 +206,10 @@ impl Kademlia {
     /// Returns the search that a Kademlia operation belongs to.
     fn search(&self, operation: Operation) -> Option<u32> {
         let mut searches = self.finds.iter();
-        let found = searches.find(|(_, find)| find.way.0 == operation.number);
+        let found = searches.find(|(_, find)| {
+            let (kad_operation, _) = &find.way;
+            *kad_operation == operation.number
+        });
         found.map(|(id, _)| id)
     }
 
@@ -213,7 +218,8 @@ impl Kademlia {
             return;
         };
         find.asked = report.requests;
-        let holders = std::mem::take(&mut find.way.1);
+        let (_, found_providers) = &mut find.way;
+        let holders = std::mem::take(found_providers);
         if holders.is_empty() {
             let why = match report.hops {
                 0 => "no peer has answered",

@@ -96,8 +96,8 @@ impl Subject for Group {
     fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
         let absences = seen.absences();
         let events = seen.events();
-        let mut noticed = Vec::new();
-        let mut known = Vec::new();
+        let mut first_suspicions = Vec::new();
+        let mut confirmations = Vec::new();
         let mut false_positives = 0;
         let mut last = Vec::new();
         let mut missed = 0;
@@ -109,15 +109,15 @@ impl Subject for Group {
             };
             let after = |at: &Time| at.since(absence.from).as_secs_f64();
             let peer = absence.peer;
-            noticed.extend(
+            first_suspicions.extend(
                 of(Event::Suspected { peer })
                     .map(|(at, ..)| after(at))
                     .next(),
             );
-            let before = known.len();
-            known.extend(of(Event::Failed { peer }).map(|(at, ..)| after(at)));
-            last.extend(known[before..].last().copied());
-            missed += u64::from(known.len() == before);
+            let before = confirmations.len();
+            confirmations.extend(of(Event::Failed { peer }).map(|(at, ..)| after(at)));
+            last.extend(confirmations[before..].last().copied());
+            missed += u64::from(confirmations.len() == before);
         }
         for (at, _, event) in &events {
             if let Event::Failed { peer } = event {
@@ -133,12 +133,12 @@ impl Subject for Group {
         vec![
             Measure {
                 name: "noticed",
-                amount: Amount::Seconds(Quantiles::of(noticed)),
+                amount: Amount::Seconds(Quantiles::of(first_suspicions)),
                 says: "time from a crash to its first suspicion",
             },
             Measure {
                 name: "known",
-                amount: Amount::Seconds(Quantiles::of(known)),
+                amount: Amount::Seconds(Quantiles::of(confirmations)),
                 says: "time until a member confirms a crash",
             },
             Measure {

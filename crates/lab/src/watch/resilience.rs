@@ -26,17 +26,17 @@ impl Breaking {
     pub(super) fn of(neighbours: &[Vec<usize>]) -> Self {
         let mut nodes: Vec<usize> = (0..neighbours.len()).collect();
         nodes.sort_unstable_by_key(|node| KeySeed::new(0).high(Peer(*node as u32)));
-        let chance = share(neighbours, &nodes);
+        let chance = breaking_fraction(neighbours, &nodes);
         nodes.sort_by_key(|node| std::cmp::Reverse(neighbours[*node].len()));
         Self {
             chance,
-            hubs: share(neighbours, &nodes),
+            hubs: breaking_fraction(neighbours, &nodes),
         }
     }
 }
 
 /// Returns the fraction at which the graph fragments if nodes fail in this `order`.
-fn share(neighbours: &[Vec<usize>], order: &[usize]) -> f64 {
+fn breaking_fraction(neighbours: &[Vec<usize>], order: &[usize]) -> f64 {
     let mut parts = Components::new(neighbours.len());
     let mut largest = 0;
     let mut down = order.len();
@@ -144,7 +144,8 @@ mod tests {
             let neighbours = graph(12, &links);
             let order: Vec<usize> = (0..12).collect();
             let first = (0..12).find(|down| 2 * largest(&neighbours, &order[*down..]) < 12 - down);
-            prop_assert_eq!(share(&neighbours, &order), first.unwrap_or(12) as f64 / 12.0);
+            let fraction = breaking_fraction(&neighbours, &order);
+            prop_assert_eq!(fraction, first.unwrap_or(12) as f64 / 12.0);
         }
     }
 }
