@@ -63,7 +63,7 @@ _KEYS = {
     r"protocol: there is no protocol `bittorrent`": (
         'pass content=[{…, "swarm": True}] without `protocol`, or protocol="choking"'
     ),
-    r"fault\.at: peer \d+ has not come in yet": "pass a later at=…",
+    r"fault\.at: peer \d+ has not joined yet": "pass a later at=…",
 }
 """By the start of the dotted key, without indices, and the engine's message."""
 

@@ -14,7 +14,7 @@
 //!
 //! # Residual life
 //!
-//! An observer at a random instant falls in long sessions more often than in short ones (the
+//! A random instant of observation falls in long sessions more often than in short ones (the
 //! inspection paradox): the observed session has density `x f(x) / E[X]`, and a uniform fraction of
 //! it remains. This *residual* life has mean `E[X²] / 2 E[X]`, which for Weibull with k < 1 far
 //! exceeds the mean of a whole session. A simulation that starts with fresh sessions takes several

@@ -24,8 +24,8 @@ impl Rules<'_> {
             table,
             "downtime",
             || {
-                "churn needs either downtime, how long a peer is away, or interarrival, how long \
-             until the next comes back, and not both"
+                "churn needs either downtime, how long a peer is down, or interarrival, how long \
+             until the next peer rejoins, and not both"
                     .into()
             },
         )?;

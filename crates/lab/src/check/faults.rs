@@ -98,7 +98,7 @@ impl Rules<'_> {
             || "times needs every: the interval between repetitions".into(),
         )?;
         self.require(fault.times != Some(0), table, "times", || {
-            "a fault comes at least once: times is 1 or more".into()
+            "a fault occurs at least once: `times` must be 1 or more".into()
         })?;
         let ends_before_next = fault
             .lasting
@@ -128,7 +128,7 @@ impl Rules<'_> {
             > MAX_REPETITIONS;
         self.require(!is_too_frequent, table, "every", || {
             format!(
-                "it would come more than {MAX_REPETITIONS} times: make every longer, or say times"
+                "it would occur more than {MAX_REPETITIONS} times: raise `every`, or set `times`"
             )
         })
     }
@@ -215,7 +215,7 @@ impl Rules<'_> {
             || {
                 let (last, joins) = joins.unwrap_or_default();
                 format!(
-                    "peer {last} has not come in yet at {}: it joins at {joins}",
+                    "peer {last} has not joined yet at {}: it joins at {joins}",
                     fault.at
                 )
             },
@@ -310,7 +310,7 @@ impl Rules<'_> {
                     .collect();
                 self.require(both.is_empty(), table, "sides", || {
                     let both = Scope::Peers(both);
-                    format!("{both} is on two sides, {other} and {side}: every peer is on one")
+                    format!("{both} is on two sides, {other} and {side}: sides must be disjoint")
                 })?;
             }
         }
@@ -329,7 +329,7 @@ impl Rules<'_> {
             format!("with all attackers there are {peers} peers: allowed are up to {MAX_PEERS}")
         })?;
         self.require(bits.is_none_or(|bits| bits <= 256), table, "bits", || {
-            "a key has 256 bits: bits is 0 to 256".into()
+            "a key has 256 bits: `bits` must be 0 to 256".into()
         })?;
         if let Near::Content(name) = near {
             self.content_name(table, "content", name)

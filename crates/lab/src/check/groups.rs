@@ -31,7 +31,7 @@ impl Rules<'_> {
             self.require(of.is_none_or(known), table, "of", || {
                 format!(
                     "there is no group `{}` above this one: groups are made of `all` or of \
-                         groups that stand before them",
+                         groups that are defined earlier",
                     of.unwrap_or_default()
                 )
             })?;

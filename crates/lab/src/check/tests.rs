@@ -170,7 +170,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ),
         (
             "kind = \"crash\"\nwho = { count = 1, fraction = 0.5 }",
-            "say who by exactly one of peers",
+            "select peers by exactly one of peers",
         ),
         (
             "kind = \"crash\"\nwho = \"servers\"",
@@ -191,7 +191,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ("kind = \"crash\"\ntimes = 3", "x.toml:8: times needs every"),
         (
             "kind = \"crash\"\nevery = \"1 s\"\ntimes = 0",
-            "x.toml:9: a fault comes at least once",
+            "x.toml:9: a fault occurs at least once",
         ),
         (
             "kind = \"crash\"\nevery = \"20 s\"\ntimes = 3",
@@ -199,7 +199,7 @@ fn an_invalid_fault_is_named_with_its_line() {
         ),
         (
             "kind = \"slow\"\neach = \"1 ms\"\nevery = \"1 ns\"",
-            "x.toml:9: it would come more than 100000 times",
+            "x.toml:9: it would occur more than 100000 times",
         ),
         (
             "kind = \"freeze\"",
@@ -314,7 +314,7 @@ fn faults_that_contradict_each_other_are_refused_where_that_is_known() {
         ),
         (
             fault("crash", 1, "who = { peers = [3, 9] }"),
-            "x.toml:7: peer 9 has not come in yet at 1 s: it joins at 4.5 s",
+            "x.toml:7: peer 9 has not joined yet at 1 s: it joins at 4.5 s",
         ),
     ];
     for (faults, expected) in refused {
@@ -357,7 +357,7 @@ fn groups_need_members_and_unique_names() {
         ),
         (
             "[[group]]\nname = \"a\"",
-            "x.toml:5:1: say who by exactly one of",
+            "x.toml:5:1: select peers by exactly one of",
         ),
         (
             "[[group]]\nname = \"a\"\ncount = 2\nof = \"b\"\n[[group]]\nname = \"b\"\ncount = 3",

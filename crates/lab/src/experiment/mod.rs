@@ -278,7 +278,7 @@ impl Experiment {
         }
         if self.intervals == Intervals::Bootstrap && self.runs < MIN_BOOTSTRAP_RUNS {
             return Err(format!(
-                "intervals by bootstrap draw from what the runs gave, and {} runs are too few for \
+                "bootstrap intervals resample the runs' results, and {} runs are too few for \
                  that: give 20 runs or more, or leave `intervals` out",
                 self.runs
             ));

@@ -63,7 +63,7 @@ impl FromStr for Shard {
         match parts {
             Some((number, of)) if (1..=of).contains(&number) => Ok(Self { number, of }),
             _ => Err(format!(
-                "`{text}` is no part: write 2/5 for the second of five"
+                "`{text}` is not a valid shard: write 2/5 for the second of five"
             )),
         }
     }

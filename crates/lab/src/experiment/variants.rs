@@ -69,8 +69,8 @@ pub(super) fn all(
                 .find(|(key, value)| at(&changed, key) != Some(value))
             {
                 return Err(invalid(format!(
-                    "[compare] `{name}` sets `{key}` itself, and [sweep] goes over it: take it out of one \
-                     of them"
+                    "[compare] `{name}` sets `{key}` itself, and [sweep] varies it: take it out \
+                     of one of them"
                 )));
             }
             let protocol = protocol_of(&changed, protocols);
@@ -104,7 +104,7 @@ pub(super) fn all(
             .map(|selected| other_protocol(key, *selected, protocols));
         if let Some(other) = others.min().flatten() {
             return Err(invalid(format!(
-                "[sweep] goes over `{key}`, and no variant is about `{other}`: add protocol = \"{other}\""
+                "[sweep] varies `{key}`, and no variant is about `{other}`: add protocol = \"{other}\""
             )));
         }
     }
@@ -121,7 +121,7 @@ fn combinations(swept: Table) -> Result<Vec<Vec<(String, Value)>>, String> {
             return Err(why.to_owned());
         }
         if is_experiment_key(&key) {
-            return Err(format!("goes over `{key}`, {SAME_FOR_ALL}"));
+            return Err(format!("varies `{key}`, {SAME_FOR_ALL}"));
         }
         let Value::Array(values) = values else {
             return Err(format!(
@@ -216,7 +216,7 @@ fn put(table: &mut Table, path: &str, value: Value) -> Result<(), String> {
         .entry(first)
         .or_insert_with(|| Value::Table(Table::new()));
     put_into(inner, rest, value)
-        .map_err(|()| format!("`{path}` leads nowhere: there is no such place in the scenario"))
+        .map_err(|()| format!("`{path}` is an invalid path: there is no such key in the scenario"))
 }
 
 fn put_into(place: &mut Value, path: &str, value: Value) -> Result<(), ()> {

@@ -99,20 +99,20 @@ pub(super) fn explain(error: ParseError, text: &str, protocols: &[&dyn AnyProtoc
         Some("there are typographic quotes in this line: write straight ones, \"".to_owned())
     } else if line.contains(NO_BREAK_SPACES) {
         Some(
-            "there is a space in this line that only looks like one, as web pages have it: type it anew"
+            "this line has a non-breaking space, perhaps from a web page: type an ordinary space"
                 .to_owned(),
         )
     } else if line.trim_end().ends_with(';') {
         Some("lines end without `;`".to_owned())
     } else if let Some(word) = without_quotes(line) {
-        Some(format!("words stand in quotes: \"{word}\""))
+        Some(format!("strings need quotes: \"{word}\""))
     } else if let Some(number) = with_comma(line) {
         Some(format!("numbers have a decimal point: {number}"))
     } else if message.starts_with("invalid mantissa") {
         Some("write a digit before and after the decimal point: 0.5".to_owned())
     } else if let Some(protocol) = without_protocol(&message, text, protocols) {
         Some(format!(
-            "if the scenario is about it, say so at the top: protocol = \"{protocol}\""
+            "to use that protocol, select it at the top: protocol = \"{protocol}\""
         ))
     } else if message.starts_with("invalid type: string") && number.is_some() {
         Some("write numbers without quotes".to_owned())
@@ -221,9 +221,9 @@ mod tests {
                 "peers = -5",
                 "invalid value: integer `-5`, expected a whole number, 0 or more",
             ),
-            ("= 10", "=\u{a0}10", "only looks like one"),
+            ("= 10", "=\u{a0}10", "non-breaking space"),
             ("= 10", "= 10;", "lines end without `;`"),
-            ("= 10", "= ten", "words stand in quotes: \"ten\""),
+            ("= 10", "= ten", "strings need quotes: \"ten\""),
             ("\"60 s\"", "“60 s”", "x.toml:3:12: "),
             ("\"60 s\"", "“60 s”", "write straight ones"),
             ("\"60 s\"", "true", "such as"),

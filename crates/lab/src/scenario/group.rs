@@ -201,9 +201,9 @@ impl TryFrom<ScopeKeys> for Scope {
             (None, None, Some(share), None) => Ok(Scope::Fraction(share, of)),
             (None, None, None, Some(count)) => Ok(Scope::Count(count, of)),
             _ => Err(
-                "say who by exactly one of peers = [0, 3], range = \"0..100\", fraction = \
+                "select peers by exactly one of peers = [0, 3], range = \"0..100\", fraction = \
                       0.2 or count = 20; with the last two, of = \"GROUP\" may say \
-                      of whom"
+                      which group to sample"
                     .to_owned(),
             ),
         }

@@ -263,7 +263,7 @@ impl<S: Subject> OrderExecutor<S> {
 
     fn issue_request(&mut self, me: u32, seed: u64) -> Result<(), String> {
         let asked = self.nodes[me as usize].requests.pop_front();
-        let (number, command) = asked.ok_or("its application asks for nothing more")?;
+        let (number, command) = asked.ok_or("its application has no request left")?;
         if let Some(asked) = number.and_then(|number| self.asked.get_mut(number)) {
             asked.at = self.now;
         }

@@ -269,8 +269,7 @@ impl FaultKeys {
             },
             Kind::Throttle if self.up.is_none() && self.down.is_none() => {
                 return Err(
-                    "a throttle needs `up` or `down`, what the links still carry, or both"
-                        .to_owned(),
+                    "a throttle needs `up` or `down`, the limited link rates, or both".to_owned(),
                 );
             }
             Kind::Throttle => PeerTrouble::Throttle {
