@@ -93,7 +93,8 @@ pub struct Config {
     /// The maximum number of entries in one message.
     pub batch: usize,
     /// A leader refuses proposals while its log has this many entries since its last snapshot.
-    /// Followers take all that the leader sends, so every server's application must take snapshots.
+    /// Followers accept every entry that the leader sends, so every server's application must take
+    /// snapshots.
     pub log: usize,
     /// The maximum size in bytes of a command, a snapshot, or the entries of one message.
     pub bytes: usize,

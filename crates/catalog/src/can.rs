@@ -14,7 +14,7 @@
 //! ```
 //!
 //! Updates can be lost or cross each other, so neighbours also compare their entries periodically.
-//! The classic mistake is not to tell neighbours of a split: lookups then run in circles.
+//! The classic mistake is not to tell neighbours of a split: lookups then enter routing loops.
 //!
 //! Nodes do not leave. The takeover of a failed node's zone (section 2.3) is not implemented.
 

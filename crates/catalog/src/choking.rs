@@ -9,7 +9,7 @@
 //!       │ ◀── BITFIELD, HAVE ──────────── │   which pieces it has
 //!       │ ◀── UNCHOKE ─────────────────── │   at most 4 + 1 neighbours at a time
 //!       │ ─── REQUEST ──────────────────▶ │
-//!       │ ◀── PIECE ───────────────────── │   at its upload rate, to each in turn
+//!       │ ◀── PIECE ───────────────────── │   at its upload rate, round-robin
 //! ```
 //!
 //! Pieces carry no data: the sender's upload rate alone limits the transfer. Interest follows from
@@ -259,8 +259,8 @@ impl Client {
         }
     }
 
-    /// Asks `peer`, if it serves this peer and is idle, for the piece that the fewest neighbours
-    /// have (section 2.4.2).
+    /// Asks `peer`, if it has unchoked this peer and no request to it is outstanding, for the piece
+    /// that the fewest neighbours have (section 2.4.2).
     fn request(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let all = self.neighbours.values();
         let neighbour = &self.neighbours[&peer];

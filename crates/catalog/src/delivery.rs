@@ -35,7 +35,8 @@ impl Label {
         Some(Self { number, to })
     }
 
-    /// An operation succeeds when its message is first delivered.
+    /// Returns the successful end of the operation that sent this message. An operation succeeds
+    /// when its message is first delivered.
     pub(crate) fn ended(self) -> Ended {
         let number = self.number;
         let well = true;

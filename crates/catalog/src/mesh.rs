@@ -155,7 +155,7 @@ impl Subject for Crowd {
         config.couriers = self.couriers;
         config.cancel_duplicates = self.cancel_duplicates;
         config.signatures = self.signature_cache.then(SignatureCache::default);
-        // The radio limits the links.
+        // The radio already limits the number of links.
         config.max_links = usize::MAX;
         radio::Config::new(&self.radio, scenario, config)
     }
@@ -247,6 +247,7 @@ fn secret(peer: Peer) -> [u8; 32] {
     Key::of(&peer.0.to_be_bytes()).to_bytes()
 }
 
+/// Returns the text of the message that `event` delivers, if any.
 fn text(event: &Event) -> Option<&[u8]> {
     match event {
         Event::Public { text, .. } | Event::Private { text, .. } => Some(text.as_bytes()),

@@ -43,7 +43,8 @@ pub(crate) struct Mixnet {
     corrupt: u32,
     /// The mean of the exponential delay at each mix.
     delay: Span,
-    /// The mean interval at which a client sends its next message, or else cover.
+    /// The mean interval at which a client sends its next message, or a cover packet if it has
+    /// none.
     send_interval: Span,
     /// The mean interval between a client's cover packets to itself.
     loop_interval: Span,
@@ -248,6 +249,7 @@ fn can_select_below(first: u32, scope: &Scope, scenario: &Scenario) -> bool {
     }
 }
 
+/// Returns the body of the message that `event` delivers, if any.
 fn text(event: &Event) -> Option<&[u8]> {
     match event {
         Event::Received { body, .. } => Some(body),

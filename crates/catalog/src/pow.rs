@@ -12,7 +12,8 @@
 //!
 //! With many small miners, a delay of Δ and λ blocks a second, the fraction λΔ/(1 + λΔ) of the
 //! blocks is stale. Any block can still become stale, but ever less probably with each block on top
-//! of it. A merchant therefore waits for *confirmations*, and the classic mistake is not to.
+//! of it. A merchant therefore waits for *confirmations*, and the classic mistake is to deliver
+//! without them.
 //!
 //! p0 can run one of the attacks in [`attack`]. p1 is the merchant.
 
@@ -35,7 +36,7 @@ const ATTACKER: Peer = Peer(0);
 const MERCHANT: Peer = Peer(1);
 /// The customary number of confirmations after which a block counts as final.
 const FINAL: u64 = 6;
-/// Maximum number of accepted payments that the merchant watches.
+/// Maximum number of accepted payments that the merchant monitors for double spends.
 const MAX_ACCEPTED: usize = 1024;
 /// Number of blocks that a miner shows.
 const SHOWN: usize = 16;
@@ -84,7 +85,7 @@ pub(crate) enum Packet {
     Payment {
         coin: u64,
     },
-    /// The merchant's side of the trade, which cannot be undone.
+    /// The merchant delivers the goods that `coin` paid for, which cannot be undone.
     Goods {
         coin: u64,
     },

@@ -115,6 +115,7 @@ fn candidates(text: &str, prefix: &str) -> Vec<String> {
     candidates
 }
 
+/// Returns the token characters after `prefix`, with en and em dashes replaced by `hyphens`.
 fn body(text: &str, prefix: &str, hyphens: [&str; 2]) -> Option<String> {
     let mut token = with_hyphens(text, hyphens);
     token.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');

@@ -14,7 +14,8 @@
 //! grant access too.
 //!
 //! Code that quotes a value which should have been an address uses the stricter [`address`]. A
-//! secret that a message has cut or split has lost its form; [`quoting`] finds it in the input.
+//! secret that a message has truncated or split is not recognisable by its form, so [`quoting`]
+//! compares the message with the original input.
 
 use core::fmt::Display;
 use core::net::Ipv6Addr;
@@ -231,7 +232,7 @@ fn secret_path(word: &str) -> Option<Range<usize>> {
             false => after_port.starts_with('/') && !is_public,
         }
     })?;
-    // A URL that was taken for a file name has lost a slash.
+    // If the URL was normalised as a file path, only one slash follows its scheme.
     let host = word[colon + 1..].trim_start_matches('/');
     path_after(word, word.len() - host.len())
 }

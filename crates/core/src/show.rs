@@ -258,7 +258,8 @@ impl Shown {
         }
     }
 
-    /// Records the entries that `listing` left out, and then those that it changed.
+    /// Records the removal of the entries that `listing` left out, and then the entries that it
+    /// changed.
     fn record_changes(&mut self, listing: Listing, record: &mut dyn FnMut(Step)) {
         self.entries
             .truncate(listing.listed_end, |key| record(removal(key)));
@@ -282,7 +283,7 @@ struct Group {
     /// The fingerprint of the state that `shown` was computed from.
     source: Option<u64>,
     shown: Shown,
-    /// `true` if the current update has named this group.
+    /// `true` if the current update has called `when_changed` with this group's name.
     is_visited: bool,
     /// The current update's listing, if it listed the fields again.
     listed: Option<Listing>,

@@ -388,7 +388,8 @@ impl Chord {
         self.index.providers(thing, wire::MAX_LIST_LEN)
     }
 
-    /// Starts a lookup for the successors of `key`. It queries `first` first, if given.
+    /// Starts a lookup for the successors of `key`. If `first` is given, that peer gets the first
+    /// query.
     fn start_lookup(
         &mut self,
         key: Key,

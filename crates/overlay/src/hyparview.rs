@@ -7,7 +7,7 @@
 //! *passive* view is large and nearly free: it holds candidates to replace failed neighbours.
 //!
 //! ```text
-//!   newcomer ──JOIN──▶ B ──FORWARD_JOIN──▶ C ──▶ D ──▶ E      E is far from B, and takes it too:
+//!   newcomer ──JOIN──▶ B ──FORWARD_JOIN──▶ C ──▶ D ──▶ E      E is far from B, and accepts it too:
 //!       ◀────────────────────ACCEPT────────────────────┘      so newcomers are spread out
 //!
 //!   active:  B E F G H          H is silent:   ──NEIGHBOUR──▶ J, one of the passive
@@ -16,10 +16,11 @@
 //!
 //! # Admission
 //!
-//! A peer accepts a neighbour if it has room, and otherwise refuses. A peer that has no neighbours
-//! or has just joined is always accepted: another neighbour is disconnected for it, is notified,
-//! and looks for a replacement in its passive view. Shuffles keep that view fresh: a few entries
-//! take a short random walk over active links, and the last peer returns as many of its own.
+//! A peer accepts a neighbour if its active view has a free slot, and otherwise refuses. A peer
+//! that has no neighbours or has just joined is always accepted: another neighbour is disconnected
+//! for it, is notified, and looks for a replacement in its passive view. Shuffles keep that view
+//! fresh: a few entries take a short random walk over active links, and the last peer returns as
+//! many of its own.
 //!
 //! In the paper, each link is a TCP connection, which serves as the failure detector. Here
 //! neighbours exchange heartbeats, and three missed ones count as a failure.
@@ -136,7 +137,7 @@ pub enum Message {
     Accept,
     /// The sender rejects a `Neighbour` request, because its active view is full.
     Refuse,
-    /// The sender has dropped the receiver from its active view, or has no room for it.
+    /// The sender has dropped the receiver from its active view, or has no free slot for it.
     Disconnect,
     /// Carries a sample of peers along a random walk, to exchange with the last peer.
     Shuffle {
@@ -301,6 +302,7 @@ impl HyParView {
         self.iter().any(|known| known == peer)
     }
 
+    /// Returns the active view without `except`.
     fn others(&self, except: Peer) -> Vec<Peer> {
         self.iter().filter(|peer| *peer != except).collect()
     }
@@ -350,8 +352,9 @@ impl HyParView {
 
     /// Drops `from` from the active view, and looks for a replacement.
     ///
-    /// If `from` is not a neighbour, the message crossed another or is a duplicate. A search can
-    /// end in further disconnects, so one search for each duplicate would be a chain reaction.
+    /// If `from` is not a neighbour, the message is stale or a duplicate. Requesting new neighbours
+    /// can cause further disconnects, so only a few such messages per heartbeat period trigger it.
+    /// Otherwise duplicates would start a chain reaction.
     fn on_disconnect(&mut self, from: Peer, cx: &mut Cx<'_, Self>) {
         let was_neighbour = self.is_neighbour(from);
         if !was_neighbour {

@@ -128,7 +128,8 @@ impl Provided {
             .filter(|(_, announcement)| is_due(announcement));
         let mut due = Vec::from_iter(due);
         if due.len() > limit {
-            // In the order of keys, the first items would be due again before the last had a turn.
+            // Least recently announced first. Key order would starve the last items, because the
+            // first ones would become due again.
             due.sort_by_key(|(_, announcement)| announcement.at);
         }
         let mark_announced = |(item, announcement): (&Key, &mut Announcement)| {

@@ -93,7 +93,7 @@ const MAX_LIST_LEN: usize = 5;
 pub enum Message {
     /// Asks the receiver to become a neighbour.
     Connect {
-        /// Whether the sender has no neighbours, in which case the receiver makes room for it.
+        /// Whether the sender has no neighbours, in which case a full receiver evicts a neighbour.
         alone: bool,
     },
     /// Accepts a `Connect` request.
@@ -101,7 +101,7 @@ pub enum Message {
         /// Some of the sender's neighbours, as further candidates.
         others: Vec<Peer>,
     },
-    /// Rejects or drops a link, because the sender has no room for it.
+    /// Rejects or drops a link, because the sender has its maximum number of neighbours.
     Refuse {
         /// Some of the sender's neighbours, to try instead.
         others: Vec<Peer>,

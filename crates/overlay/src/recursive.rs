@@ -21,9 +21,9 @@
 //!
 //! # Termination
 //!
-//! A query ends at a peer that knows no closer one, which answers for the key. Because of churn,
-//! the next closest peers also store the item. If the peer knows no provider, it therefore forwards
-//! the query to the next closest, until [`Config::copies`] peers have seen it. The query
+//! A query ends at a peer that knows no closer one, which is responsible for the key. Because of
+//! churn, the next closest peers also store the item. If the peer knows no provider, it therefore
+//! forwards the query to the next closest, until [`Config::copies`] peers have seen it. The query
 //! (`Question`) lists them in `passed`. This applies only to a search for providers (`finds`); any
 //! other query is answered with the closest peers.
 //!

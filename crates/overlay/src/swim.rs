@@ -133,6 +133,7 @@ pub struct Swim {
     probe: Option<Probe>,
     /// The sequence number of the last probe.
     probes: u32,
+    /// The membership updates that are still being disseminated.
     rumours: Vec<Rumour>,
     /// The bootstrap contact from the `Join` command.
     contact: Option<Peer>,
@@ -564,6 +565,7 @@ fn log2(members: usize) -> u32 {
 /// The number of the operation under which membership changes are traced, for topology views.
 const MEMBERSHIP: u32 = 0;
 
+/// Returns the operation under which the steps of probe `number` are traced.
 fn probe(number: u32) -> Operation {
     Operation {
         protocol: "swim",

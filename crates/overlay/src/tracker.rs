@@ -316,7 +316,8 @@ impl Tracker {
 
 /// The tracker side.
 impl Tracker {
-    /// Stores or refreshes a provider record. Returns false if there is no room.
+    /// Stores or refreshes a provider record. Returns false if the limit `Config::things` is
+    /// reached.
     fn add_provider(&mut self, thing: Key, provider: Peer, cx: &mut Cx<'_, Self>) -> bool {
         let limit = cx.config().things as usize;
         if !self.index.contains_key(&thing) && self.index.len() >= limit {

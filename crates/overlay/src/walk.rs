@@ -310,7 +310,8 @@ impl Walk {
         self.seen.is_duplicate(hop, cx.now(), cx.config().silence)
     }
 
-    /// Lets a walker of a pending search continue, but only one copy of it.
+    /// Handles `Check`: lets a walker of a pending search continue. A walker whose hop count has
+    /// not grown since its last check is a duplicate, and gets no response.
     fn on_check(&mut self, from: Peer, walker: Walker, cx: &mut Cx<'_, Self>) {
         let find = self.finds.get_mut(walker.find);
         let last_checks = find.and_then(|find| find.way.last_checks.get_mut(&walker.number));

@@ -3,9 +3,9 @@
 //!
 //! | fault | effect on the bytes that remain |
 //! |---|---|
-//! | throttle | another rate |
+//! | throttle | they are sent at the new rate |
 //! | loss | retransmissions, which take capacity and time |
-//! | delay | another latency and round-trip time |
+//! | delay | their latency and round-trip time change |
 //! | crash, freeze, partition | the stream stalls; after a timeout, its connection closes |
 //!
 //! A closed connection loses its messages, and both ends learn that the other is unreachable.

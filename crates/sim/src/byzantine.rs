@@ -9,9 +9,9 @@
 //! | [`Equivocate`] | altered differently for each receiver, but consistently for the same one |
 //! | [`Lie`] | altered |
 //!
-//! A well-formed lie depends on the protocol, so the caller supplies the alteration for the last
-//! two. No behaviour affects timers, events or steps: a Byzantine peer keeps running like an honest
-//! one.
+//! Forging a well-formed message requires knowledge of the protocol, so the caller supplies the
+//! alteration for the last two. No behaviour affects timers, events or steps: a Byzantine peer
+//! keeps running like an honest one.
 
 use core::time::Duration;
 

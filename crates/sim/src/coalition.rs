@@ -1,8 +1,9 @@
 //! [`Coalition`]: the Byzantine peers that collude, and when each of them does.
 //!
-//! A liar names its accomplices that are closest to the requested key, which is the adversarial
-//! routing of S/Kademlia (Baumgart and Mies, 2007). Membership is a schedule that all threads
-//! share, because a thread cannot read the state of another's peers.
+//! A Byzantine peer answers a lookup with the colluding peers (its *accomplices*) that are closest
+//! to the requested key. This is the adversarial routing of S/Kademlia (Baumgart and Mies, 2007).
+//! Membership is a schedule that all threads share, because a thread cannot read the state of
+//! another's peers.
 
 use core::ops::Range;
 use std::sync::Arc;

@@ -65,7 +65,7 @@ impl<P: Protocol, H> Default for Condition<P, H> {
 }
 
 impl<P: Protocol, H> Condition<P, H> {
-    /// Ends a pause.
+    /// Ends a freeze, and any processing delay that is in progress.
     pub(crate) fn thaw(&mut self, now: Time) {
         self.busy_until = self.busy_until.min(now);
         self.frozen_until = self.frozen_until.min(now);
@@ -242,7 +242,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             .get_or_insert_default()
     }
 
-    /// Pauses `peer` for `lasting`.
+    /// Freezes `peer`: it handles no input for `duration`.
     pub(crate) fn freeze(&mut self, peer: Peer, lasting: Duration) {
         let until = self.shard.now + lasting;
         let condition = self.condition(peer);

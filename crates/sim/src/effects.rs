@@ -265,7 +265,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         cause: Cause,
         run: impl FnOnce(&mut H, &mut HostCx<'_, P>),
     ) {
-        // Behind `dyn`, the rest is compiled once and not for each caller.
+        // `call_host` takes a `dyn` closure so that it is not monomorphised for each caller.
         let mut run = Some(run);
         self.call_host(peer, cause, &mut |host, world| {
             if let Some(run) = run.take() {

@@ -65,7 +65,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.world.fifo = true;
     }
 
-    /// Moves the link ends of a shard that is dissolved to the shards of their peers.
+    /// Moves the link ends of an old shard to the new shards of their peers, when resharding.
     pub(crate) fn reshard_links(&mut self, mut fifo: Fifo<P>) {
         for (link, mut end) in fifo.outbound {
             let new = &mut self.shard_of(link.0).fifo;
@@ -90,7 +90,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         }
     }
 
-    /// Schedules the arrival of a packet: at `stamp`, or on a FIFO link once it is its turn.
+    /// Schedules the arrival of a packet: at `stamp`, or on a FIFO link no earlier than the packets
+    /// that were sent before it.
     #[inline]
     pub(crate) fn schedule_arrival(&mut self, stamp: Stamp, envelope: Envelope<P>, cause: Cause) {
         if !self.world.fifo {

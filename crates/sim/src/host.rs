@@ -51,8 +51,8 @@ pub trait Host<P: Protocol> {
         None
     }
 
-    /// Returns the time at which the peer leaves for good: it goes down, and no restart brings it
-    /// back. A host sets it in a call that has a [`HostCx`], and never changes it.
+    /// Returns the time at which the peer leaves permanently: it goes down and cannot restart. A
+    /// host sets this time in a call that has a [`HostCx`], and never changes it.
     #[doc(hidden)]
     fn leaves_at(&self) -> Option<Time> {
         None

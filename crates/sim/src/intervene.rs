@@ -123,7 +123,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.find_waiting(stamp).and_then(is_cut) == Some(true)
     }
 
-    /// Takes a packet from a link, as if the link had no limit.
+    /// Dequeues a packet from an access link, bypassing the link's rate limit.
     fn take_waiting(&mut self, stamp: Stamp) -> Option<Pending<P, H>> {
         let (peer, queue_id, key) = self.find_waiting(stamp)?;
         let mut executor = self.executor_of(peer);
@@ -198,7 +198,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 executor.drop_queued(&queued, DropCause::Fault);
                 return true;
             }
-            // Equal events may share a stamp, and no other message can then come between them.
+            // The duplicate shares the original's stamp, so no other message can come between them.
             LinkFault::Duplicate(_) => {
                 let input = Input::Packet(executor.duplicate(&envelope));
                 executor.shard.push(stamp, Pending { cause, input });

@@ -5,10 +5,10 @@
 //!
 //! | fault | effect on the packets in the uplink and the downlink |
 //! |---|---|
-//! | throttle | another rate for the bytes that remain |
+//! | throttle | the remaining bytes are sent at the new rate |
 //! | freeze | the link pauses |
 //! | crash | they are lost |
-//! | link rule | it acts once on each packet that leaves a link while the rule holds |
+//! | link rule | it acts once on each packet that leaves a link while the rule is active |
 //!
 //! Under [`Transport::Quic`](crate::Transport::Quic), a packet that has passed the uplink may wait
 //! at its sender for a handshake or a retransmission. Faults apply to it there too.
@@ -38,7 +38,8 @@ pub(crate) struct Queued<P: Protocol> {
     pub(crate) sent: Cause,
     /// The faults that taps or the caller applied to this packet alone. They act when it leaves.
     pub(crate) faults: LinkFaults,
-    /// The sender's counter for a duplicate, if that must precede the sender's later messages.
+    /// The `order` that is reserved for a duplicate of this packet, if the duplicate must precede
+    /// the sender's later messages.
     pub(crate) copy_order: Option<u64>,
     /// Its handshake and retransmission state, created when it enters the uplink. All packets of a
     /// burst then wait equally long for the handshake, and keep the spacing that the link gave
@@ -108,7 +109,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Returns whether a packet has to wait on a link of `peer`.
     #[inline]
     pub(crate) fn must_queue(&self, peer: Peer, direction: Direction) -> bool {
-        // After a throttle has ended, packets must not overtake those that it held up.
+        // After a throttle has ended, packets must not overtake those that it delayed.
         let links = self.shard.slot(peer).and_then(|slot| slot.links.as_ref());
         self.link_of(peer, direction).rate.is_some()
             || links.is_some_and(|it| !it.backlogs[direction as usize].is_empty())
@@ -208,8 +209,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         }
     }
 
-    /// Removes a packet from its queue. `rest` tells the meter how to count the bytes that have not
-    /// left the sender.
+    /// Removes a packet from its queue. `rest` determines how the meter counts the bytes that have
+    /// not left the sender.
     pub(crate) fn take_queued(
         &mut self,
         peer: Peer,

@@ -7,7 +7,7 @@
 //! | when | then the count is |
 //! |---|---|
 //! | it is off by more than the link carries in [`TOLERANCE`] | exact |
-//! | nothing waits any more | exact |
+//! | no bytes are queued any more | exact |
 //! | just before each multiple of [`INTERVAL`], and at the planned end | exact, also for a message that has partly left |
 //!
 //! A record for every departure would be simpler, but would add half as many records again to every
@@ -156,7 +156,8 @@ impl Meter {
 }
 
 impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
-    /// Notes a movement of the bytes of `from`. [`Executor::check_meter`] must follow.
+    /// Notes that bytes of `from` were queued, transmitted or discarded. [`Executor::check_meter`]
+    /// must follow.
     pub(crate) fn meter(&mut self, from: Peer, account: Account, change: ByteChange) {
         self.links(from).meter.add(account, change);
     }
@@ -169,7 +170,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     /// Corrects the count of `from` if it is too far off for a link of `rate` bits a second.
     pub(crate) fn check_meter(&mut self, from: Peer, rate: Option<u64>) {
-        // A departure at the last instant takes the place of the reading.
+        // A link gets no separate wake-up for the final reading if a packet departs at that
+        // instant, so the reading is taken here.
         if self.shard.now == self.world.final_meter_reading || self.links(from).meter.is_due(rate) {
             self.read_meter(from);
         }

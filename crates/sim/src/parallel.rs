@@ -157,7 +157,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 /// The work of one thread. Its type is erased, so that spawning is compiled once.
 type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
 
-/// The calling thread takes a job too, so that its caches and its heap stay in use.
+/// Runs each job on its own thread. The calling thread runs one of them, so that its caches and its
+/// heap stay in use.
 fn run_on_threads(mut jobs: Vec<Job<'_>>) {
     std::thread::scope(|scope| {
         let own = jobs.pop();

@@ -35,8 +35,8 @@ use crate::queue::{Queue, Stamp};
 use crate::slot::Slot;
 use crate::world::World;
 
-/// Prefetch distances, in events: for the event, its peer's state, and the data behind that.
-/// Looking farther gains nothing: a dozen events fill the first-level cache.
+/// Prefetch distances, in events: for the event, its peer's state, and the heap data that the state
+/// points to. Looking farther gains nothing: a dozen events fill the first-level cache.
 const EVENT_DISTANCE: usize = 12;
 const STATE_DISTANCE: usize = 7;
 const HEAP_DISTANCE: usize = 3;
@@ -136,7 +136,8 @@ pub(crate) struct Effects<P: Protocol> {
     watched: bool,
     /// Whether the steps that change the topology are recorded although `watched` is false.
     pub(crate) links: bool,
-    /// If `links` is set, the operations that have taken a step, except for maintenance.
+    /// If `links` is set, the operations for which the handler has logged a step, except for
+    /// maintenance (operation 0).
     pub(crate) operations: Vec<Operation>,
     /// Allocations of earlier steps, kept for reuse.
     #[allow(clippy::vec_box, reason = "the boxed allocations are reused")]
@@ -265,9 +266,9 @@ pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) shown: Vec<Shown>,
     /// The first handlers that panicked.
     pub(crate) panics: Vec<Panic>,
-    /// Lent to handlers, and kept for its capacity.
+    /// The buffer for a handler's effects, reused to avoid allocations.
     pub(crate) effects: Effects<P>,
-    /// Lent to hosts, and kept for its capacity.
+    /// The buffer for a host's commands, reused to avoid allocations.
     pub(crate) commands: Vec<(Duration, P::Command)>,
 }
 

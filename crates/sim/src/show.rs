@@ -14,7 +14,7 @@ use crate::shard::Executor;
 
 impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Records what the handler of the input `cause` changed in the fields of `peer`, whose clock
-    /// reads `clock`. A panic in `show` is the peer's crash.
+    /// reads `clock`. A panic in `show` crashes the peer.
     #[cold]
     #[inline(never)]
     pub(crate) fn show(&mut self, peer: Peer, clock: Time, cause: Cause) {

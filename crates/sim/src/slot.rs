@@ -78,7 +78,7 @@ impl<P: Protocol, H> Slot<P, H> {
         throttled.unwrap_or(kinds[self.access as usize])
     }
 
-    /// Returns whether the peer has left for good by `now`.
+    /// Returns whether the peer has left permanently by `now`.
     pub(crate) fn has_left(&self, now: Time) -> bool
     where
         H: Host<P>,

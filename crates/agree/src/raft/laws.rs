@@ -271,6 +271,7 @@ impl Safety {
     }
 }
 
+/// Checks the Log Matching property for the logs of two servers.
 fn match_logs(peer: Peer, raft: &Raft, other: &Raft) -> Result<(), Broken> {
     let own = raft.log();
     let others = other.log();

@@ -54,8 +54,8 @@ impl Options {
     }
 }
 
-/// The end of the minimum election timeout after the leader's last message. A server without
-/// options keeps none, so that the model checker has fewer states to visit.
+/// The end of the minimum election timeout after the leader's last message. It is `None` on a
+/// server without options, so that the model checker has fewer states to visit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lease(Option<Time>);
 
@@ -77,8 +77,9 @@ impl Raft {
         self
     }
 
-    /// Turns PreVote on or off, before the server starts: it begins a term only if a majority has
-    /// lost its leader too, and would vote for it. The server keeps the option across restarts.
+    /// Turns PreVote on or off, before the server starts: the server begins a new term only if a
+    /// majority of servers also have no live leader, and would vote for this server. The server
+    /// keeps the option across restarts.
     ///
     /// Use it with [CheckQuorum](Self::with_check_quorum), or the last follower of a leader without
     /// a majority can refuse every pre-vote.
@@ -89,8 +90,9 @@ impl Raft {
     }
 
     /// Makes the requests of [PreVote](Self::with_pre_vote) name the next term, as in etcd, instead
-    /// of 0. A refusal then tells the current term, and a late grant counts for no later request.
-    /// Read that term with [`Message::pre_vote_term`]. The server keeps the option across restarts.
+    /// of 0. A refusal then carries the current term, and a delayed grant is not counted towards a
+    /// request for a later term. Read that term with [`Message::pre_vote_term`]. The server keeps
+    /// the option across restarts.
     #[must_use]
     pub fn with_pre_vote_terms(mut self, is_on: bool) -> Self {
         self.options.has_pre_vote_terms = is_on;
@@ -131,7 +133,8 @@ impl Raft {
     }
 
     /// Returns whether a request for votes in `term` must not depose the leader (section 4.2.3).
-    /// Only with CheckQuorum is a leader that still sends known to have a majority.
+    /// This requires CheckQuorum: without it, a leader that still sends heartbeats may have lost
+    /// its majority.
     pub(super) fn protects_leader(&self, term: u64, cx: &Cx<'_, Self>) -> bool {
         self.options.has_check_quorum && term > self.term && self.has_live_leader(cx)
     }

@@ -61,7 +61,8 @@ impl Node {
         }
     }
 
-    /// Sets aside the half of the zone that contains `point`, if there is one.
+    /// Splits this node's zone, and assigns the half that contains `point` to `newcomer`. Does
+    /// nothing if the zone does not contain the point or is too small to split.
     fn split(&mut self, newcomer: Peer, point: &[f64], cx: &mut Cx<'_, Self>) {
         let can_split = |zone: &&Zone| zone.contains(point) && zone.volume() > SMALLEST_ZONE;
         let Some(zone) = self.zone.as_ref().filter(can_split) else {

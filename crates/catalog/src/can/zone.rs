@@ -70,6 +70,7 @@ impl Zone {
         self.sides().map(|(low, high)| low.midpoint(high)).collect()
     }
 
+    /// Iterates over the zone's `(low, high)` bounds on each axis.
     fn sides(&self) -> impl Iterator<Item = (f64, f64)> {
         self.low.iter().copied().zip(self.high.iter().copied())
     }

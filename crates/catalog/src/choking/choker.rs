@@ -5,9 +5,10 @@
 //! uploaded the most. Other peers give no such slot to a neighbour that has sent nothing in the
 //! last minute.
 //!
-//! By those rules no peer would give first, and a newcomer, which has nothing to offer, would
+//! By those rules no peer would upload first, and a newcomer, which has nothing to offer, would
 //! starve. One more slot, the *optimistic unchoke*, therefore rotates every thirty seconds,
-//! whatever the neighbours give. Free riders depend on it, and the classic mistake is to omit it.
+//! regardless of what the neighbours upload. Free riders depend on it, and the classic mistake is
+//! to omit it.
 //!
 //! A peer thus uploads to as many as five neighbours. BitTorrent's specification (BEP 3) allows
 //! four: it counts an interested optimistic neighbour as one of them.
@@ -133,6 +134,7 @@ impl Client {
         (regular, others.clone().find(keeps_slot).or(next))
     }
 
+    /// Returns the neighbours whose choking state is `slot`.
     pub(super) fn in_slot(&self, slot: Slot) -> Vec<Peer> {
         let all = self.neighbours.iter();
         let holders = all.filter(|(_, neighbour)| neighbour.account.slot == slot);

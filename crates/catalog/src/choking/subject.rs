@@ -157,7 +157,8 @@ fn upload_slots(peers: &Peers<'_, Client>) -> Verdict {
     Ok(())
 }
 
-/// The wait is counted in the uploader's own rounds, so the bound holds under any faults.
+/// Checks that no neighbour without pieces stays choked for too long. Its wait is counted in the
+/// uploader's own rounds, so the bound holds under any faults.
 fn no_starvation(peers: &Peers<'_, Client>) -> Verdict {
     for (peer, client) in peers.iter().map(|shown| (shown.peer, shown.protocol)) {
         let limit = ROTATION * client.neighbours.len() as u64;

@@ -39,12 +39,13 @@ struct Crossing {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Direction {
+    /// The packet enters the mix.
     In,
-    /// To a mix of the next layer.
+    /// The packet leaves for a mix of the next layer.
     On,
-    /// From the last layer.
+    /// The packet leaves the last layer.
     Out,
-    /// To a mix that it never reaches.
+    /// The packet leaves for a mix that it never reaches.
     Lost,
 }
 
@@ -52,7 +53,7 @@ enum Direction {
 pub(super) struct Observer {
     /// The crossings in chronological order.
     crossings: Vec<Crossing>,
-    /// The crossings with which the tagged messages enter.
+    /// The indices of the crossings with which the tagged messages enter.
     tagged: Vec<usize>,
 }
 
@@ -78,16 +79,17 @@ impl Observer {
         Self { crossings, tagged }
     }
 
-    /// Returns the mean entropy of the tagged messages in bits, up to the first that the end of the
-    /// run cuts short. Of the later ones only the fast would count, which would bias the mean.
+    /// Returns the mean entropy of the tagged messages in bits, stopping at the first message that
+    /// may still be in the mixnet when the run ends. Of the later messages, only those with short
+    /// delays could be included, which would bias the mean.
     pub(super) fn mean_entropy(&self, corrupt: &[Peer]) -> Option<f64> {
         let tagged = self.tagged.iter();
         let distributions = tagged.map_while(|entry| self.follow(*entry, corrupt));
         mean(distributions.filter_map(|distribution| entropy(&distribution)))
     }
 
-    /// Returns the probabilities of the packets that leave the last layer, or `None` if the run
-    /// ends first.
+    /// Returns, for each packet that leaves the last layer, the probability that it is the message
+    /// that enters at the crossing `entry`. Returns `None` if the run ends first.
     fn follow(&self, entry: usize, corrupt: &[Peer]) -> Option<Vec<f64>> {
         let mut packets = BTreeMap::from([(self.crossings[entry].path, 1.0)]);
         let mut pools: BTreeMap<Peer, f64> = BTreeMap::new();
@@ -186,7 +188,8 @@ mod tests {
 
     #[test]
     fn a_message_hides_among_the_packets_that_it_meets_in_honest_mixes() {
-        // The message meets a packet in the first mix, and that one meets a third in the last.
+        // The message shares the first mix's pool with a second packet, which shares the last mix's
+        // pool with a third.
         let paths = [
             path(true, [1, 3, 4, 5]),
             path(false, [2, 10, 11, 20]),

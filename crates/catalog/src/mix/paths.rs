@@ -72,6 +72,7 @@ pub(super) fn of(seen: &Seen<'_, Mixnet>, mixes: u32) -> Vec<Path> {
 }
 
 impl Path {
+    /// Traces the packet `id` from link to link, and fills in `hops` and `received`.
     fn follow(
         &mut self,
         mut id: u64,

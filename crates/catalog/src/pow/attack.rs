@@ -1,4 +1,4 @@
-//! Two attacks that mine a private fork and publish it when that pays.
+//! Two attacks that mine a private fork and publish it when that is profitable.
 //!
 //! **Selfish mining** is algorithm 1 of Eyal and Sirer, *Majority is not Enough* (2014). The
 //! attacker reveals blocks only to make honest ones stale. It earns more than its share α of the
@@ -55,9 +55,10 @@ impl Attacker {
         }
     }
 
-    /// Returns the transaction for the attacker's next block. The first block of a fork takes a new
-    /// coin after `last_coin`, the last that its chain spends. `last_coin` is lazy, because it
-    /// walks the whole chain if that has no transactions.
+    /// Returns the transaction for the attacker's next block. The first block of a fork spends a
+    /// new coin, numbered above `last_coin`, the last coin spent in the attacker's chain.
+    /// `last_coin` is evaluated lazily, because it scans the whole chain if there are no
+    /// transactions.
     pub(super) fn spend(&self, last_coin: impl FnOnce() -> u64) -> Option<Spend> {
         let starts_fork = self.attack == Attack::DoubleSpend && self.withheld.is_empty();
         starts_fork.then(|| Spend {
@@ -85,7 +86,8 @@ impl Attacker {
         }
     }
 
-    /// Reacts to an honest block. Returns whether to leave `tip` for it.
+    /// Reacts to an honest block. Returns whether the attacker abandons its own `tip` and mines on
+    /// `block` instead.
     pub(super) fn on_block(&mut self, block: Block, tip: Block, cx: &mut Cx<'_, Miner>) -> bool {
         if block.height <= self.public {
             return false;

@@ -39,7 +39,7 @@ pub enum Frame<M> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Control {
-    /// Asks for a link. A station without room does not answer.
+    /// Asks for a link. A station that has its maximum number of inbound links does not answer.
     Connect,
     /// Confirms a link.
     Accept,

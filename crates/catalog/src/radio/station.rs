@@ -4,8 +4,9 @@
 //!
 //! | input | without a link | with a link |
 //! |---|---|---|
-//! | scan | `CONNECT`, if in range and there is room | closes it, if out of range |
-//! | `CONNECT` | opens it and sends `ACCEPT`, if there is room | the same, after closing it: the other end has lost it |
+//! | scan | `CONNECT`, if in range and under the link limit | closes it, if out of range |
+//! | `CONNECT` | opens it and sends `ACCEPT`, if under the link limit | the same, after closing the
+//! stale link |
 //! | `ACCEPT`, packet | opens it if dialled in this scan; else `DISCONNECT` | delivers the packet |
 //! | `DISCONNECT`, unreachable | nothing | closes it |
 
@@ -159,6 +160,7 @@ impl<P: Linked> Station<P> {
         here.at.distance(there.at) <= cx.config().range
     }
 
+    /// Returns the number of links in which this station has `role`.
     fn count(&self, role: Role) -> usize {
         self.links.values().filter(|own| **own == role).count()
     }
@@ -212,8 +214,8 @@ impl<P: Linked> Station<P> {
         }
     }
 
-    /// Hands the first frame to the network. Like a real link, one that has gone out of range is
-    /// noticed when it is used.
+    /// Passes the first queued frame to the network, or closes the link if the receiver has moved
+    /// out of range. A real radio also detects a broken link when it transmits.
     fn transmitted(&mut self, cx: &mut Cx<'_, Self>) {
         match self.queue.pop_front() {
             Some((to, frame)) if self.reaches(to, cx) => cx.send(to, frame),

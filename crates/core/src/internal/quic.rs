@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-/// A connection is closed after this much silence.
+/// A connection is closed if nothing is received on it for this long.
 pub const IDLE_TIMEOUT_MS: u32 = 10_000;
 /// The maximum duration of a handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);

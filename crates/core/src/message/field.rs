@@ -151,6 +151,7 @@ pub fn validate(body: &[u8]) -> Result<()> {
     last(body, |_| false).map(drop)
 }
 
+/// Returns the last field of `body` whose number matches `is_wanted`.
 fn last(body: &[u8], is_wanted: impl Fn(u32) -> bool) -> Result<Option<(u32, FieldValue<'_>)>> {
     let mut found = None;
     let mut fields = FieldReader::new(body);

@@ -68,7 +68,8 @@ impl Show<'_> {
         self.draw("ring_mark", name, "", &values);
     }
 
-    /// Draws the clockwise arc that this peer owns: the whole ring if the two turns are equal.
+    /// Draws the clockwise arc that this peer owns: the whole ring if `start` equals `end`. Both
+    /// are fractions of a full circle.
     #[track_caller]
     pub fn ring_arc(&mut self, name: &str, start: f64, end: f64) {
         let values = [("start", start.into()), ("end", end.into())];

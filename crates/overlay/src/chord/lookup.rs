@@ -117,8 +117,8 @@ impl Lookup {
 
     /// Adopts the fallback owners once every closer candidate has been queried.
     ///
-    /// The key's closest predecessor knows its successors best. If it has failed, the next closest
-    /// peer's list is used.
+    /// The key's closest predecessor has the most accurate list of the key's successors. If that
+    /// peer has failed, the next closest peer's list is used.
     pub(super) fn adopt_fallback(&mut self, known: Acquaintances<'_>) {
         let Some((reporter_distance, _)) = self.after else {
             return;

@@ -137,7 +137,8 @@ impl Recursive {
         }
     }
 
-    /// Refreshes the next bucket. After the last far bucket, looks up this peer's own key.
+    /// Refreshes the next bucket, farthest first. On reaching the closest non-empty bucket, looks
+    /// up this peer's own key.
     pub(super) fn refresh_bucket(&mut self, cx: &mut Cx<'_, Self>) {
         let position = Position::of(cx);
         let last = self.table.last();

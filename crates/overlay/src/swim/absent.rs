@@ -41,7 +41,7 @@ impl Absent {
     }
 }
 
-/// The index follows from the members, which are hashed already.
+/// Hashes nothing: the index is derived from `Swim::members`, which is hashed already.
 impl Hash for Absent {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

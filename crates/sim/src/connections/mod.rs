@@ -46,7 +46,7 @@ pub(crate) struct Transmission {
     /// lags behind the clock by the time spent in the uplink, so that a burst keeps its spacing.
     dial: Dial,
     waited: Time,
-    /// When it stops waiting for handshakes, even if later messages have dialled again.
+    /// When the message stops waiting for handshakes, even if later messages have dialled again.
     deadline: Time,
     /// The number of round-trip samples of the connection.
     samples: u8,
@@ -62,7 +62,7 @@ pub(crate) struct Connections {
     len_after_sweep: usize,
 }
 
-/// The default is a closed connection.
+/// One end's state of a connection. The default is a closed connection.
 #[derive(Clone, Copy, Default)]
 struct Connection {
     handshake: Handshake,
@@ -217,7 +217,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         }
     }
 
-    /// Returns whether `peer` has come back while `me` was waiting for a dial to time out.
+    /// Returns whether `peer` has sent a message that arrived while `me` was waiting for a dial to
+    /// time out.
     pub(crate) fn has_reconnected(&mut self, me: Peer, peer: Peer) -> bool {
         let now = self.shard.now;
         let connections = self.shard.expect_slot(me).connections.as_mut();

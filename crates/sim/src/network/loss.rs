@@ -205,7 +205,7 @@ mod tests {
             let lost =
                 history(loss, seed).iter().filter(|(_, lost)| *lost).count() as f64 / N as f64;
             // The variance of the mean of a chain: that of independent draws, and the covariances
-            // of the state, which fade by `memory` a step.
+            // of the state, which decay by the factor `memory` per step.
             let rate = loss.rate();
             let bad = to_bad / (to_bad + to_good);
             let memory = 1.0 - to_bad - to_good;

@@ -64,8 +64,8 @@ pub(crate) fn quantile(p: f64) -> f64 {
         let r = CENTRE * CENTRE - q * q;
         return q * polynomial(&A, r) / polynomial(&B, r);
     }
-    // Beyond r = 5, one draw in seventy billion, the polynomials no longer hold: those draws are
-    // cut off there.
+    // The approximation is not valid beyond r = 5 (one sample in seventy billion), so r is clamped
+    // to 5.
     let r = libm::sqrt(-libm::log(p.min(1.0 - p))).min(5.0) - 1.6;
     (polynomial(&C, r) / polynomial(&D, r)).copysign(q)
 }

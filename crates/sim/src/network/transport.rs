@@ -30,7 +30,7 @@ pub(crate) const PAYLOAD: u64 = 1418;
 pub(crate) const ACKNOWLEDGEMENT: f64 = (55.0 + 12.0) / 2.0;
 /// A connection on which nothing is acknowledged for this long is closed.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_millis(quic::IDLE_TIMEOUT_MS as u64);
-/// A receiver may hold an acknowledgement back for this long.
+/// A receiver may delay an acknowledgement by this long (`max_ack_delay`).
 const ACK_DELAY: Duration = Duration::from_millis(25);
 
 /// The time until a lost packet of the QUIC handshake is retransmitted: three times the node's
@@ -81,8 +81,8 @@ impl Transport {
         probe.min(since + IDLE_TIMEOUT).max(now)
     }
 
-    /// Returns the minimum time to detect that a peer is down. A machine refuses a TCP connection,
-    /// but ignores QUIC packets.
+    /// Returns the minimum time to detect that a peer is down. A closed port resets a TCP
+    /// connection at once, whereas QUIC has to time out.
     pub(crate) fn detection(self, is_connected: bool) -> Duration {
         match self {
             Transport::Ideal => Duration::ZERO,
@@ -132,8 +132,8 @@ impl Attempts {
         }
     }
 
-    /// Draws one transmission. Returns the time until the next, zero if none is needed, and `None`
-    /// if the connection times out first.
+    /// Samples the outcome of one transmission. Returns the time until the retransmission, zero if
+    /// none is needed, and `None` if the connection times out first.
     pub(crate) fn next(
         &mut self,
         loss: f64,

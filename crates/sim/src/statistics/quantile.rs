@@ -123,8 +123,8 @@ mod tests {
         assert!(normal_quantile(0.5).abs() < 1e-12);
     }
 
-    /// As in any statistical table. One degree of freedom is Cauchy's distribution, very many are
-    /// the normal one.
+    /// The expected values are those of standard tables. With one degree of freedom, Student's t is
+    /// the Cauchy distribution; with very many, it approaches the normal distribution.
     #[test]
     fn quantiles_of_students_t_are_those_of_the_tables() {
         let table = [

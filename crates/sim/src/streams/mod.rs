@@ -92,7 +92,7 @@ pub(crate) enum StreamEvent {
     Moved { key: usize, bytes: u64 },
     /// The last byte of a message has left, and arrives at this time.
     Left(Item, Time),
-    /// The message with this key has outlasted a fault that dropped every packet.
+    /// The message with this key has survived a fault that dropped every packet.
     SurvivedOutage { key: usize, fault: &'static str },
     /// The connection has closed before a message had left.
     Lost(Item, DropCause),

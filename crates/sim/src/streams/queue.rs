@@ -26,7 +26,8 @@ use crate::world::Route;
 /// The minimum delay of a full buffer.
 const SMALLEST_BUFFER: Duration = Duration::from_millis(50);
 
-/// The default is the queue of a link with spare capacity.
+/// The delay and the loss rate of a router's queue. The default is the queue of a link with spare
+/// capacity.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Queue {
     /// The delay after a loss.
@@ -87,6 +88,7 @@ pub(super) fn mean_delay(round_trip: Duration) -> Duration {
     shortest / 2 + longest / 2
 }
 
+/// Returns the queueing delay just after a loss, and that of the full buffer.
 fn delays(round_trip: Duration) -> [Duration; 2] {
     let buffer = round_trip.max(SMALLEST_BUFFER);
     let after_loss = round_trip.saturating_add(buffer).mul_f64(BETA);

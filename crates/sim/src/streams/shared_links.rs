@@ -9,7 +9,7 @@ use crate::network::flow::Direction;
 use crate::network::transport::{ACKNOWLEDGEMENT, MIN_PACKETS, PACKET};
 use crate::world::Route;
 
-/// A flow of at most these bytes fits into the smallest window, and causes no standing queue.
+/// A flow of at most this many bytes fits into the smallest window, and causes no standing queue.
 pub(super) const SMALL: u64 = MIN_PACKETS as u64 * PACKET;
 
 /// The state that all streams share.
@@ -31,7 +31,7 @@ impl SharedLinks {
     }
 
     /// Charges the acknowledgements of a flow's `bytes` to the saturated links on its return path.
-    /// As part of the flow itself, they would couple the rates of a whole swarm.
+    /// Modelling acknowledgements as part of the flow would couple the rates of a whole swarm.
     pub(super) fn acknowledge(&mut self, now: Time, (from, to): Pair, bytes: u64) {
         let bytes = (bytes as f64 / PACKET as f64 * ACKNOWLEDGEMENT) as u64;
         for link in [(to, Direction::Up), (from, Direction::Down)] {

@@ -38,7 +38,7 @@ pub(super) struct Stream {
     window: Window,
     /// The queues that other streams caused on the path of the latest segment.
     forward_queue: Queue,
-    /// The end of the handshakes, or their next attempt. Nothing is sent before.
+    /// When the handshakes complete, or are next retried. Nothing is sent before this time.
     connected: Time,
     /// The latest handshake state of its connection.
     dial: Dial,
@@ -380,7 +380,7 @@ impl Stream {
         }
     }
 
-    /// Ends the running segment where it is.
+    /// Cancels the running segment. The bytes that it has transmitted so far count as sent.
     pub(super) fn interrupt(&mut self, now: Time, shared_links: &mut SharedLinks) {
         self.offset = self.position(shared_links.flows.cancel(now, self.id()));
         self.segment = None;
@@ -393,7 +393,7 @@ impl Stream {
             .map_or(self.offset, |segment| segment.end.min(self.offset + bytes))
     }
 
-    /// Returns the cause of the outage that holds up a message.
+    /// Returns the cause of the outage that has stalled the stream, if any.
     pub(super) fn stalled_by(&self) -> Option<DropCause> {
         self.stalled
             .and(self.path.outage)

@@ -28,6 +28,7 @@ const MSS: f64 = PAYLOAD as f64;
 pub(super) enum Window {
     /// [`Transport::window`](crate::Transport::window) alone applies.
     SlowStart {
+        /// The number of round trips so far in which the stream has saturated a link.
         full_rounds: f64,
     },
     Steady {
@@ -39,18 +40,18 @@ pub(super) enum Window {
 /// The round-trip times of a segment, in seconds.
 #[derive(Clone, Copy)]
 pub(super) struct RoundTripTimes {
-    /// Without queues.
+    /// The RTT without any queueing delay.
     pub(super) min_rtt: f64,
-    /// With the queues that its acknowledgements meet.
+    /// `min_rtt` plus the queueing delay of the acknowledgements on the return path.
     pub(super) acknowledged: f64,
-    /// With its own queue too, if it fills a link.
+    /// `acknowledged` plus the queueing delay that the segment causes if it saturates a link.
     pub(super) full: f64,
 }
 
-/// A segment that has left.
+/// The measurements of a completely transmitted segment.
 pub(super) struct Sample {
     pub(super) rtts: RoundTripTimes,
-    /// The window that it was allowed.
+    /// The congestion window with which the segment was sent.
     pub(super) window: f64,
     /// Its size, including retransmissions.
     pub(super) bytes: f64,
@@ -95,7 +96,8 @@ impl Window {
             Self::Steady { model, reno } => {
                 let measured = STEADY_GAIN * bdp;
                 *model = if !is_full && rtts.growth() > 1.0 {
-                    // Only what was in use can grow: another cap may have limited the segment.
+                    // Growth starts from the window that the segment used, which flow control or
+                    // heavy loss may have kept below `model` and `reno`.
                     model.max(*reno).min(sample.window)
                         * libm::pow(rtts.growth(), count.min(ROUNDS))
                 } else {

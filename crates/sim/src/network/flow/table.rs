@@ -42,7 +42,8 @@ pub(super) struct SharedLink {
     pub(super) rate: Option<u64>,
     /// Whether the link may be a flow's bottleneck. Changes spread only through such links.
     pub(super) is_full: bool,
-    /// Whether it was full when rates were last computed. Unlike `is_full`, this is never a guess.
+    /// Whether it was full when rates were last computed. By contrast, `is_full` is also set
+    /// provisionally, before a computation.
     pub(super) was_full: bool,
     /// The indices of its flows, in no particular order. A link without flows is a free slot.
     pub(super) flows: Vec<u32>,

@@ -71,7 +71,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Adds up the areas instead of drawing: exact up to the rounding of 2⁻³² a column.
+        /// Sums each outcome's area in the table instead of sampling, which is exact up to a
+        /// rounding error of 2⁻³² per column.
         #[test]
         fn every_choice_has_the_area_of_its_weight(weights in proptest::collection::vec(0u32..1_000_000, 1..200)) {
             prop_assume!(weights.iter().any(|w| *w > 0));

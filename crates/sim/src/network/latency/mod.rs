@@ -168,7 +168,7 @@ impl Latency {
             Latency::Normal {
                 mean, deviation, ..
             } => Some(in_nanos(*mean) + in_nanos(*deviation) * quantile(p)),
-            // An absurd sigma gives an absurd latency, not a panic.
+            // A huge sigma cannot cause a panic: the conversion to a `Duration` saturates.
             Latency::LogNormal { median, sigma, .. } => {
                 Some(in_nanos(*median) * libm::exp(sigma * quantile(p)))
             }
