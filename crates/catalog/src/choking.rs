@@ -71,7 +71,7 @@ pub(crate) struct Client {
 struct Neighbour {
     pieces: Bitfield,
     /// Whether the neighbour has unchoked this peer.
-    is_serving: bool,
+    has_unchoked_us: bool,
     /// The piece requested from the neighbour, and the round of the request.
     request: Option<(u32, u64)>,
     account: Account,
@@ -143,8 +143,8 @@ impl Protocol for Client {
             }
             Packet::Have { piece } | Packet::Piece { piece } if piece as usize >= count => {}
             Packet::Have { piece } => neighbour.pieces.insert(piece),
-            Packet::Choke => (neighbour.is_serving, neighbour.request) = (false, None),
-            Packet::Unchoke => neighbour.is_serving = true,
+            Packet::Choke => (neighbour.has_unchoked_us, neighbour.request) = (false, None),
+            Packet::Unchoke => neighbour.has_unchoked_us = true,
             Packet::Request { .. } if neighbour.account.slot == Slot::Choked => {
                 cx.send(from, Packet::Choke);
             }
@@ -264,7 +264,7 @@ impl Client {
     fn request(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let all = self.neighbours.values();
         let neighbour = &self.neighbours[&peer];
-        if !neighbour.is_serving || neighbour.request.is_some() {
+        if !neighbour.has_unchoked_us || neighbour.request.is_some() {
             return;
         }
         let requested = all.clone().filter_map(|it| Some(it.request?.0));

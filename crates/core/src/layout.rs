@@ -198,9 +198,14 @@ impl<'a> Dissector<'a> {
     /// Adds the field at `at`. Returns its end offset, or `None` if it is malformed.
     fn field(&mut self, at: usize, end: usize, format: &Format, depth: usize) -> Option<usize> {
         let tag = self.tag(at, end)?;
-        let known = format.0.iter().find(|known| known.0 == tag.number);
-        let name = known.map_or(Name::Unknown(tag.number), |known| Name::Field(known.1));
-        let holds = known.map(|known| known.2);
+        let known = format
+            .0
+            .iter()
+            .find(|Known(number, ..)| *number == tag.number);
+        let name = known.map_or(Name::Unknown(tag.number), |&Known(_, name, _)| {
+            Name::Field(name)
+        });
+        let holds = known.map(|&Known(_, _, field_type)| field_type);
         match tag.kind {
             0 => {
                 let (number, next) = self.varint(tag.value, end)?;

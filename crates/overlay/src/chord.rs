@@ -173,7 +173,7 @@ impl Discovery for Chord {
     const NAME: &'static str = "chord";
     const FINDING: &'static [&'static str] = &["ASK", "ANSWER"];
     // Fault injection: a Byzantine peer names itself as the only provider.
-    const FALSE_HOLDER: Option<fn(&mut Message, Peer) -> bool> = Some(|message, liar| {
+    const FALSE_HOLDER: Option<fn(&mut Message, Peer) -> bool> = Some(|message, attacker| {
         let Message::Answer {
             finds: true,
             holders,
@@ -182,7 +182,7 @@ impl Discovery for Chord {
         else {
             return false;
         };
-        core::mem::replace(holders, vec![liar]) != [liar]
+        core::mem::replace(holders, vec![attacker]) != [attacker]
     });
     type Wire = Wire;
 

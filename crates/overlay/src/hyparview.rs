@@ -108,8 +108,10 @@ const MAX_MISSED: u32 = 3;
 /// The maximum number of `Disconnect` messages from non-neighbours that start a search for
 /// neighbours between two heartbeats.
 const MAX_STALE_DISCONNECTS: u32 = 3;
-/// The numbers of active and passive entries in a shuffle.
-const SHUFFLE_SIZES: (usize, usize) = (3, 4);
+/// The number of entries from the active view in a shuffle.
+const SHUFFLE_ACTIVE: usize = 3;
+/// The number of entries from the passive view in a shuffle.
+const SHUFFLE_PASSIVE: usize = 4;
 /// The maximum length of a list of peers in a message.
 const MAX_LIST_LEN: usize = 20;
 /// The maximum number of bootstrap contacts kept.
@@ -434,8 +436,8 @@ impl HyParView {
         let Some(next) = others.pop() else {
             return;
         };
-        others.truncate(SHUFFLE_SIZES.0);
-        self.last_shuffled = self.sample(SHUFFLE_SIZES.1, cx);
+        others.truncate(SHUFFLE_ACTIVE);
+        self.last_shuffled = self.sample(SHUFFLE_PASSIVE, cx);
         others.extend(&self.last_shuffled);
         let shuffle = Message::Shuffle {
             asker: cx.me(),

@@ -367,7 +367,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Returns the current rates and route of a stream, and the outage that blocks it, if any.
     fn path(&self, (from, to): Pair) -> Path {
         let route = self.world.route(from, to);
-        let lasting = |timeout, cause| Outage {
+        let indefinite = |timeout, cause| Outage {
             until: Time::MAX,
             timeout,
             cause,
@@ -377,8 +377,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             true => IDLE_TIMEOUT,
             false => self.crash_timeout(route.round_trip),
         };
-        let down = |cause| lasting(timeout, cause);
-        let thawed = self.frozen_until(from).max(self.frozen_until(to));
+        let down = |cause| indefinite(timeout, cause);
+        let freeze_end = self.frozen_until(from).max(self.frozen_until(to));
         let outage = if self.shard.slot(to).is_none() {
             Some(down(DropCause::NoSuchPeer))
         } else if !self.is_up(from) {
@@ -386,13 +386,13 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         } else if !self.is_up(to) {
             Some(down(DropCause::PeerDown))
         } else if route.is_cut {
-            Some(lasting(IDLE_TIMEOUT, DropCause::Fault))
+            Some(indefinite(IDLE_TIMEOUT, DropCause::Fault))
         } else if route.loss >= 1.0 {
-            Some(lasting(IDLE_TIMEOUT, DropCause::Loss))
+            Some(indefinite(IDLE_TIMEOUT, DropCause::Loss))
         } else {
-            (self.shard.now < thawed).then_some(Outage {
-                until: thawed,
-                ..lasting(IDLE_TIMEOUT, DropCause::Closed)
+            (self.shard.now < freeze_end).then_some(Outage {
+                until: freeze_end,
+                ..indefinite(IDLE_TIMEOUT, DropCause::Closed)
             })
         };
         Path {

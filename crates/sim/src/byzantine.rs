@@ -143,14 +143,15 @@ impl<P: Protocol<Message: Send + 'static>> Adversary<P> for Replay<P::Message> {
         let Effect::Send { to, message } = effect else {
             return out.push(effect);
         };
-        if self.replayed.0 != out.at.as_secs() {
-            self.replayed = (out.at.as_secs(), 0);
+        let (second, count) = &mut self.replayed;
+        if *second != out.at.as_secs() {
+            (*second, *count) = (out.at.as_secs(), 0);
         }
-        if self.replayed.1 < MAX_REPLAYS_PER_SECOND
+        if *count < MAX_REPLAYS_PER_SECOND
             && let (Some((_, old)), Some((other, _))) =
                 (rng.pick(&self.history), rng.pick(&self.history))
         {
-            self.replayed.1 += 1;
+            *count += 1;
             out.push(Effect::Send {
                 to: *other,
                 message: old.clone(),

@@ -243,8 +243,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     }
 
     /// Freezes `peer`: it handles no input for `duration`.
-    pub(crate) fn freeze(&mut self, peer: Peer, lasting: Duration) {
-        let until = self.shard.now + lasting;
+    pub(crate) fn freeze(&mut self, peer: Peer, duration: Duration) {
+        let until = self.shard.now + duration;
         let condition = self.condition(peer);
         condition.busy_until = condition.busy_until.max(until);
         condition.frozen_until = condition.frozen_until.max(until);

@@ -221,7 +221,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         } else if self.must_queue(from, Direction::Up) {
             self.reserve_copy(&mut queued);
             queued.transmission = self
-                .connects(&queued)
+                .needs_connection(&queued)
                 .then(|| self.begin_transmission(&queued));
             self.queue(from, Direction::Up, queued);
         } else {
@@ -259,7 +259,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     /// Handles a packet that has passed its sender's uplink or has waited for its connection. It
     /// may have to wait for a handshake or another retransmission.
     pub(crate) fn leave_uplink(&mut self, mut queued: Queued<P>) {
-        if !self.connects(&queued) {
+        if !self.needs_connection(&queued) {
             return self.transmit(queued);
         }
         match self.connection_delay(&mut queued) {
@@ -270,7 +270,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     }
 
     /// Returns whether a packet needs a connection, and no partition keeps it from dialling.
-    fn connects(&self, queued: &Queued<P>) -> bool {
+    fn needs_connection(&self, queued: &Queued<P>) -> bool {
         self.world.transport != Transport::Ideal && !self.faults_of(queued, 0).cut
     }
 

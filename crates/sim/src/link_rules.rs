@@ -233,7 +233,7 @@ mod tests {
         link_rules.set(RuleId(4), rule(some, PeerSet::All, LinkFault::Loss(0.5)));
         assert!(
             !link_rules.is_unaffected(Peer(8), Peer(9)),
-            "a rule is about everybody"
+            "a global rule affects every pair of peers"
         );
         let there = link_rules.faults_for(Peer(1), Peer(3), LinkFaults::default());
         assert!(there.cut && there.delay == Duration::from_millis(5) && there.loss == 0.75);

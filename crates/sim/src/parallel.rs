@@ -221,7 +221,10 @@ impl<P: Protocol, H: Host<P>> Coordinator<P, H> {
 
     /// Runs one thread's shards, window by window, until no window is left.
     fn work(&self, world: &World<P>, thread: usize, own_shards: &mut [Shard<P, H>]) {
-        let mut log = Journal::new(FilteringRecorder(world.record_filter, Vec::new()));
+        let mut log = Journal::new(FilteringRecorder {
+            filter: world.record_filter,
+            records: Vec::new(),
+        });
         let [mut exchange, mut following] = self.exchanges.each_ref();
         while let Some(end) = self.synchronise(exchange, thread, own_shards) {
             core::mem::swap(&mut exchange, &mut following);
@@ -237,7 +240,7 @@ impl<P: Protocol, H: Host<P>> Coordinator<P, H> {
                 exchange.has_panicked.store(true, Relaxed);
             }
         }
-        lock(&self.filtered).append(&mut log.recorder.1);
+        lock(&self.filtered).append(&mut log.recorder.records);
     }
 
     /// Exchanges the events between the shards, and returns the end of the next window, if any.

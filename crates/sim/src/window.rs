@@ -170,16 +170,19 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 /// The recorder of one thread. It is off without a record filter.
-pub(crate) struct FilteringRecorder(pub(crate) Option<Sieve>, pub(crate) Vec<Record>);
+pub(crate) struct FilteringRecorder {
+    pub(crate) filter: Option<Sieve>,
+    pub(crate) records: Vec<Record>,
+}
 
 impl Recorder for FilteringRecorder {
     fn wants(&self) -> Capture {
-        self.0.map_or(Capture::Off, |_| Capture::Operations)
+        self.filter.map_or(Capture::Off, |_| Capture::Operations)
     }
 
     fn record(&mut self, record: &Record) {
-        if self.0.is_some_and(|passes| passes(record)) {
-            self.1.push(record.clone());
+        if self.filter.is_some_and(|passes| passes(record)) {
+            self.records.push(record.clone());
         }
     }
 }

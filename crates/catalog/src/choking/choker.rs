@@ -47,7 +47,7 @@ pub(super) struct Account {
     /// Pieces sent to the neighbour, in the same two rounds.
     sent: [u32; 2],
     /// Rounds until the neighbour counts as snubbing this peer. Zero until it sends a piece.
-    credit: u64,
+    rounds_until_snubbing: u64,
     /// Consecutive rounds in which the neighbour was interested and stayed choked.
     pub(super) waited: u64,
 }
@@ -55,7 +55,7 @@ pub(super) struct Account {
 impl Account {
     pub(super) fn count_received(&mut self) {
         self.received[0] += 1;
-        self.credit = SNUBBING;
+        self.rounds_until_snubbing = SNUBBING;
     }
 
     pub(super) fn count_sent(&mut self) {
@@ -68,7 +68,7 @@ impl Account {
             slot,
             received: [0, self.received[0]],
             sent: [0, self.sent[0]],
-            credit: self.credit.saturating_sub(1),
+            rounds_until_snubbing: self.rounds_until_snubbing.saturating_sub(1),
             waited: if waits { self.waited + 1 } else { 0 },
         };
     }
@@ -118,7 +118,7 @@ impl Client {
 
         let is_seed = self.pieces.len() == cx.config().pieces;
         let mut regular = interested.clone();
-        regular.retain(|peer| is_seed || account(peer).credit > 0);
+        regular.retain(|peer| is_seed || account(peer).rounds_until_snubbing > 0);
         regular.sort_by_cached_key(|peer| {
             let Account { sent, received, .. } = account(peer);
             Reverse(if is_seed { sent } else { received }.iter().sum::<u32>())

@@ -42,7 +42,7 @@ enum Direction {
     /// The packet enters the mix.
     In,
     /// The packet leaves for a mix of the next layer.
-    On,
+    Forwarded,
     /// The packet leaves the last layer.
     Out,
     /// The packet leaves for a mix that it never reaches.
@@ -107,7 +107,9 @@ impl Observer {
                 *pool -= probability;
             }
             match crossing.direction {
-                Direction::In | Direction::On => _ = packets.insert(crossing.path, probability),
+                Direction::In | Direction::Forwarded => {
+                    _ = packets.insert(crossing.path, probability)
+                }
                 Direction::Lost => inside -= probability,
                 Direction::Out => {
                     inside -= probability;
@@ -128,7 +130,7 @@ fn crossings(paths: &[Path]) -> Vec<Crossing> {
         for (layer, hop) in (1..).zip(hops) {
             let departure = match layer {
                 LAYERS => Direction::Out,
-                _ if layer < hops.len() => Direction::On,
+                _ if layer < hops.len() => Direction::Forwarded,
                 _ => Direction::Lost,
             };
             let both = [(hop.arrived, Direction::In), (hop.left, departure)];

@@ -120,16 +120,16 @@ impl<P: Linked> Station<P> {
         if self.shown.is_none_or(|shown| shown.to != course.to) {
             self.shown = Some(course);
         }
-        let lost = self.links().filter(|peer| !self.reaches(*peer, cx));
+        let lost = self.links().filter(|peer| !self.is_in_range(*peer, cx));
         for peer in lost.collect::<Vec<_>>() {
             self.close(peer, cx);
         }
         self.dialled.clear();
-        let room = cx.config().links.saturating_sub(self.count(Role::Central));
-        if room > 0 {
+        let free_slots = cx.config().links.saturating_sub(self.count(Role::Central));
+        if free_slots > 0 {
             let mut found = self.unlinked_in_range(course.at, cx);
             cx.rng().shuffle(&mut found);
-            for peer in found.into_iter().take(room) {
+            for peer in found.into_iter().take(free_slots) {
                 self.dialled.push(peer);
                 self.enqueue(peer, Frame::Control(Control::Connect), cx);
             }
@@ -145,7 +145,7 @@ impl<P: Linked> Station<P> {
             self.nearby = others.filter(|peer| is_near(*peer)).collect();
             self.nearby_until = now + config.mobility.time_to_close(config.range);
         }
-        let is_free = |peer: &Peer| !self.links.contains_key(peer) && self.reaches(*peer, cx);
+        let is_free = |peer: &Peer| !self.links.contains_key(peer) && self.is_in_range(*peer, cx);
         self.nearby.iter().copied().filter(is_free).collect()
     }
 
@@ -154,7 +154,7 @@ impl<P: Linked> Station<P> {
         mobility.course(self.seed, peer, cx.now().as_secs_f64())
     }
 
-    fn reaches(&self, peer: Peer, cx: &Cx<'_, Self>) -> bool {
+    fn is_in_range(&self, peer: Peer, cx: &Cx<'_, Self>) -> bool {
         let here = self.course(cx.me(), cx);
         let there = self.course(peer, cx);
         here.at.distance(there.at) <= cx.config().range
@@ -218,7 +218,7 @@ impl<P: Linked> Station<P> {
     /// out of range. A real radio also detects a broken link when it transmits.
     fn transmitted(&mut self, cx: &mut Cx<'_, Self>) {
         match self.queue.pop_front() {
-            Some((to, frame)) if self.reaches(to, cx) => cx.send(to, frame),
+            Some((to, frame)) if self.is_in_range(to, cx) => cx.send(to, frame),
             Some((to, _)) => self.close(to, cx),
             None => {}
         }
@@ -253,7 +253,7 @@ impl<P: Linked> Station<P> {
                     }
                     cx.emit(*event);
                 }
-                Effect::Step(told) => cx.step(told.operation, |_| told.step),
+                Effect::Step(traced) => cx.step(traced.operation, |_| traced.step),
             }
         }
     }

@@ -98,7 +98,7 @@ mod tests {
         assert_eq!(
             Flips::exactly(8, 0, &mut Rng::new(1)).len(),
             0,
-            "nothing has no bits"
+            "an empty frame has no bits to flip"
         );
     }
 }

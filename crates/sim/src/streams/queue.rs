@@ -52,11 +52,12 @@ impl Queue {
         let [shortest, longest] = delays(round_trip).map(|it| it.min(max_delay));
         // The buffer adds drops until the total loss is that at which Reno keeps its share.
         let round = round_trip.saturating_add(mean_delay(round_trip));
-        let root = reno_packets(1.0) / (packets_a_second * round.as_secs_f64()).max(MIN_PACKETS);
+        let sqrt_total_loss =
+            reno_packets(1.0) / (packets_a_second * round.as_secs_f64()).max(MIN_PACKETS);
         Self {
             shortest,
             longest,
-            loss: (root * root - loss).max(0.0),
+            loss: (sqrt_total_loss * sqrt_total_loss - loss).max(0.0),
         }
     }
 

@@ -219,8 +219,8 @@ impl Stream {
         let Path {
             up, down, route, ..
         } = self.path;
-        let room = self.queue.get(self.buffered);
-        let end = room.map_or(*first, |(end, _)| (end - SEND_BUFFER).min(*first));
+        let first_unbuffered = self.queue.get(self.buffered);
+        let end = first_unbuffered.map_or(*first, |(end, _)| (end - SEND_BUFFER).min(*first));
         let mut ack_delay = Duration::ZERO;
         if self.transport == Transport::Quic {
             self.forward_queue = shared_links.queue(self.pair, route);

@@ -244,16 +244,17 @@ impl Nat {
 
     fn admits(&self, from: Peer, source: Source, now: Time) -> bool {
         let mapping = || self.live(from, now);
-        let answers = |mapping: Mapping| source.from == mapping.remote_port;
+        let is_from_mapped_port = |mapping: Mapping| source.from == mapping.remote_port;
         match self.kind {
             NatKind::Open => true,
             NatKind::FullCone => self
                 .last_sent
                 .is_some_and(|at| now.since(at) < self.timeout),
             NatKind::RestrictedCone => mapping().is_some(),
-            NatKind::PortRestrictedCone => mapping().is_some_and(answers),
+            NatKind::PortRestrictedCone => mapping().is_some_and(is_from_mapped_port),
             NatKind::Symmetric => mapping().is_some_and(|mapping| {
-                answers(mapping) && (source.to == mapping.local_port || source.to == ANY)
+                is_from_mapped_port(mapping)
+                    && (source.to == mapping.local_port || source.to == ANY)
             }),
         }
     }
