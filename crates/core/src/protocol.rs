@@ -27,8 +27,7 @@
 //!
 //! | fact | handler | lets the protocol |
 //! |---|---|---|
-//! | the stream has accepted a message | [`Protocol::on_written`] | keep data in its own queue,
-//! where it can still be cancelled |
+//! | the stream has accepted a message | [`Protocol::on_written`] | keep data in its own queue, where it can still be cancelled |
 //! | a message has partly arrived | [`Protocol::on_arriving`] | tell a slow sender from a silent one |
 //!
 //! The simulator has streams, and so has the real node for file sharing. Other drivers report

@@ -91,7 +91,7 @@ impl Raft {
 
     /// Makes the requests of [PreVote](Self::with_pre_vote) name the next term, as in etcd, instead
     /// of 0. A refusal then carries the current term, and a delayed grant is not counted towards a
-    /// request for a later term. Read that term with [`Message::pre_vote_term`]. The server keeps
+    /// request for a later term. Read the terms with [`Message::pre_vote_term`]. The server keeps
     /// the option across restarts.
     #[must_use]
     pub fn with_pre_vote_terms(mut self, is_on: bool) -> Self {

@@ -5,8 +5,7 @@
 //! | input | without a link | with a link |
 //! |---|---|---|
 //! | scan | `CONNECT`, if in range and under the link limit | closes it, if out of range |
-//! | `CONNECT` | opens it and sends `ACCEPT`, if under the link limit | the same, after closing the
-//! stale link |
+//! | `CONNECT` | opens it and sends `ACCEPT`, if under the link limit | the same, after closing the stale link |
 //! | `ACCEPT`, packet | opens it if dialled in this scan; else `DISCONNECT` | delivers the packet |
 //! | `DISCONNECT`, unreachable | nothing | closes it |
 
