@@ -6,6 +6,7 @@ The archives get the bytecode of all that a first run imports, which only the sa
 Python can compile. Compiling in the browser would take most of the time before the first picture.
 """
 
+import ast
 import importlib.util
 import json
 import marshal
@@ -82,9 +83,18 @@ def as_bytecode(sources: dict[str, bytes], root: Path, imported: set[str]) -> En
 
 def bytecode(source: bytes, path: Path, optimize: int) -> bytes:
     """Returns a .pyc file that is valid whatever the time of its source (PEP 552)."""
-    code = compile(source, str(path), "exec", optimize=optimize)
+    code = compile(without_columns(source), str(path), "exec", optimize=optimize)
     header = importlib.util.MAGIC_NUMBER + b"\1\0\0\0" + importlib.util.source_hash(source)
     return header + marshal.dumps(code)
+
+
+def without_columns(source: bytes) -> ast.Module:
+    """Keeps only line numbers. Columns compress badly, and only place a traceback's carets."""
+    tree = ast.parse(source)
+    for node in ast.walk(tree):
+        if hasattr(node, "lineno"):
+            vars(node).update(end_lineno=vars(node)["lineno"], col_offset=-1, end_col_offset=-1)
+    return tree
 
 
 def pack(to: Path, entries: Entries) -> None:
