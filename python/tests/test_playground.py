@@ -66,7 +66,8 @@ def example() -> str:
 
 def test_every_module_and_assignment_has_a_page_without_hidden_files(pages: Pages) -> None:
     tasks = {f"assignment-{name}" for name in layout.finished() if name != "blank"}
-    assert pages.keys() == {it.name for it in course.modules()} | tasks | {"raft-membership"}
+    examples = {"kademlia", "raft-membership", "swarm"}
+    assert pages.keys() == {it.name for it in course.modules()} | tasks | examples
     assert not [file for page in pages.values() for file in page.files if "hidden" in file.name]
     assert [file.name for file in pages["raft"].files][:2] == ["raft.py", "raft_store.py"]
 
@@ -335,3 +336,41 @@ def test_the_page_of_the_manual_finds_the_membership_bug(pages: Pages, worker: W
     assert reply["verdict"] == "violated" and "committed logs differ" in reply["summary"]
     assert reply["replay"]
     assert ask(worker, page, "check")["verdict"] == "held"
+
+
+@pytest.mark.parametrize(
+    ("name", "default", "worse"),
+    [
+        ("kademlia", "return candidates[0]", "return candidates[-1]"),
+        ("kademlia", "alpha = 2", "alpha = 1"),
+        ("swarm", "min(offered, key=file.copies)", "min(offered)"),
+    ],
+)
+def test_an_edited_decision_takes_longer(
+    pages: Pages, worker: Worker, name: str, default: str, worse: str
+) -> None:
+    def seconds(text: str) -> float:
+        reply = ask(worker, pages[name], "run", text)
+        assert reply["verdict"] == "held" and reply["replay"]
+        return float(re.findall(r"([\d.]+) s\.", reply["text"])[0])
+
+    text = pages[name].files[0].text
+    assert seconds(text.replace(default, worse)) > seconds(text)
+
+
+def test_an_edited_swarm_that_only_reciprocates_never_starts(pages: Pages, worker: Worker) -> None:
+    strict = "return waiting[0] if file.received[waiting[0]] else None"
+    text = pages["swarm"].files[0].text.replace("return waiting[0]", strict)
+    text = text.replace("peers: int = 8", "peers: int = 3")
+    assert "only 0 of 2" in ask(worker, pages["swarm"], "run", text)["summary"]
+
+
+@pytest.mark.parametrize("name", ["kademlia", "swarm"])
+@pytest.mark.parametrize(
+    ("do", "verdict"), [("check", "held"), ("live", "live"), ("sandbox", "live")]
+)
+def test_each_button_works_with_a_workload(
+    pages: Pages, worker: Worker, name: str, do: str, verdict: str
+) -> None:
+    reply = ask(worker, pages[name], do)
+    assert reply["verdict"] == verdict, reply["text"]

@@ -74,7 +74,11 @@ REPLAY = """**To sum up,** watch the module's demonstration.
 <!-- replay {name} -->
 
 <p><a class="md-button md-button--primary" href="../play/{name}.html">Edit and run this module</a>
-</p>"""
+{variant}</p>"""
+
+# These modules run a built-in protocol, whose Python counterpart has a page of its own.
+VARIANTS = {"dht": "Kademlia", "incentives": "Swarm"}
+VARIANT = '<a class="md-button" href="../play/{page}.html">Edit and run pg.{base}</a>'
 
 CARD = """<li><a href="{chapter}.html#{anchor}"><span class="thumbnail">
 <img src="../play/{name}.svg" alt="" loading="lazy"></span>{number}. {title}</a></li>"""
@@ -99,6 +103,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
         files.append(File.generated(config, f"book/{notebook.name}", content=json.dumps(document)))
         anchors = {name: slugify(title, "-") for title, name in MODULE.findall(text)}
         anchors |= dict.fromkeys(re.findall(r"play/(assignment-[\w-]+)", page), "exercises")
+        anchors |= {it.lower(): anchors[name] for name, it in VARIANTS.items() if name in anchors}
         sections |= {name: f"book/{notebook.stem}.html#{it}" for name, it in anchors.items()}
         cards = [
             CARD.format(
@@ -193,8 +198,10 @@ def chapter(text: str, notebook: str) -> str:
     """Adds the replays, and links to the notebook and to the playground."""
 
     def with_replay(module: re.Match[str]) -> str:
+        base = VARIANTS.get(module[2])
+        variant = VARIANT.format(page=base.lower(), base=base) if base else ""
         # It comes last, because its captions answer the predictions.
-        return f"{module[0]}{REPLAY.format(name=module[2])}\n\n"
+        return f"{module[0]}{REPLAY.format(name=module[2], variant=variant)}\n\n"
 
     def with_links(assignments: re.Match[str]) -> str:
         link = r'<a href="../play/assignment-\1.html">`\1`</a>'

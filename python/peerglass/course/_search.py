@@ -148,7 +148,9 @@ class _Simulated:
             if str(it.message) not in gaps:
                 warnings.warn_explicit(it.message, it.category, it.filename, it.lineno)
         has_operations = self._has_operations() if has_operations is None else has_operations
-        calls = run.history if violation is None and has_operations and run._outcome.order else []
+        # The requests of a workload are in `order`, but are no commands and have no history.
+        has_history = run._outcome.order and run._outcome.commands
+        calls = run.history if violation is None and has_operations and has_history else []
         if calls and (stall := self.stall(run)):
             gaps.append(f"{stall}, and a protocol that does nothing is always safe")
         return Report(
