@@ -7,7 +7,7 @@ import functools
 import inspect
 import re
 from collections.abc import Callable, Iterable
-from typing import ParamSpec, TypeVar, get_args, get_type_hints
+from typing import NoReturn, ParamSpec, TypeVar, get_args, get_type_hints
 
 from peerglass._native import PeerglassError
 
@@ -25,7 +25,10 @@ _ATTRIBUTES = {
     "peerglass.duplicate": "call pg.copies(share)",
     "peerglass.latency": 'call pg.delay(extra), or pass Scenario(network={"latency": …})',
     "Scenario.run": "call simulate(), or start() to advance it yourself",
+    "LivePeer": "the fields and methods of its protocol are in `.state`",
+    "Report": "the states, events and history of its simulation are in `.run`",
 }
+"""By the owner and the missing attribute, or by the owner for all of them."""
 
 _KEYWORDS = {
     r"crash\.(until|duration)": "pass back=…, the time of the restart",
@@ -91,9 +94,18 @@ def for_key(key: str, message: str) -> str | None:
 
 def no_attribute(owner: str, name: str, description: str) -> AttributeError:
     """Returns the error for a missing attribute of the module or class named `owner`."""
-    remedy = _ATTRIBUTES.get(f"{owner}.{name}")
+    remedy = _ATTRIBUTES.get(f"{owner}.{name}") or _ATTRIBUTES.get(owner)
     text = f"{description} has no attribute {name!r}"
     return AttributeError(f"{text}: {remedy}" if remedy else text)
+
+
+def explains_attributes(owner: str) -> Callable[[object, str], NoReturn]:
+    """Returns a `__getattr__` for the class named `owner`, whose errors have a remedy."""
+
+    def refuse(self: object, name: str) -> NoReturn:
+        raise no_attribute(owner, name, f"{type(self).__name__!r} object")
+
+    return refuse
 
 
 def nearest(name: str, known: Iterable[str]) -> str | None:

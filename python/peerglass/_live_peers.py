@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, NoReturn, SupportsIndex
 
-from peerglass import _native
+from peerglass import _guesses, _native
 from peerglass._native import Peer, PeerglassError
 from peerglass._outcome import Outcome
 from peerglass.faults import crash
@@ -118,10 +118,7 @@ class LivePeer:
         return simulation
 
     if not TYPE_CHECKING:  # Type checkers would accept every attribute.
-
-        def __getattr__(self, name: str) -> NoReturn:
-            remedy = "the fields and methods of its protocol are in `.state`"
-            raise AttributeError(f"'LivePeer' object has no attribute {name!r}: {remedy}")
+        __getattr__ = _guesses.explains_attributes("LivePeer")
 
     def __index__(self) -> int:
         return self.peer.number

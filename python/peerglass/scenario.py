@@ -655,9 +655,7 @@ class Scenario:
         return f"<Scenario: {self.title}>"
 
     if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> object:
-            raise _guesses.no_attribute("Scenario", name, f"{type(self).__name__!r} object")
+        __getattr__ = _guesses.explains_attributes("Scenario")
 
 
 def _protocol_called(name: str) -> str | None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Literal, NoReturn
+from typing import TYPE_CHECKING, Literal
 
-from peerglass import pictures
+from peerglass import _guesses, pictures
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call
 from peerglass.course._violation import stalled_since
@@ -109,10 +109,7 @@ class Report:
         raise TypeError('a Report is neither true nor false: test report.verdict == "held"')
 
     if not TYPE_CHECKING:  # Type checkers would accept every attribute.
-
-        def __getattr__(self, name: str) -> NoReturn:
-            remedy = "the states, events and history of its simulation are in `.run`"
-            raise AttributeError(f"'Report' object has no attribute {name!r}: {remedy}")
+        __getattr__ = _guesses.explains_attributes("Report")
 
     def replay(self) -> Replay:
         """Returns the animated replay of `run`."""
