@@ -19,6 +19,7 @@ import sys as _sys
 import typing as _typing
 
 from peerglass import _features, _guesses, _platform, history
+from peerglass._live_peers import LivePeer
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
 from peerglass._secrets import redact_errors as _redact_errors
@@ -118,6 +119,7 @@ __all__ = [
     "InvariantViolated",
     "Kademlia",
     "LawBroken",
+    "LivePeer",
     "Node",
     "Peer",
     "PeerglassError",

@@ -20,10 +20,13 @@ class Call(NamedTuple):
     """An ask in a run's history. `result` and `end` are `None` until `cx.done` ends it."""
 
     ask: int
+    """The ask's number, which its handler sees as `cx.ask`."""
     peer: Peer
     call: Any
+    """The command."""
     result: Any
     start: float
+    """When it began: in seconds in `Run.history`, and as a rank in `World.history`."""
     end: float | None
 
 

@@ -32,6 +32,7 @@ class Neighbour:
     upload_rate: float
     """The bytes a second that we have sent it, over the last two rounds."""
     unchokes_us: bool
+    """Whether it lets us download from it."""
     is_optimistic: bool
     """Whether it is the one whose turn it is for the optimistic unchoke."""
 

@@ -36,6 +36,7 @@ class Action(NamedTuple):
     kind: str
     position: int
     time_ns: int
+    """The simulated time in nanoseconds."""
     value: Any = None
     fingerprint: int | None = None
 

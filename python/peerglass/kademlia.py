@@ -360,6 +360,7 @@ class Kademlia(Protocol):
     def trace(
         self, lookup: Lookup, step: str, shortlist: list[Peer], cx: Context, **fields: Any
     ) -> None:
+        """Records a step of `lookup` with the state of each listed peer, for replays."""
         if (peer := fields.get("peer")) is not None:
             # A displaced peer stays listed until its query ends, so that a replay shows how it did.
             asked = [it for it, state in lookup.states.items() if state == WAITING or it == peer]

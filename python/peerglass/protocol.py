@@ -219,6 +219,7 @@ class Emission(NamedTuple):
 
 class _Peers(NamedTuple):
     peers: tuple[SeenPeer, ...]
+    """All peers by their numbers, including those that are down."""
 
 
 class World(_Peers):

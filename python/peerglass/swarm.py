@@ -132,6 +132,7 @@ class Swarm(Kademlia):
     """A peer that shares and fetches files (docs/network.md)."""
 
     block_size = 1 << 20
+    """The size of a block in bytes."""
     slots = 2
     """The number of uploads of a file that share the uplink. More wait for their round trips."""
     introductions = 12
@@ -263,12 +264,14 @@ class Swarm(Kademlia):
     # Meeting.
 
     def open(self, key: int, size: int, cx: Context) -> File:
+        """Returns the file with this key. A new one has no blocks, and starts its timer."""
         if key not in self.files:
             self.files[key] = File(key, size, -(-size // self.block_size))
             cx.wake_in(self.period, key)
         return self.files[key]
 
     def search(self, file: File, cx: Context) -> None:
+        """Looks up the providers of `file`, to meet them."""
         # We may be the only peer that stores the provider record.
         self.meet(file, tuple(sorted(self.providers.get(file.key, ()))), cx)
         self.look_up("find providers", file.key, None, cx)
@@ -278,6 +281,7 @@ class Swarm(Kademlia):
         self.tell(file, list(file.neighbours), cx, greeting=True)
 
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
+        """Greets those of `peers` that are not yet neighbours."""
         new = [peer for peer in peers if peer not in file.neighbours and peer != cx.me]
         self._await_answers(file, new)
         self.tell(file, new, cx, greeting=True)
@@ -288,11 +292,13 @@ class Swarm(Kademlia):
             file.neighbours |= dict.fromkeys(peers, frozenset(range(file.count)))
 
     def tell(self, file: File, peers: list[Peer], cx: Context, greeting: bool = False) -> None:
+        """Tells `peers` which blocks we have. A `greeting` asks for theirs."""
         have = frozenset(file.have)
         for peer in peers:
             cx.send(peer, Have(file.key, have, greeting, sending=self._in_flight_to(file, peer)))
 
     def on_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
+        """Notes the sender's blocks, answers a greeting, and meets the peers that it names."""
         if have.greeting:
             others = () if sender in file.neighbours else tuple(file.neighbours)
             others = others[-self.introductions :]
@@ -324,6 +330,7 @@ class Swarm(Kademlia):
     # Uploading.
 
     def serve(self, file: File, cx: Context) -> None:
+        """Offers blocks to the peers that `whom_to_serve` chooses, while a slot is free."""
         uploads = self._uploads_of[file.key]
         while not uploads.is_paused and (waiting := self._next_receivers(file, cx)):
             if len(file.neighbours) > 1 and (pause := uploads.pause(cx.now)) > 1e-6:
@@ -381,6 +388,7 @@ class Swarm(Kademlia):
         self._end_uploads(file, sender)
 
     def on_request(self, file: File, sender: Peer, block: int | None, cx: Context) -> None:
+        """Sends the requested block. `None` means that the sender declines our offer."""
         if block is None or block not in file.have:
             file.declined.add(sender)
             return
@@ -418,6 +426,7 @@ class Swarm(Kademlia):
     # Downloading.
 
     def on_offer(self, file: File, sender: Peer, blocks: tuple[int, ...], cx: Context) -> None:
+        """Requests the block that `next_block` chooses, or declines if we need none."""
         requests = self._requests_of[file.key]
         wanted = [it for it in blocks if file.asks and it not in file.have]
         requested = {block for _, block in requests}
@@ -458,6 +467,7 @@ class Swarm(Kademlia):
             file.coming.pop(sender, None)
 
     def on_block(self, file: File, sender: Peer, block: int, cx: Context) -> None:
+        """Stores and announces a block. After the last one, we become a provider."""
         file.have.add(block)
         file.received[sender] += 1
         file.declined.clear()
@@ -478,6 +488,7 @@ class Swarm(Kademlia):
         return is_done
 
     def finish(self, file: File, result: bool | str, cx: Context) -> None:
+        """Ends the download with `True`, or with the reason for its failure."""
         if result is True:
             cx.trace(file.operation, "done", blocks=file.count, says="completes its download")
         else:
@@ -486,6 +497,7 @@ class Swarm(Kademlia):
             cx.done(file.asks.pop(), result)
 
     def show(self, show: Show) -> None:
+        """Shows the role and the blocks in replays, with the state of the DHT."""
         if self.files:
             is_seeder = all(file.is_complete for file in self.files.values())
             show.role("role", "seeder" if is_seeder else "leecher")

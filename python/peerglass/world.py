@@ -56,9 +56,11 @@ class Packet:
     """
 
     time: float
+    """The simulated time in seconds."""
     sender: str
     receiver: str
     carrier: str
+    """The name of the transport."""
     kind: str
     data: bytes
 

@@ -27,6 +27,10 @@ class Reference(griffe.Extension):
             target = original.final_target if original.is_alias else original
             text = f"The blocking form of [`{attr.name}`][{target.path}]."
             attr.docstring = griffe.Docstring(text, parent=attr)
+        _inherit_docstring(attr)
+
+    def on_function(self, *, func: griffe.Function, **_: object) -> None:
+        _inherit_docstring(func)
 
     def on_class(self, *, cls: griffe.Class, **_: object) -> None:
         """Hides a constructor that needs internal values, since users cannot call it."""
@@ -37,6 +41,14 @@ class Reference(griffe.Extension):
             # Otherwise an inherited one would take its place.
             for owner in (cls, *cls.mro()):
                 owner.members.pop("__init__", None)
+
+
+def _inherit_docstring(member: griffe.Object) -> None:
+    """Gives an override without a docstring that of the nearest base, as `help()` does."""
+    if member.docstring or member.name == "__init__" or not isinstance(member.parent, griffe.Class):
+        return
+    originals = (base.members.get(member.name) for base in member.parent.mro())
+    member.docstring = next((it.docstring for it in originals if it and it.docstring), None)
 
 
 def _link(path: re.Match[str]) -> str:

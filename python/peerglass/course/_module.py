@@ -66,11 +66,15 @@ class Module:
     """
 
     number: int
+    """Its place in the course and in the playground's index."""
     name: str
+    """Its name on the command line, and that of its page."""
     _: KW_ONLY
     title: str
     paper: str
+    """The sources, which are shown with the title."""
     lesson: str
+    """The text. Indented paragraphs keep their layout."""
     demos: Sequence[Demo]
     views_draw: bool = True
     """Whether a demonstration's `view` adds drawings. If none does, live controls answer sooner."""
