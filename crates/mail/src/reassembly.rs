@@ -107,10 +107,10 @@ impl Reassembly {
         for (at, start) in (unit..).zip((0..bytes.len()).step_by(UNIT)) {
             let bytes = bytes.slice(start..bytes.len().min(start + UNIT));
             let length = bytes.len();
-            if partial.units.insert(at, bytes).is_none() {
-                partial.bytes += length;
-                self.bytes += length;
-            }
+            // A unit's length changes if fragments disagree about that of the envelope.
+            let replaced = partial.units.insert(at, bytes).map_or(0, |old| old.len());
+            partial.bytes = partial.bytes - replaced + length;
+            self.bytes = self.bytes - replaced + length;
         }
         if partial.bytes >= whole {
             return match self.remove((from, envelope_id)) {
@@ -223,6 +223,16 @@ mod tests {
                 [&(path(1), day.into())]
             );
             assert_eq!(reassembly.bytes, UNIT);
+        }
+    }
+
+    #[test]
+    fn a_replaced_unit_counts_with_its_new_length() {
+        let mut reassembly = Reassembly::default();
+        for length in [1, UNIT, 7] {
+            let whole = (UNIT + length) as u32;
+            reassembly.add(path(1), 1, whole, 1, vec![0; length].into());
+            assert_eq!(reassembly.bytes, length);
         }
     }
 
