@@ -165,6 +165,26 @@ def test_the_story_of_a_swarm_is_true() -> None:
 
 
 @both
+def test_a_route_starts_at_a_contact_when_the_closest_one_has_left(protocol: Any) -> None:
+    def first_hop(left: list[int]) -> dict[str, Any]:
+        scenario = pg.Scenario(protocol=protocol, peers=40, duration=99, kademlia={"k": 4})
+        sim = scenario.start(seed=5)
+        sim.run_for(30)
+        for peer in left:
+            sim.peers[peer].leave()
+        lookup = sim.peers[8].lookup("pet")
+        lookup.wait()
+        replay = lookup.replay()
+        [(x, y)] = [it["points"][-1] for it in marks(replay, "hop") if it["number"] == 1]
+        row = [it for it in marks(replay, "peer") if it["at"][1] == y]
+        mark = min(row, key=lambda it: abs(it["at"][0] - it["size"][0] / 2 - x))
+        assert mark["peer"] in next(iter(replay.progress))["shortlist"]
+        return mark
+
+    assert not first_hop([first_hop([])["peer"]])["is_down"]
+
+
+@both
 def test_a_lookup_among_peers_that_have_left_shows_them(page: Page, protocol: Any) -> None:
     sim = pg.Scenario(protocol=protocol, peers=40, duration=99, kademlia={"k": 4}).start(seed=5)
     sim.run_for(30)

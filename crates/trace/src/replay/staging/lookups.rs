@@ -105,7 +105,10 @@ impl<'a> Lookup<'a> {
     /// paths is not sorted.
     pub(super) fn closest(&self, step: &Progress, states: &str) -> Option<u32> {
         let listed = step.shortlist.iter().zip(step.states.chars());
-        let peers = listed.filter(|it| states.contains(it.1)).map(|it| *it.0);
+        self.closest_of(listed.filter(|it| states.contains(it.1)).map(|it| *it.0))
+    }
+
+    pub(super) fn closest_of(&self, peers: impl Iterator<Item = u32>) -> Option<u32> {
         peers.min_by_key(|peer| {
             self.replay
                 .key(*peer)

@@ -332,13 +332,15 @@ impl<'a> Tree<'a> {
         })
     }
 
-    /// Returns the arrows from the asking peer to the closest peer that it knows after each hop.
-    fn route(&self, cursor: Cursor, is_alive: impl FnMut(&u32) -> bool) -> Vec<Mark> {
+    /// Returns the arrows from the asking peer to the closest peer that it knows after each hop,
+    /// among those that have not failed by `cursor`.
+    fn route(&self, cursor: Cursor, is_alive: impl Fn(&u32) -> bool) -> Vec<Mark> {
         let hops = self.lookup.hops(cursor);
-        let closest = hops.iter().filter_map(|it| self.lookup.closest(it, ALIVE));
-        let peers = [self.lookup.operation.peer]
-            .into_iter()
-            .chain(closest.filter(is_alive));
+        let closest = hops.iter().filter_map(|step| {
+            let alive = step.shortlist.iter().copied().filter(&is_alive);
+            self.lookup.closest_of(alive)
+        });
+        let peers = [self.lookup.operation.peer].into_iter().chain(closest);
         let mut points = Vec::from_iter(peers.filter_map(|peer| self.points.get(&peer)));
         points.dedup();
         let arrows = points.windows(2).zip(1..).map(|(pair, number)| {
