@@ -89,7 +89,7 @@ impl NodeArgs {
     /// Returns whether a running node can be reused, because no flag configures a new one. The
     /// network is checked separately, and limits can be changed at run time.
     pub(crate) fn can_reuse_node(&self) -> bool {
-        // Without `..`, so that no new flag is forgotten here.
+        // The pattern has no `..`, so that a new flag fails to compile until it is handled here.
         let Self {
             listen,
             port,

@@ -189,7 +189,8 @@ fn with_disk(cli: &Cli, output: Output) -> Result<(), Failure> {
 
 /// Runs a command that starts real nodes.
 fn run_nodes(cli: &Cli, output: Output) -> Result<(), Failure> {
-    // Huge pages add 20 to 30 MiB to each side of a transfer. A refusal only costs that memory.
+    // Huge pages add 20 to 30 MiB to each side of a transfer. Failing to disable them only costs
+    // that memory.
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_thp_disable(true);
     if let Command::Chat(args) = &cli.command {

@@ -72,6 +72,7 @@ pub(crate) fn context_for(name: &str) -> Vec<Flag> {
     }
 }
 
+/// Returns the parsed command line of this process.
 fn given() -> Option<ArgMatches> {
     // Parsing has succeeded once already, or the program would have exited.
     PROGRAM.get()?()
@@ -79,6 +80,7 @@ fn given() -> Option<ArgMatches> {
         .ok()
 }
 
+/// Returns the flags in `given` to forward to `peerglass node`, each as one argument.
 fn passed_on(given: &ArgMatches) -> Vec<OsString> {
     let joined = |(flag, value): Flag| {
         let mut word = OsString::from(flag);

@@ -14,7 +14,7 @@ pub(crate) fn for_windows(command: Command) -> Command {
         }
         let parser = PathBufValueParser::new().map(with_home);
         match argument.get_id().as_str() {
-            // It may name stored content, in which these characters are valid.
+            // This argument may name stored content, whose names may contain quotes and wildcards.
             "what" => argument.value_parser(parser),
             _ => argument.value_parser(parser.try_map(checked)),
         }

@@ -61,7 +61,7 @@ pub(crate) fn why_no_steps(dir: Option<&Path>) -> String {
 
 /// Creates the file `path` or, if it exists, the next free name: `run.jsonl`, `run.2.jsonl`.
 fn next_file(path: &Path) -> io::Result<File> {
-    // A pipe or a device is written into.
+    // An existing pipe or device is opened directly, instead of getting a numbered sibling.
     if std::fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return File::options().append(true).open(path);
     }

@@ -55,7 +55,7 @@ pub(crate) fn interruption() -> impl Future<Output = ()> + Send {
     );
     #[cfg(windows)]
     let shutdown = tokio::signal::windows::ctrl_shutdown().ok();
-    // Unix announces a shutdown with the request to terminate.
+    // Unix announces a shutdown with SIGTERM, which `terminate` already catches.
     #[cfg(unix)]
     let shutdown = None::<tokio::signal::unix::Signal>;
     async move {

@@ -5,7 +5,7 @@
 //!
 //!   on the other side: peerglass get 417-ocean-violin     the instruction, with its QR code
 //!   12 of 30 done, 1 fetching                             the status
-//!   192.168.1.8 [████░░░░] 1.00 MiB/2.10 MiB              as many bars as have room
+//!   192.168.1.8 [████░░░░] 1.00 MiB/2.10 MiB              as many bars as fit
 //! ```
 //!
 //! The *instruction* is the command or link that the receiver needs. It is first printed as
@@ -87,7 +87,7 @@ impl StatusPanel {
         });
     }
 
-    /// Sets the line below the instruction. Returns how many of the `bars` have room below it.
+    /// Sets the line below the instruction. Returns how many of the `bars` fit below it.
     pub(crate) fn set_status(&self, status: Option<String>, bars: usize) -> usize {
         let mut state = self.state();
         // The earlier bars may have pushed the instruction out of sight.
@@ -96,7 +96,7 @@ impl StatusPanel {
         state.draw()
     }
 
-    /// Erases the panel for good, and prints its status as an ordinary line.
+    /// Erases the panel permanently, and prints its status as an ordinary line.
     pub(crate) fn close(&self) {
         let mut state = self.state();
         let was_open = !std::mem::replace(&mut state.is_closed, true);
@@ -107,7 +107,7 @@ impl StatusPanel {
         }
     }
 
-    /// Returns whether the panel is still open.
+    /// Redraws the panel, and returns whether it is still open.
     fn redraw(&self) -> bool {
         let mut state = self.state();
         state.draw();
@@ -120,7 +120,7 @@ impl StatusPanel {
 }
 
 impl State {
-    /// Draws the panel if it has changed. Returns the number of bars that have room below it.
+    /// Draws the panel if it has changed. Returns the number of bars that fit below it.
     fn draw(&mut self) -> usize {
         let Some(bars) = self.output.bars().filter(|_| !self.is_closed) else {
             return 0;

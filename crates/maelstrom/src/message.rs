@@ -27,6 +27,7 @@ pub(crate) enum Address {
 pub(crate) struct AddressTable<'a> {
     nodes: &'a [String],
     servers: HashMap<&'a str, Address>,
+    /// The number of client names that have been allocated.
     clients: usize,
 }
 

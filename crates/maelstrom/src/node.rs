@@ -101,7 +101,7 @@ impl Node {
         self.process.is_none()
     }
 
-    /// Kills the process, and forgets what it has not finished writing.
+    /// Kills the process, and discards its unhandled output.
     pub(crate) fn kill(&mut self) {
         self.drain_log();
         self.process = None;
@@ -187,7 +187,7 @@ impl Node {
 
     fn drain_log(&mut self) {
         let mut buffer = vec![0; CHUNK];
-        // A node that floods its log would never let this end.
+        // The loop is bounded, because a node may write to its log without end.
         for _ in 0..16 {
             if self.read_log(&mut buffer).is_empty() {
                 break;

@@ -62,7 +62,8 @@ impl Program {
         if self.is_virtual {
             command.env("PEERGLASS_NOW", (now.as_nanos() / 1000).to_string());
             command.env("PEERGLASS_SEED", seed.to_string());
-            // The same at every node, which may assign keys to owners by their hashes.
+            // All nodes need the same hash seed, because they may assign keys to owners by their
+            // hashes.
             command.env("PYTHONHASHSEED", "0");
         }
         Process::spawn(command).map_err(|reason| Error::Start {

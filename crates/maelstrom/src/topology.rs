@@ -20,6 +20,7 @@ impl Topology {
         Value::Object(Map::from_iter(rows))
     }
 
+    /// Returns whether the nodes `a` and `b` are neighbours in a topology of `count` nodes.
     fn links(self, a: usize, b: usize, count: usize) -> bool {
         let (low, high) = (a.min(b), a.max(b));
         let is_parent = |children: usize| (high - 1) / children == low;

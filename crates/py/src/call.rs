@@ -110,8 +110,8 @@ impl WorldCalls {
 
 impl Executor {
     /// Spawns `work` like [`Self::spawn`], but starts it in call order, which the runtime's threads
-    /// would not preserve. It runs on the caller's event loop if that has a queue, so it must not
-    /// need the runtime.
+    /// would not preserve. If the caller's event loop has a completion queue, `work` runs on that
+    /// loop, so it must not need the runtime.
     pub(crate) fn spawn_in_order<T, F>(&self, done: Done, work: F) -> PyResult<Call>
     where
         T: for<'py> IntoPyObject<'py> + Send + 'static,

@@ -5,7 +5,8 @@
 //! selects one event. To *follow* a script is to repeat it, and a *recheck* also tries similar
 //! runs, for a changed protocol. A handler call has one *outcome* for each sequence of its random
 //! choices, and a *salt* varies its RNG seed. A run is *cut* if a limit ends it before its
-//! invariants are decided. A message is *cut off* if it is lost in its sender's crash.
+//! invariants are decided. A message is *cut off* if it is lost in its sender's crash. A *gap* is a
+//! reason why the search did not cover every behaviour.
 //!
 //! A *view* is a peer's state and events, as an invariant gets them. A *join* is the command that
 //! gives a new peer its contacts. A *probe* repeats a handler call to test that it is
@@ -204,7 +205,8 @@ pub(crate) fn search(
             let found = PyDict::new(py);
             found.set_item("raised", failed.why.into_value(py))?;
             found.set_item("lacks_copies", system.lacks_copies.get())?;
-            // A peer that cannot repeat its calls has no states to show.
+            // The path is left empty if a replayed peer diverges, since its states cannot be
+            // rebuilt.
             let path = system.path(py, &failed.path, &details);
             found.set_item("path", path.unwrap_or_default())?;
             (found, global_events)
@@ -289,7 +291,8 @@ impl ClassSystem {
                 }
                 _ if self.lacks_history.take() => self.histories = Some(RefCell::default()),
                 _ if self.are_views_changed(py) => *self.shown.get_mut() = None,
-                // The result is valid only if time does not advance.
+                // A handler read the clock, which this search kept constant. Search again with the
+                // clock as part of the state.
                 Ok(_) if self.lacks_clock.take() => self.reads_clock = true,
                 Ok(found) if self.needs_cache(py, request, method, found) => {}
                 _ => return explored,
@@ -329,7 +332,8 @@ impl ClassSystem {
         let resting: Law<'_, Self> = &mut |views| self.evaluate(py, &class.at_rest, None, views);
         let at_rest = (!class.at_rest.is_empty()).then_some(resting);
         let go_on = |count: u64| request.should_continue(py, count);
-        // A search that has to start over stops at once, while there is still time.
+        // A search that has to start over stops at once, to leave the remaining time limit for the
+        // next attempt.
         match method {
             Method::Check(limits) => {
                 let go_on = &mut |states| Ok(!self.lacks_clock.get() && go_on(states as u64)?);

@@ -28,7 +28,7 @@ pub(crate) struct Setup {
     shows_attributes: bool,
     shares_files: bool,
     graph: Option<Vec<Vec<u32>>>,
-    /// Sender, receiver and nanoseconds.
+    /// The sender, the receiver and the latency in nanoseconds of each edge with its own latency.
     latencies: Vec<(u32, u32, u64)>,
     /// A `peerglass._outcome.Outcome`, for the ledger.
     outcome: Option<Py<PyAny>>,
@@ -164,6 +164,7 @@ impl Class {
         ))
     }
 
+    /// Creates a class without asks, invariants, graph or node settings.
     fn bare(main: PeerClass, messages: MessageRegistry) -> Self {
         Self {
             main,
@@ -196,7 +197,7 @@ impl Class {
         Some(neighbours.map_or(&[], Vec::as_slice))
     }
 
-    /// Returns whether its messages become bytes on a real network.
+    /// Returns whether the protocol runs on a real node, where its messages are serialized.
     pub(crate) fn is_real(&self) -> bool {
         self.real.is_some()
     }
@@ -317,7 +318,8 @@ impl Class {
         Ok(object)
     }
 
-    /// Checks that the receiver can rebuild a message. Only between nodes does it become bytes.
+    /// Checks that the receiver can decode a message. Messages are serialized only between real
+    /// nodes.
     pub(crate) fn check_sent(&self, message: &Data) -> PyResult<()> {
         match self.real {
             Some(_) => self.check_classes(message, "the message"),

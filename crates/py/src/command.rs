@@ -23,7 +23,7 @@ pub(crate) fn run_command(
 ) -> u8 {
     let main = || peerglass::entry::main_in_python(arguments, python, restart, extension);
     let ended = py.detach(|| catch_unwind(main));
-    // Rust does this at the end of an executable, also without reporting errors.
+    // A Rust executable flushes standard output when it exits, and ignores errors too.
     let _ = io::stdout().flush();
     // `ExitCode` has no accessor.
     let number = |code| (0..=u8::MAX).find(|number| ExitCode::from(*number) == code);

@@ -92,6 +92,7 @@ impl Data {
         Self::within(value, &Conversion { what, state }, DEPTH)
     }
 
+    /// Converts `value`, and fails if it is nested more than `depth` levels deep.
     fn within(
         value: &Bound<'_, PyAny>,
         conversion: &Conversion<'_>,
@@ -306,7 +307,8 @@ impl Data {
         }
     }
 
-    /// Returns whether it travels on a stream or as a packet, if its class declares that.
+    /// Returns whether the message travels on a stream (`true`) or as a packet, if its class
+    /// declares that.
     pub(crate) fn is_streamed(&self) -> Option<bool> {
         match self {
             Data::Message(shape, _) => shape.is_streamed,

@@ -114,8 +114,8 @@ pub(crate) fn measures(class: &Class, seen: &Seen<'_, ClassSubject>) -> Vec<Meas
     discovery::measures(seen, &search_messages, &verified_results(seen))
 }
 
-/// Returns [`located`] for the results that name only holders. Unlike a built-in protocol, a class
-/// could name every peer without searching.
+/// Returns [`located`] for the results in which every listed peer has really announced the item.
+/// Unlike a built-in protocol, a class could name every peer without searching.
 pub(crate) fn verified_results(
     seen: &Seen<'_, ClassSubject>,
 ) -> impl Fn(&ClassEvent) -> Option<Located> {

@@ -1,7 +1,7 @@
 //! File sharing, for `peerglass.files`.
 //!
-//! Each method starts a [`Call`] on the Rust handle. Results and progress cross as JSON, which
-//! `python/peerglass/files/_results.py` turns into dataclasses.
+//! Each method starts a [`Call`] on the Rust handle. Results and progress are passed to Python as
+//! JSON, which `python/peerglass/files/_results.py` turns into dataclasses.
 //!
 //! The methods and options mirror those of `peerglass_files::Files`, which documents them. A *code*
 //! is a few words with which a receiver gets a share. To *collect* is to accept uploads from

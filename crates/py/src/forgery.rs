@@ -148,7 +148,8 @@ fn to_message(value: Bound<'_, PyAny>) -> PyResult<Option<ClassMessage>> {
     Ok(Some(ClassMessage::by(data, value.unbind())))
 }
 
-/// Replaces `message` by `forged`, with `size` on the network. Returns whether there was one.
+/// Replaces `message` with `forged`, whose simulated size becomes `size` bytes. Returns `false` if
+/// `forged` is `None`.
 fn replace(message: &mut ClassMessage, forged: Option<ClassMessage>, size: u32) -> bool {
     let Some(forged) = forged else {
         return false;

@@ -73,6 +73,7 @@ struct Run {
     is_up: Vec<bool>,
     /// The messages in flight: sender, receiver and contents, with the `sent` record.
     in_flight: Vec<((usize, usize, Data), Cause)>,
+    /// The state fields that were last recorded for each peer.
     shown: Vec<Shown>,
 }
 
@@ -128,6 +129,7 @@ impl Run {
         }
     }
 
+    /// Records the delivery or loss of `packet`, which is a sender, a receiver and the contents.
     fn arrive(
         &mut self,
         packet: (usize, usize, Data),

@@ -1,4 +1,5 @@
-//! The consistency checkers, for `python/peerglass/history.py`. Values cross as JSON.
+//! The consistency checkers, for `python/peerglass/history.py`. Values are passed to and from
+//! Python as JSON.
 
 use std::cell::OnceCell;
 use std::path::PathBuf;
@@ -122,6 +123,7 @@ impl History {
         Self { history, verdict }
     }
 
+    /// Stores `verdict`, and returns it as JSON with its anomalies and the operations' labels.
     fn conclude(&mut self, verdict: Verdict) -> String {
         let operations = self.history.operations().iter();
         let labels: Vec<_> = operations.map(|it| &it.label).collect();

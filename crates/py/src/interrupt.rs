@@ -12,7 +12,8 @@ thread_local! {
     static RAISED: Cell<Option<PyErr>> = const { Cell::new(None) };
 }
 
-/// Runs Python's signal handlers now and then, and returns whether one raised an exception.
+/// Runs Python's signal handlers at most once per `SIGNAL_INTERVAL`, and returns whether one raised
+/// an exception.
 pub(crate) fn is_interrupted() -> bool {
     if CHECKED.get().elapsed() < SIGNAL_INTERVAL {
         return false;

@@ -18,7 +18,7 @@ enum Part {
 
 /// Attaches the path and the message of `why`, an error in `text`, to its exception.
 pub(crate) fn of_scenario(exception: PyErr, why: &ScenarioError, text: &str) -> PyErr {
-    // Line 1 also stands for a key that is not written. Serde reports that case only as text.
+    // Line 1 is also reported for a missing key. Serde reports that case only as text.
     let (line, message, may_be_absent) = match why {
         ScenarioError::Read { .. } => return exception,
         ScenarioError::Meaning { line, message, .. } => (*line, message, true),

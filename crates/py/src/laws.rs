@@ -55,8 +55,8 @@ pub(crate) struct InvariantFunctions {
     name: &'static str,
     says: &'static str,
     every_event: bool,
-    /// Each event as a `peerglass.Emission`, by its place in the run. Without this cache, checking
-    /// after every event would convert each event once for every later one.
+    /// Each event as a `peerglass.Emission`, by its sequence number in the run. Without this cache,
+    /// checking after every event would convert each event once for every later one.
     emissions: Vec<Option<Py<PyAny>>>,
     /// The time since which `at_rest` has been violated at every check.
     violated_since: Option<Time>,
@@ -217,7 +217,8 @@ impl InvariantFunctions {
         let emission = EMISSION
             .import(py, "peerglass.protocol", "Emission")?
             .call1(parts)?;
-        // An invariant may mutate a field (`event.items.sort()`), which the next must not see.
+        // An invariant may mutate a field (`event.items.sort()`), so only immutable events are
+        // cached.
         if emitted.fields.iter().all(|(_, value)| value.is_immutable()) {
             let len = self.emissions.len().max(place + 1);
             self.emissions.resize_with(len, || None);

@@ -97,7 +97,7 @@ impl Ledger {
         self.asks.fetch_add(1, Relaxed) + 1
     }
 
-    /// Takes back the number that [`Ledger::next_ask`] returned last.
+    /// Releases the number that [`Ledger::next_ask`] returned last.
     pub(crate) fn withdraw_ask(&self) {
         self.asks.fetch_sub(1, Relaxed);
     }
@@ -128,7 +128,7 @@ impl Ledger {
         asks.saturating_sub(self.issued().len() as u32)
     }
 
-    /// Returns the place of a new event in the order of all peers' events.
+    /// Allocates the sequence number of a new event. All peers share one sequence.
     pub(crate) fn next_event(&self) -> u64 {
         self.events.fetch_add(1, Relaxed)
     }
@@ -184,7 +184,7 @@ impl Ledger {
         if let (Some(outcome), false) =
             (&self.outcome, self.has_fault_exemption.swap(true, Relaxed))
         {
-            // An `Outcome` takes any attribute.
+            // Setting an attribute of an `Outcome` cannot fail.
             let _ = Python::attach(|py| outcome.setattr(py, "spared", (name, fault)));
         }
     }

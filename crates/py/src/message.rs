@@ -2,7 +2,7 @@
 //! that names on the wire can refer to.
 //!
 //! A class made with `@message` is the common case and needs no call into the package. Enums,
-//! dataclasses, named tuples and containers bring a codec from `peerglass/_values.py`.
+//! dataclasses, named tuples and containers use a codec from `peerglass/_values.py`.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,7 +14,7 @@ use pyo3::types::{PyString, PyTuple, PyType};
 
 use crate::data::intern_name;
 
-/// A class whose instances can be sent. Others may have the same name.
+/// A class whose instances can be sent. Its name need not be unique.
 #[derive(Debug)]
 pub(crate) struct Shape {
     pub(crate) name: &'static str,
@@ -147,7 +147,8 @@ impl Message {
 /// The classes that a protocol's encoded values can refer to by name.
 #[derive(Debug, Default)]
 pub(crate) struct MessageRegistry {
-    /// The classes that its source code can see, which are the same in every process.
+    /// The classes that are in scope in the protocol's source code, which are the same in every
+    /// process.
     visible: HashMap<&'static str, Arc<Shape>>,
     /// The classes that simulated peers have saved, wherever they were defined.
     learned: Mutex<HashMap<&'static str, Arc<Shape>>>,

@@ -90,7 +90,7 @@ pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
 
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
-        // An exception of a logging handler has no caller to go to.
+        // An exception from a logging handler is dropped, because no caller could receive it.
         net.on_log(|level, text| crate::call::call_back(|py| drop(log(py, level, text))));
         Self(net, executor)
     }
@@ -313,7 +313,7 @@ impl NetPeer {
     }
 }
 
-/// Pending calls also hold a handle to the peer, and would keep it alive.
+/// Stops the peer explicitly, because pending calls hold handles that would keep it alive.
 impl Drop for NetPeer {
     fn drop(&mut self) {
         if matches!(self.1, Executor::Runtime) {

@@ -77,7 +77,7 @@ pub(crate) struct ClassEvent {
     pub(crate) fields: Vec<(&'static str, Data)>,
     /// The ask that it ends, if it comes from `cx.done`.
     pub(crate) ends: Option<u32>,
-    /// Its place among the events of all peers.
+    /// Its sequence number among the events of all peers.
     pub(crate) order: u64,
 }
 
@@ -197,7 +197,7 @@ impl ClassPeer {
         self.saved.resize(survives.len(), Vec::new());
         for (name, before) in survives.iter().zip(&mut self.saved) {
             let Ok(value) = object.getattr(name.as_str()) else {
-                // An attribute that was deleted must not come back.
+                // An attribute that was deleted must not be restored after a crash.
                 if !std::mem::take(before).is_empty() {
                     cx.unsave(intern_name(name));
                 }
@@ -380,7 +380,8 @@ impl Protocol for ClassPeer {
         message.data.is_streamed() == Some(false)
     }
 
-    /// Notes that a message is exempt from a fault of packets, because its size put it on a stream.
+    /// Notes that a message is exempt from a packet fault such as loss, because its size put it on
+    /// a stream.
     fn note_spared(class: &Arc<Class>, message: &ClassMessage, fault: &'static str) {
         class.ledger.note_spared(message.name, fault);
     }

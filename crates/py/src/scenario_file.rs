@@ -40,7 +40,7 @@ impl ScenarioFile {
         Scenario { seed, ..moved }.to_toml().ok()
     }
 
-    /// Writes the file. Without a text it removes that of an earlier run.
+    /// Writes the file. If `text` is `None`, removes the file of an earlier run instead.
     pub(crate) fn replace(&self, text: Option<String>) -> PyResult<()> {
         let done = match text {
             Some(text) => WholeFile::write(&self.0, &text),

@@ -21,7 +21,7 @@ const MAX_ROLE_CHARS: usize = 32;
 /// A field as Python lists it: its kind, name and part, and its contents.
 pub(crate) type Field<'py> = (PyBackedStr, PyBackedStr, PyBackedStr, Bound<'py, PyAny>);
 
-/// Lists the fields of `object`, a peer of `class`. `attributes` are those of the last call.
+/// Lists the fields of `object`, a peer of `class`. `attributes` caches their texts between calls.
 pub(crate) fn list(
     class: &Class,
     object: &Bound<'_, PyAny>,
@@ -119,6 +119,7 @@ impl Attribute {
         }
     }
 
+    /// Returns whether `value` is unchanged since `text` was computed from it.
     fn holds(&self, value: &Bound<'_, PyAny>) -> bool {
         self.snapshot.as_ref().is_some_and(|old| old.matches(value))
     }

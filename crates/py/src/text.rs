@@ -347,7 +347,8 @@ fn sorted<'py>(
         Some(value) => format!("{key}: {}", render(value, each)),
         None => key.clone(),
     };
-    // Different keys can have the same text, and their order must not show either.
+    // Different keys can have the same text, so sort those entries to keep the output
+    // deterministic.
     let shown = keyed
         .chunk_by(|one, other| one.0 == other.0)
         .flat_map(|equal| {

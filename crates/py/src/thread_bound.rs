@@ -22,7 +22,8 @@ unsafe impl<T> Sync for ThreadBound<T> {}
 
 impl<T> ThreadBound<T> {
     pub(crate) fn new(value: T) -> Self {
-        // Other threads' orphans add themselves again on drop, so the lock is released first.
+        // Drop this thread's orphaned values. Those of other threads add themselves to the list
+        // again when dropped, so its lock is released first.
         let waiting = mem::take(&mut *orphans());
         drop(waiting);
         Self {

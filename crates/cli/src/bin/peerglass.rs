@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-/// A simulation spends much of its time on memory. This allocator needs fewer instructions than
-/// most systems' own, and asks for huge pages.
+/// A simulation spends much of its time on memory allocation. This allocator needs fewer
+/// instructions than most systems' own, and asks for huge pages.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -138,7 +138,8 @@ fn stored_runs(
     let merged = args.merge.iter().map(|dir| Rows::read(dir));
     let merged: Vec<Vec<Row>> = merged.collect::<Result<_, _>>().map_err(of_run)?;
     let all = [&own[..], &merged.concat()].concat();
-    // Another version of Peerglass, if only its stored runs complete the experiment.
+    // `other` is a different version of Peerglass whose stored runs complete the experiment, if
+    // this version's runs do not.
     let other = experiment.made_by_other(&all);
     let check = |rows: &[Row]| match other {
         // That version's runs are complete together, so one directory may have only a shard.

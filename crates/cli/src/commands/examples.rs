@@ -56,7 +56,7 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         std::fs::create_dir_all(parent)?;
     }
-    // The next run would keep a partial file.
+    // Write atomically, because the next run would keep a partially written file.
     let mut file = WholeFile::new(path)?;
     file.write_all(text.as_bytes())?;
     file.keep()

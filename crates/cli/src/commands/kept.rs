@@ -28,7 +28,7 @@ pub(crate) async fn hand_over(
     accept: Accept,
     output: Output,
 ) -> Result<(), Failure> {
-    // Unlike other downloads, it follows the setting `anywhere`, as the daemon does.
+    // Unlike other downloads, a kept download follows the setting `anywhere`, as the daemon does.
     let timeout = Duration::from_secs(args.patience);
     let adapt = |options: Options| settings::anywhere_if(args.anywhere, options).timeout(timeout);
     let (files, nodes) = Nodes::open(&args.node, &adapt, output)?;

@@ -91,7 +91,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         let on_step = &mut |step: Step<'_>| {
             screen.show(&step)?;
             match step {
-                // The first share sets it, and all have the same code.
+                // Only the first share sets `issued`. All shares have the same code.
                 Step::Shared(Share {
                     code: Some(code), ..
                 }) => drop(issued.set(server.files.watch(code)?)),
@@ -118,7 +118,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         output.warn("the parity was not finished: the same command makes it");
     }
     if piped.is_some() {
-        // If this fails, the next command that opens the store does it.
+        // If this fails, the next command that opens the store removes the piped share.
         let _ = internal::forget_piped(server.node().store());
     }
     match (served?, args.once) {

@@ -15,7 +15,7 @@ use indicatif::{HumanBytes, HumanDuration, ProgressState, ProgressStyle};
 const WARM_UP: Duration = Duration::from_secs(1);
 /// The rate is the mean of this many samples of progress, if they span at least [`WARM_UP`].
 const MAX_SAMPLES: usize = 64;
-/// The least time between two samples.
+/// The minimum time between two samples.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 /// No rate is shown after this long without progress, or after three mean intervals if that is
 /// longer.

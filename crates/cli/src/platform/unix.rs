@@ -18,7 +18,7 @@ pub(crate) fn with_resources<T: Send>(program: impl FnOnce() -> T + Send) -> T {
 
 /// macOS allows 256 open files by default, and a node may need that many for its connections alone.
 fn raise_open_file_limit() {
-    /// The most that every version of macOS accepts (setrlimit(2)).
+    /// The highest limit that every version of macOS accepts (setrlimit(2)).
     const OPEN_MAX: libc::rlim_t = 10_240;
     let mut limit = libc::rlimit {
         rlim_cur: 0,

@@ -16,14 +16,14 @@ use windows_sys::Win32::System::Console::{
 };
 use windows_sys::Win32::System::Threading::{CREATE_BREAKAWAY_FROM_JOB, CREATE_NO_WINDOW};
 
-/// Runs the program with the stack of a main thread on Unix. That of Windows has 1 MB, and a linker
-/// flag would not reach the program inside Python.
+/// Runs the program on a thread with an 8 MiB stack, like the main thread on Unix. The main thread
+/// on Windows has only 1 MB, and a linker flag would not apply when Python hosts the program.
 pub(crate) fn with_resources<T: Send>(program: impl FnOnce() -> T + Send) -> T {
     let main = thread::Builder::new()
         .name("main".into())
         .stack_size(8 << 20);
     thread::scope(|scope| {
-        // This only reserves address space, which a process has at its start.
+        // Spawning only reserves address space for the stack, which a new process has available.
         let main = main.spawn_scoped(scope, program).expect("a first thread");
         main.join().unwrap_or_else(|it| panic::resume_unwind(it))
     })
@@ -35,7 +35,8 @@ pub(crate) fn with_resources<T: Send>(program: impl FnOnce() -> T + Send) -> T {
 /// would open a window for its child.
 pub(crate) fn spawn_detached(command: &mut Command) -> io::Result<Child> {
     withhold_inherited_handles();
-    // An SSH server kills the job of a session at its end. Some jobs forbid leaving them.
+    // An SSH server kills a session's job object when the session ends, so break away from the job.
+    // Some jobs forbid that, in which case the process is started inside the job.
     let outside = command.creation_flags(CREATE_NO_WINDOW | CREATE_BREAKAWAY_FROM_JOB);
     let outside = outside.spawn();
     outside.or_else(|_| command.creation_flags(CREATE_NO_WINDOW).spawn())

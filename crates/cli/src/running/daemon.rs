@@ -123,7 +123,8 @@ fn spawn(files: &Files, flags: &[OsString]) -> Result<(), Failure> {
     let mut command = crate::invocation::command().while_doing(doing)?;
     command.args(["node", "--detached", "--data-dir"]).arg(home);
     command.args(flags);
-    // Its working directory would keep a removable disk busy. On Windows, `/` is on that disk too.
+    // An inherited working directory could keep a removable disk busy, so use the root of the data
+    // directory's path. On Windows, `/` would resolve to the current drive.
     command
         .current_dir(home.ancestors().last().unwrap_or(home))
         .stdin(Stdio::null())
@@ -133,7 +134,8 @@ fn spawn(files: &Files, flags: &[OsString]) -> Result<(), Failure> {
     let began = Instant::now();
     while !files.is_served() {
         let ended = node.try_wait().while_doing(doing)?;
-        // A daemon that another command has just started is as good.
+        // If the child exited because another command has just started a daemon, wait for that
+        // daemon instead.
         let is_store_in_use = || matches!(DiskStore::open(home), Err(OpenError::InUse(_)));
         if ended.is_some() && !is_store_in_use() || began.elapsed() > START_TIMEOUT {
             return Err(Failure::new(Code::Failed, doing(), exit_reason(&log)));

@@ -21,7 +21,7 @@ impl Nodes {
     ) -> Option<Hint> {
         let mut peers = self.peers.clone();
         if peers.anywhere {
-            // The DHT names the relays.
+            // The receiver finds the relays through the DHT.
             peers.relays.clear();
         }
         if peers.network == Network::Private && peers.relays.is_empty() {
@@ -32,7 +32,8 @@ impl Nodes {
         let flags = relays.chain(peers.bootstrap.iter().map(|peer| ("--bootstrap", peer)));
         let get = Hint::new("get").arg(code);
         let get = flags.fold(get, |get, (flag, address)| get.flag(flag, address));
-        // --relay selects the network itself, and this command is often dictated.
+        // `--relay` implies `--network private`, which is omitted because users often read this
+        // command aloud.
         Some(match peers.network {
             _ if peers.anywhere => get,
             Network::Private if !peers.relays.is_empty() => self.with_group_flag(get),
@@ -51,7 +52,7 @@ impl Nodes {
 
     fn with_group_flag(&self, hint: Hint) -> Hint {
         match &self.args.routers.invited {
-            // The receiver has the file elsewhere.
+            // Only the file name is given, because the receiver's copy has a different path.
             Some(file) => hint.flag("--invited", local_name(file)),
             None => hint,
         }
@@ -67,7 +68,8 @@ fn own_address(ticket: &str) -> Option<HostPort> {
         let is_ipv4 = !short.to_string().starts_with('[');
         Some((Reach::of(address), is_ipv4, short))
     };
-    // The last maximum wins, and the ticket has its best addresses first.
+    // Iterate in reverse: `max_by_key` returns the last of equal elements, and the ticket lists its
+    // best addresses first.
     let ranked = addresses.iter().rev().filter_map(rank);
     let (.., best) = ranked.max_by_key(|(reach, is_ipv4, _)| (*reach, *is_ipv4))?;
     Some(best)

@@ -79,7 +79,8 @@ impl Engine<'_> {
                 self.lateness.add(self.now.since(due));
             }
             match event {
-                // The request or its reply may have waited for this process, not for the node.
+                // The test runner's own stall may have delayed the request or its reply, so the
+                // timeout is extended once.
                 Event::Timeout {
                     client,
                     msg_id,
@@ -130,7 +131,7 @@ impl Engine<'_> {
         }
     }
 
-    /// Returns the time that a line to a node carries, in microseconds.
+    /// Returns the timestamp for a line to a node, in microseconds; `None` in real time.
     pub(super) fn stamp(&self) -> Option<u64> {
         let now = self.now.as_nanos() / 1000;
         self.test.virtual_time.then_some(now)
@@ -197,7 +198,8 @@ impl Engine<'_> {
     /// Fails if a node has exited or stopped reading. Returns the longest current stall.
     pub(super) fn check_health(&mut self) -> Result<Duration, Stop> {
         let mut longest = Duration::ZERO;
-        // In virtual time, turns detect both, at a moment that the seed determines.
+        // In virtual time, `write_line` detects both failures during the node's turn, which keeps
+        // the run deterministic.
         if self.test.virtual_time {
             return Ok(longest);
         }

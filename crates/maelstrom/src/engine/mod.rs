@@ -99,7 +99,7 @@ struct NodeState {
     /// Whether the current process has been sent `init`, before which it gets nothing.
     is_up: bool,
     is_paused: bool,
-    /// The messages that arrived during a pause or its setup.
+    /// The messages that arrived while the node was paused or being set up.
     held: VecDeque<Envelope>,
     /// The nodes and services to which the node has sent a request during its setup.
     awaited: Vec<Address>,
@@ -133,7 +133,7 @@ struct Engine<'a> {
     states: Vec<NodeState>,
     /// Whether nodes get the messages of other nodes during their setup.
     setups_need_peers: bool,
-    /// Draws a seed for each node process that is started.
+    /// The RNG that generates a seed for each node process that is started.
     seeds: Rng,
     network: Network,
     /// The memory of the messages that are in flight or held, in bytes.

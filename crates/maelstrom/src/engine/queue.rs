@@ -21,6 +21,7 @@ pub(super) enum Event {
     Timeout {
         client: usize,
         msg_id: i64,
+        /// Whether the timeout has already been extended because the machine stalled.
         is_extended: bool,
     },
     /// A fault begins.

@@ -39,7 +39,7 @@ pub(super) struct Envelope {
     id: u64,
     /// The real sender, and the receiver.
     pub(super) route: [Address; 2],
-    /// The sender that the message names.
+    /// The message's `src` field. It differs from the real sender if a node forwards a request.
     src: Address,
     body: Box<str>,
     msg_id: Option<i64>,
@@ -201,7 +201,8 @@ impl Engine<'_> {
             state.held.push_back(envelope);
             return Ok(());
         } else {
-            // A long pause or setup is not the senders' fault.
+            // Drop the message, so that a long pause or setup of the receiver does not make
+            // `check_waiting` report the senders for flooding.
             DropCause::QueueFull
         };
         self.discard(&envelope, why);
@@ -259,6 +260,8 @@ impl Engine<'_> {
         self.check_waiting()
     }
 
+    /// Fails if the undelivered messages exceed `MAX_WAITING`, and reports the node that has sent
+    /// the most bytes.
     fn check_waiting(&mut self) -> Result<(), Stop> {
         if self.in_flight + self.nodes.iter().map(Node::backlog).sum::<usize>() <= MAX_WAITING {
             return Ok(());

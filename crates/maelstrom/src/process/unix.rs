@@ -1,8 +1,8 @@
 //! [`Process`] on Unix.
 //!
 //! Each node runs in a process group of its own, which is killed as a whole. The group's leader is
-//! a watchdog: a shell that waits for the end of a pipe from this process and then kills the group.
-//! So nodes end even if this process is killed without a chance to clean up.
+//! a watchdog: a shell that waits for EOF on a pipe from this process and then kills the group. So
+//! nodes end even if this process is killed without a chance to clean up.
 
 use std::collections::VecDeque;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
@@ -29,7 +29,7 @@ pub(crate) struct Process {
     stdout: PipeReader,
     /// `None` once the node has closed it.
     stderr: Option<PipeReader>,
-    /// Input for which the pipe has no room yet.
+    /// Input that is not written yet, because the pipe's buffer is full.
     backlog: VecDeque<u8>,
     /// The number of bytes written to `stdin` so far.
     written: u64,
@@ -153,12 +153,12 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         let _ = kill_process_group(self.id(), Signal::KILL);
-        // This collects the watchdog, and any members that a `Reaper` has adopted.
+        // This reaps the watchdog, and any members that a `Reaper` has adopted.
         while let Ok(_) | Err(Errno::INTR) = waitpgid(self.id(), WaitOptions::empty()) {}
     }
 }
 
-/// Waits until a process has output or room for queued input, at most for `timeout`.
+/// Waits until a process has output or can accept queued input, at most for `timeout`.
 pub(crate) fn wait(processes: &[&Process], timeout: Duration) -> io::Result<Vec<Ready>> {
     let mut pipes = Vec::with_capacity(3 * processes.len());
     let mut starts = Vec::with_capacity(processes.len());

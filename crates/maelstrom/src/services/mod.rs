@@ -263,7 +263,7 @@ struct Replica {
     clock: u64,
     /// The clock and the replica of each key's last write.
     stamps: BTreeMap<String, (u64, usize)>,
-    /// The keys that were written since the other replica last learned from this one.
+    /// The keys that were written since the other replica last merged this one's writes.
     unmerged: BTreeSet<String>,
 }
 

@@ -177,7 +177,7 @@ fn link(target: &Path, alias: &Path) {
         // Given a UNC path, `cmd` would work in the Windows directory instead.
         && std::path::absolute(parent).is_ok_and(|it| !it.to_string_lossy().starts_with(r"\\"))
     {
-        // The user chose neither of the two relative names, so `cmd` finds nothing to interpret.
+        // Neither `name` nor `target` is user input, so they contain no metacharacters of `cmd`.
         let mut shell = std::process::Command::new("cmd");
         shell
             .args(["/d", "/c", "mklink", "/j"])

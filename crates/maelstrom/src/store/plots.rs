@@ -141,6 +141,7 @@ enum Style {
 /// The vertical axis. A logarithmic one starts at 0.01.
 #[derive(Debug)]
 struct Axis {
+    /// The maximum of the axis, or its base-10 logarithm if `is_log`.
     top: f64,
     is_log: bool,
 }

@@ -110,7 +110,7 @@ impl WorkloadSpec for Transactions {
             let is_garbage = |it: &mut Anomaly| !self.has_lists && it.name == "garbage-read";
             if let Some(garbage) = Vec::from_iter(found.extract_if(.., is_garbage)).pop() {
                 let remedy = "A key that was never written must read as null.";
-                // Every level finds the same one.
+                // Every isolation level finds the same anomaly, so it is reported only once.
                 if findings.strict.problems.is_empty() {
                     findings
                         .strict

@@ -1,6 +1,6 @@
 //! Polls a call's future on the caller's event loop.
 //!
-//! A future that only waits for a peer's driver needs no other thread. Waking one of the runtime's
+//! A future that only waits for a peer's driver needs no other thread. Waking a Tokio worker thread
 //! for each call would take longer than the call itself.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -23,7 +23,8 @@ pub(super) fn spawn(work: BoxFuture<'static, Callback>, queue: Sender) -> PyResu
     Ok(Call(Box::new(move || drop(take(&owner)))))
 }
 
-/// The future's waker. It is weak, because the channels that the future holds keep their wakers.
+/// The future's waker. It refers to the future weakly, to avoid a reference cycle: the future owns
+/// channels, which store their wakers.
 struct Task {
     slot: Weak<Slot>,
     queue: Sender,
@@ -34,7 +35,8 @@ impl Task {
         let Some(slot) = self.slot.upgrade() else {
             return Ok(());
         };
-        // Not under the lock: dropping a Python object can run code that cancels this call.
+        // The future is polled outside the lock, because dropping a Python object can run code that
+        // cancels this call.
         let Some(mut work) = take(&slot) else {
             return Ok(());
         };

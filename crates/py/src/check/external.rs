@@ -22,7 +22,7 @@ struct PythonInvariants {
     raised: Mutex<Option<PyErr>>,
 }
 
-/// Its only state is behind the mutex.
+/// The struct's only mutable state is behind its mutex, so it is unwind safe.
 impl RefUnwindSafe for PythonInvariants {}
 
 /// Calls `work` with a scenario whose model check and `[[order]]` evaluate `function`, if given.
@@ -67,7 +67,8 @@ impl ExternalLaws for PythonInvariants {
                 Err(why) => *self.raised() = Some(why),
             }
         }
-        // Only a violation ends the search at once.
+        // After an exception, report an empty violation, because only a violation ends the search
+        // at once.
         Some(String::new())
     }
 }

@@ -371,7 +371,8 @@ fn seed_of(call: &Call<'_>) -> u64 {
     hasher.finish()
 }
 
-/// Hashes lengths and variants as 64 bits, also in a browser.
+/// Hashes lengths and enum discriminants as 64 bits, so that 32-bit WebAssembly gets the same
+/// hashes.
 struct PortableHasher(DefaultHasher);
 
 impl Hasher for PortableHasher {
@@ -589,7 +590,8 @@ impl System for ClassSystem {
             Data::Text(name) => self.class.survives(peer as u32).contains(name),
             _ => false,
         };
-        // A value comes back in the form in which the simulator saves it, if it has such a form.
+        // A serializable value is restored from its serialized form, as in the simulator. Any other
+        // value is kept unchanged.
         let saved = |(name, value): &(Data, Data)| {
             let saved = Python::attach(|py| Data::of(&value.to_python(py)?, ""));
             (name.clone(), saved.unwrap_or_else(|_| value.clone()))

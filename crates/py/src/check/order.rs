@@ -20,7 +20,8 @@ const INVOKED: &str = "\0invoked";
 const AMBIGUOUS: &str = "several peers end one ask with different results, and the search cannot \
     tell which was first: let one peer call `cx.done`";
 
-/// Starts (with their peers) and ends of asks in order, and the results.
+/// A history: the invocations `(ask, Some(peer))` and completions `(ask, None)` in order, and the
+/// result of each completed ask.
 type Asks = (Vec<(i64, Option<usize>)>, BTreeMap<i64, Data>);
 
 /// Each history as a `peerglass._outcome.Outcome`. States with the same history share that object
@@ -107,7 +108,7 @@ impl ClassSystem {
             self.gaps.borrow_mut().insert(AMBIGUOUS.to_owned());
             results.retain(|ask, _| !ambiguous.contains(ask));
         }
-        // An ask stays ended, so a later start lists every ask that an earlier one does.
+        // The set of completed asks only grows, so sorting by its size orders the invocations.
         starts.sort_by_cached_key(|(ended, ask, ..)| (*ended, *ask));
         let mut order = Vec::new();
         let mut open = Vec::from_iter(results.keys().copied());

@@ -39,7 +39,7 @@ impl ClassSystem {
             return Ok(());
         }
         // The sets are the cause only if the outcome follows their order every time. The pattern is
-        // irregular, so that a counter does not match it.
+        // irregular, so that a handler that depends on a global call counter does not match it.
         for reverses_sets in [true, false, false, true, false, true] {
             if agrees(reverses_sets)? == reverses_sets {
                 self.note(NONDETERMINISM);

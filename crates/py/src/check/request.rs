@@ -43,7 +43,7 @@ pub(crate) struct Request {
     violated_from: u64,
     /// The scenario's duration in nanoseconds, and the maximum number of events in such a run.
     duration: (u64, usize),
-    /// The nanoseconds and the peer of each ask.
+    /// The time in nanoseconds and the peer of each ask.
     ask_times: Vec<(u64, u32)>,
     /// The key of each peer, if the protocol's workloads come from a simulation.
     pub(super) keys: Vec<[u8; 32]>,

@@ -14,7 +14,7 @@ pub(crate) struct Sent {
     pub(super) is_streamed: bool,
 }
 
-/// The hash seeds a handler's RNG, and saved counterexamples rely on that of the value alone.
+/// The hash seeds a handler's RNG, and saved counterexamples rely on it covering only `data`.
 impl Hash for Sent {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.data.hash(hasher);
@@ -26,7 +26,8 @@ impl ClassSystem {
     pub(super) fn sent(&self, data: Data, size: u32) -> Sent {
         let is_streamed = data.is_streamed().unwrap_or_else(|| {
             let is_large = wire_len(&data, size) >= self.stream_threshold;
-            // Record that its size alone exempts the message from a fault of packets.
+            // Record that its size alone exempts the message from a fault that affects only
+            // packets, such as loss.
             if let Some(fault) = self.fault_of_packets.filter(|_| is_large) {
                 (self.class.ledger).note_spared(ClassMessage::name_of(&data), fault);
             }

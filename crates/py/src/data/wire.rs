@@ -50,7 +50,7 @@ impl Data {
             }
             Data::Text(value) => text(5, value.as_bytes(), out),
             Data::Bytes(value) => text(6, value, out),
-            // A protobuf field of its own: its tag is the kind.
+            // A peer is encoded as a protobuf field, whose tag byte also serves as the kind.
             Data::Peer(peer) => put_peer(out, PEER, Handle(*peer), peers),
             Data::List(values) => many(8, values, out),
             Data::Tuple(values) => many(9, values, out),
@@ -69,7 +69,7 @@ impl Data {
                 put_varint(out, fields.len() as u64);
                 fields.iter().for_each(|field| field.encode(peers, out));
             }
-            // These never leave their peer.
+            // These variants occur only in copies of a peer's state, and are never sent.
             Data::Named(_) | Data::Object(_) => out.push(0),
         }
     }

@@ -134,6 +134,8 @@ impl NetStream {
 
 /// An item. It converts into the name of its Python class and its fields. Fields that have the
 /// class's default are left out, because building the dict is much of the cost of a short message.
+/// Among the fields, `_can_return` says whether a message can be rejected for redelivery, and
+/// `has_written` whether an unknown peer has sent a message.
 pub(crate) struct IncomingItem(Incoming);
 
 impl From<Received> for IncomingItem {

@@ -60,7 +60,7 @@ impl NetTopics {
         let opening = async move { net.subscribe(options).await.map(Arc::new) };
         let (opening, abort) = abortable(opening);
         let opening = opening.map(|it| it.ok().transpose()).boxed().shared();
-        // The first poll makes the request, so that it precedes the caller's next.
+        // The first poll makes the request, so that it precedes the caller's next request.
         opening.clone().now_or_never();
         NetSubscriber(opening, self.0.clone(), self.1.clone(), abort)
     }

@@ -38,7 +38,7 @@ impl Hook {
 
     pub(super) fn set(&self, function: Option<Py<PyAny>>) {
         let before = std::mem::replace(&mut self.lock().function, function.map(Arc::new));
-        // Without the lock, because a finalizer may run.
+        // The previous function is dropped outside the lock, because a Python finalizer may run.
         drop(before);
     }
 

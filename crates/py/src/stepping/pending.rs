@@ -11,8 +11,8 @@ use pyo3::types::PyDict;
 use super::Packet;
 use crate::error::PeerglassError;
 
-/// An event's place in the queue: its time in nanoseconds, its destination peer, its source, and
-/// the source's event counter.
+/// An event's sort key in the simulator's queue (a `Stamp`): its time in nanoseconds, its
+/// destination peer, its source, and the source's event counter.
 pub(super) type Key = (u64, u32, u32, u64);
 
 /// A message, and if its arrival is scheduled, its key and the number of its `sent` record.

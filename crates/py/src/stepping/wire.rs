@@ -178,7 +178,8 @@ fn put_field(out: &mut Vec<u8>, number: u32, value: FieldValue<'_>) {
     }
 }
 
-/// Returns whether `format` begins as [`put_peer`] writes a peer, which Kademlia's does too.
+/// Returns whether `format` begins with the id and address fields that [`put_peer`] writes.
+/// Kademlia's peer message also matches.
 fn is_peer(format: &Format) -> bool {
     matches!(
         format.0,

@@ -47,7 +47,7 @@ pub(super) struct Conversation {
     online: BTreeSet<String>,
     /// The sender of the last direct message, if no other user was online at the time.
     last_sender: Option<String>,
-    /// Whether a file was offered that has to be fetched from here.
+    /// Whether a file was offered that its receiver has to download from this process.
     has_shared: bool,
     deliveries: Deliveries,
     /// The number of lines that were refused.
@@ -119,7 +119,8 @@ impl Conversation {
                     None => pending().await,
                 }
             };
-            // A script's next line may end the chat, so it waits for the posts before it.
+            // A script's next line may end the chat, so input is paused until the queued posts have
+            // been sent.
             let is_input_paused = self.messenger.holds_posts() && !stdin().is_terminal();
             tokio::select! {
                 report = self.messenger.next() => match report? {

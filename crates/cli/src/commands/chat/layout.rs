@@ -9,8 +9,8 @@ use unicode_segmentation::UnicodeSegmentation;
 /// The line editor's width for a terminal that reports no size, and its tab width.
 const COLUMNS: usize = 80;
 const TAB: usize = 8;
-/// The least indentation of a continued line. The program never indents its own lines this far, so
-/// a wrapped message cannot imitate one.
+/// The minimum indentation of a continued line. The program never indents its own lines this far,
+/// so a wrapped message cannot imitate one.
 const INDENT: usize = 4;
 /// The maximum length of a grapheme that is measured, in bytes.
 const MAX_GRAPHEME_LEN: usize = 1_024;
@@ -84,7 +84,7 @@ fn width_at(column: usize, grapheme: &str) -> usize {
     static MODE: LazyLock<GraphemeClusterMode> = LazyLock::new(GraphemeClusterMode::from_env);
     match grapheme {
         "\t" => TAB - column % TAB,
-        // A sender can make one grapheme wider than the editor's 16 bits can count.
+        // A sender can make one grapheme so wide that the editor's 16-bit width would overflow.
         _ if grapheme.len() > MAX_GRAPHEME_LEN => grapheme.len(),
         _ => MODE.width(grapheme).into(),
     }

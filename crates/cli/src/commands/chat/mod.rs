@@ -48,7 +48,7 @@ use crate::output::Output;
 
 /// The time to wait for other users to respond to discovery.
 const DISCOVERY_TIME: Duration = Duration::from_millis(1_500);
-/// The same on the mesh, where scanning and connecting take seconds.
+/// The discovery time on the mesh, where scanning and connecting take seconds.
 const MESH_DISCOVERY_TIME: Duration = Duration::from_secs(10);
 const LAN_NOTICE: &str = "Anyone on this LAN can read what you say to other LSNP programs. \
                            Messages between two peerglass chats are signed and encrypted, but the \

@@ -30,7 +30,7 @@ pub(super) struct Screen {
     printer: Option<Box<dyn ExternalPrinter + Send>>,
     /// The names for tab completion. `None`: there is no line editor.
     pub(super) completion: Option<Completion>,
-    /// The line that announced each user who is here.
+    /// The line that announced each online user, kept to suppress duplicates.
     pub(super) arrivals: BTreeMap<String, String>,
 }
 

@@ -57,7 +57,7 @@ enum Shown<'a> {
         with: &'a str,
         /// `X` or `O`.
         you: String,
-        /// Three lines of three places; a free one shows its number.
+        /// The tic-tac-toe board as three lines of three cells. An empty cell shows its number.
         board: String,
         turn: bool,
         over: bool,
@@ -303,7 +303,8 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
     match event {
         Event::Here(contact) => {
             let line = format!("* {} is here{}", one_line(&contact.label), about(contact));
-            // A profile that follows the first datagram often adds nothing to the line.
+            // A profile that follows the first datagram often repeats this event with the same
+            // line, which is shown only once.
             let before = screen.arrivals.insert(identity(contact), line.clone());
             if before.as_ref() == Some(&line) && !screen.output.json {
                 return Ok(());
@@ -451,7 +452,7 @@ fn show_picture(of: &str, path: &str, screen: &mut Screen) -> Result<(), Failure
     screen.item(&Shown::Picture { of, path }, text)
 }
 
-/// Returns what stays the same when a user's label or address changes.
+/// Returns a user's stable identifier: their key, or else their user id.
 fn identity(contact: &Contact) -> String {
     contact.key.as_ref().unwrap_or(&contact.user).clone()
 }

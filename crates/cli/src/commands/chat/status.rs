@@ -28,9 +28,9 @@ pub(super) struct Status {
 
 /// A line about a change.
 pub(super) enum Change {
-    /// For people only.
+    /// Shown to the user, but omitted with `--json`.
     Info(String),
-    /// A problem or its end, which scripts need too.
+    /// A failure or a recovery. It is also reported with `--json`.
     Warning(String),
 }
 
@@ -45,7 +45,7 @@ impl Status {
 
     /// Waits until there may be [changes](Self::changes). Nothing is lost if the future is dropped.
     pub(super) async fn changed(&mut self) {
-        // The messenger reports it if the transports have stopped for good.
+        // The messenger reports it if the transports have stopped permanently.
         let changed = async { self.problems.as_mut()?.changed().await.ok() };
         if changed.await.is_none() {
             pending().await

@@ -22,7 +22,7 @@ pub(super) struct Transports {
     carriers: Vec<String>,
     /// The transports that the flags, the environment and the settings file select together.
     pub(super) names: Vec<String>,
-    /// Whether the user has asked for them, so that the chat must not run without them.
+    /// Whether the user has requested these transports, so that the chat must not run without them.
     pub(super) are_required: bool,
     /// A warning about settings that have no effect.
     pub(super) warning: Option<String>,
@@ -95,7 +95,7 @@ impl Transports {
     pub(super) fn remember_settings(&self) -> Option<String> {
         let note = self.folder.join("last-settings");
         if let Some(file) = &self.settings {
-            // A failure costs only the warning.
+            // If this write fails, the only effect is that the next run cannot warn.
             let _ = peerglass_store::private::replace(&note, file.to_string_lossy().as_bytes());
             return None;
         }

@@ -97,7 +97,7 @@ pub(super) fn export(
     Ok(())
 }
 
-/// Refuses a file name that promises a format which is never written.
+/// Rejects an output file whose extension names an unsupported format, such as PNG.
 fn check_extension(args: &InspectArgs) -> Result<(), Failure> {
     const UNSUPPORTED: [&str; 7] = ["png", "jpg", "jpeg", "gif", "webp", "pdf", "mp4"];
     let is_unsupported = |path: &&PathBuf| {

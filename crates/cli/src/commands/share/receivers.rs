@@ -1,5 +1,5 @@
 //! Shows the receivers of a share: a line for each change of state, and in a terminal their count
-//! and a bar for each download that has room.
+//! and a bar for each download that fits on the screen.
 //!
 //! Lines go to standard error, or with `--json` to standard output as `{"transfer": …}`.
 
@@ -229,14 +229,14 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
         None => format!("peer …{}", short_id(transfer)),
     };
     let state = match transfer.state {
-        // That is normal: a browser takes one file after another.
+        // A partial transfer is normal for a browser, which downloads one file at a time.
         TransferState::Partial if transfer.is_browser() => "downloaded so far".to_owned(),
         state => state.to_string(),
     };
     one_line(format_args!("{who}: {state} ({details})")).to_string()
 }
 
-/// Returns the end of the peer id. All ids begin alike.
+/// Returns the end of the peer id. All peer ids have the same prefix.
 fn short_id(transfer: &Transfer) -> &str {
     let id = &transfer.peer;
     id.get(id.len().saturating_sub(6)..).unwrap_or(id)

@@ -25,7 +25,7 @@ pub(super) struct Screen<'a> {
     panel: &'a StatusPanel,
     /// The number of paths.
     paths: usize,
-    /// Whether a daemon serves them. Its messages go to its log.
+    /// Whether a daemon serves the shares. The daemon's messages go to its log.
     is_handed_over: bool,
     /// Whether to print the short form for a terminal.
     is_brief: bool,

@@ -31,7 +31,7 @@ const MAX_OPERATIONS: u64 = 1_000_000;
 const MAX_KEPT: usize = 64 << 20;
 const ORDINARY_REPLY: usize = 256;
 
-/// The pause between two final reads of a worker.
+/// The interval between two final reads of a worker.
 const FINAL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time limit for all final reads.
 const FINAL_LIMIT: Duration = Duration::from_secs(10);
@@ -49,7 +49,7 @@ pub(super) struct Clients {
     by_client: HashMap<usize, usize>,
     /// The pending setup request of each node.
     setups: BTreeMap<usize, Setup>,
-    /// Draws the intervals between requests.
+    /// The RNG for the intervals between requests.
     gap_rng: Rng,
     request_rng: Rng,
     worker_rng: Rng,
@@ -70,7 +70,7 @@ pub(super) struct Clients {
     is_cut_short: bool,
     /// The number of malformed replies, and the first.
     malformed: Option<(u64, String)>,
-    /// The first message to a client that named no request.
+    /// The first message to a client that had no integer `in_reply_to`.
     unaddressed: Option<String>,
 }
 
@@ -165,7 +165,7 @@ impl Clients {
 }
 
 impl Engine<'_> {
-    /// Plans the next request, in place of any that was planned.
+    /// Schedules the next request. It replaces any request that is already scheduled.
     pub(super) fn plan_request(&mut self, at: Time) {
         if self.test.rate > 0.0 && self.clients.operations < MAX_OPERATIONS {
             let number = self.clients.planned.0 + 1;
@@ -290,7 +290,7 @@ impl Engine<'_> {
         );
     }
 
-    /// Ends the wait for a reply, if the client is still waiting for this one.
+    /// Removes and returns the client's open operation, if its pending request has this `msg_id`.
     fn take_open(&mut self, client: usize, msg_id: Option<i64>) -> Option<OpenOperation> {
         let worker = &mut self.clients.workers[*self.clients.by_client.get(&client)?];
         worker.open.take_if(|_| Some(worker.msg_id) == msg_id)

@@ -121,8 +121,8 @@ pub(crate) fn wait(processes: &[&Process], timeout: Duration) -> io::Result<Vec<
     Ok(ready().collect())
 }
 
-/// Returns a pipe whose writes end only when they have been read, which shows a node's progress.
-/// Asking the node's end instead would block while the node waits for input.
+/// Returns a pipe whose writes block until the data has been read, which shows a node's progress.
+/// Querying the pipe's read end instead would block while the node waits for input.
 fn unbuffered_pipe() -> io::Result<(PipeReader, PipeWriter)> {
     let (mut reader, mut writer) = (null_mut(), null_mut());
     // SAFETY: nothing else owns the new handles.

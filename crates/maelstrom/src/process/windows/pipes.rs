@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use windows_sys::Win32::System::Pipes::PeekNamedPipe;
 
-/// The largest write, and so the unit in which a node's progress shows.
+/// The maximum size of one write, in bytes. A node's reading progress is measured with this
+/// granularity.
 const WRITE: usize = 8 << 10;
 const READ: usize = 64 << 10;
 
@@ -82,7 +83,7 @@ pub(super) struct Output {
 
 impl Output {
     pub(super) fn new(mut pipe: PipeReader) -> io::Result<Self> {
-        // The bound makes a node that floods wait.
+        // The bounded channel applies backpressure to a node that floods its output.
         let (sender, chunks) = sync_channel(1);
         let owner = thread::current();
         thread::Builder::new().spawn(move || {

@@ -23,7 +23,7 @@ use crate::Test;
 /// One operation in this many is an assignment.
 const ASSIGN_EVERY: u64 = 64;
 
-/// A client is replaced after a uniform time below this.
+/// The upper bound of a client's uniformly random lifetime, after which it is replaced.
 const MAX_LIFETIME: Duration = Duration::from_secs(60);
 
 type Key = u64;

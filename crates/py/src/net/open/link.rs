@@ -40,11 +40,11 @@ struct Queues {
     failures: BTreeMap<Address, DialFailure>,
     /// The frames that Python has not taken yet, each with its destination address.
     outgoing: Vec<(String, Vec<u8>)>,
-    /// The frames in `outgoing`, and those that Python has taken and not finished.
+    /// The frames in `outgoing`, and those that Python has taken but not yet sent or dropped.
     unsent: usize,
     /// The rate that the transport has reported, in bytes per second.
     rate: Option<u64>,
-    /// Whether the driver's end has been handed out.
+    /// Whether [`NetLink::carrier`] has already created the driver's end.
     is_attached: bool,
 }
 
@@ -53,7 +53,7 @@ struct Shared {
     is_mesh: bool,
     queues: Mutex<Queues>,
     on_signal: AtomicWaker,
-    /// Woken when Python has finished frames, which lowers `unsent`.
+    /// Woken when Python has sent or dropped frames, which lowers `unsent`.
     on_capacity: AtomicWaker,
     on_outgoing: AtomicWaker,
 }
@@ -140,7 +140,8 @@ impl NetLink {
     }
 
     fn received(&self, from: &str, frame: &[u8]) {
-        // A transport may lose frames, and none is longer than it has declared.
+        // Drop a frame that exceeds the declared maximum size or finds the queue full. Transports
+        // are allowed to lose frames.
         if frame.len() <= self.0.about.frame && self.0.queues().signals.len() < QUEUE {
             let from = from.into();
             let frame = Bytes::copy_from_slice(frame);

@@ -53,7 +53,7 @@ impl Conversation {
             return self.refuse("this is your own invitation: your friend types it");
         }
         // The card is the friend's signed contact record, and its hints are addresses. Warn if the
-        // only one needs a transport that this chat has not selected.
+        // card's only address needs a transport that this chat has not selected.
         let mut selected = self.transports.iter().flat_map(|it| &it.names);
         let is_anywhere = |name: &String| name == "anywhere";
         if let Some([only]) = friend.card().map(|card| &card.hints[..])
