@@ -104,7 +104,7 @@ pub(crate) async fn serve(
 pub(crate) struct Nodes {
     pub(crate) peers: Connectivity,
     /// The relays, bootstrap peers, ports and UPnP that come from the settings file, as flags.
-    remembered: Vec<String>,
+    settings_flags: Vec<String>,
     args: NodeArgs,
     pub(crate) output: Output,
 }
@@ -122,11 +122,11 @@ impl Nodes {
         let options = adapt(args.options()?).on_message(|it| Output { json: false }.message(it));
         let peers = options.connectivity();
         let typed = flags::of_this_command();
-        let mut remembered = settings::as_flags(&peers);
-        remembered.retain(|flag| typed.iter().all(|typed| typed != flag.as_str()));
+        let mut settings_flags = settings::as_flags(&peers);
+        settings_flags.retain(|flag| typed.iter().all(|typed| typed != flag.as_str()));
         let nodes = Arc::new(Self {
             peers,
-            remembered,
+            settings_flags,
             args: args.clone(),
             output,
         });
@@ -136,8 +136,8 @@ impl Nodes {
 
 impl Hooks for Nodes {
     fn resolving(&self) {
-        if !self.remembered.is_empty() {
-            let flags = self.remembered.join(" ");
+        if !self.settings_flags.is_empty() {
+            let flags = self.settings_flags.join(" ");
             self.output.say(format_args!("from the settings: {flags}"));
         }
     }
@@ -165,7 +165,7 @@ impl Hooks for Nodes {
             Ok(Box::new(Running {
                 monitoring: Monitoring::start(&node, args, output).await?,
                 interruption: Mutex::new(Box::pin(interruption())),
-                remembered: self.remembered.clone(),
+                settings_flags: self.settings_flags.clone(),
                 node,
                 output,
             }) as Box<dyn Observer>)
@@ -180,7 +180,7 @@ struct Running {
     /// Created with the node, so that signals are caught before other commands can see it.
     interruption: Mutex<Interruption>,
     /// The connectivity options that come from the settings file, as flags.
-    remembered: Vec<String>,
+    settings_flags: Vec<String>,
     output: Output,
 }
 
@@ -188,7 +188,7 @@ impl Observer for Running {
     fn describe(&self) -> (Vec<String>, Option<SocketAddr>) {
         let typed = flags::of_this_command();
         let typed = typed.iter().map(|flag| flag.to_string_lossy().into_owned());
-        let flags = typed.chain(self.remembered.iter().cloned()).collect();
+        let flags = typed.chain(self.settings_flags.iter().cloned()).collect();
         (flags, self.monitoring.control())
     }
 

@@ -77,7 +77,7 @@ pub(crate) struct ClassSystem {
     /// The size in bytes from which messages travel on streams, unless their class decides.
     stream_threshold: u64,
     /// A fault that the search injects into packets, and not into streams.
-    fault_of_packets: Option<&'static str>,
+    packet_only_fault: Option<&'static str>,
     global_rngs: GlobalRngs,
     /// The cache of the peer views that invariants get; `None` once an invariant is known to mutate
     /// them.
@@ -162,7 +162,7 @@ pub(crate) fn search(
         lacks_copies: Cell::new(false),
         reset: request.reset.as_ref().map(|it| it.clone_ref(py)),
         stream_threshold: request.stream_threshold(),
-        fault_of_packets: request.fault_of_packets(&limits.kinds),
+        packet_only_fault: request.packet_only_fault(&limits.kinds),
         global_rngs: GlobalRngs::new(request.rngs.clone_ref(py)),
         class: Arc::clone(&class),
         asks: of,

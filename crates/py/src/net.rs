@@ -86,13 +86,16 @@ type Encoded = (PyBackedBytes, Option<String>);
 
 /// A running peer.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
+pub(crate) struct NetPeer {
+    pub(crate) net: Net,
+    pub(crate) executor: Executor,
+}
 
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
         // An exception from a logging handler is dropped, because no caller could receive it.
         net.on_log(|level, text| crate::call::call_back(|py| drop(log(py, level, text))));
-        Self(net, executor)
+        Self { net, executor }
     }
 }
 
@@ -107,7 +110,7 @@ fn log(py: Python<'_>, level: &str, text: &str) -> PyResult<()> {
 impl NetPeer {
     /// Returns the card as text, the key, and the card's addresses.
     fn card(&self) -> (String, String, Vec<String>) {
-        let card = self.0.card();
+        let card = self.net.card();
         let text = card.to_string();
         let key = card.key.to_string();
         let addresses = card.hints.into_iter().map(|hint| match &*hint.carrier {
@@ -120,9 +123,9 @@ impl NetPeer {
     fn add(&self, card: &str, is_friend: bool) -> PyResult<String> {
         let card: Card = card.parse().map_err(|why| raise("add a contact", &why))?;
         let key = if is_friend {
-            self.0.add_friend(card)
+            self.net.add_friend(card)
         } else {
-            self.0.add(card)
+            self.net.add(card)
         };
         Ok(key.to_string())
     }
@@ -131,18 +134,18 @@ impl NetPeer {
         let card: Card = card
             .parse()
             .map_err(|why| raise("accept a new key", &why))?;
-        Ok(self.0.replace(read_key(who)?, card).to_string())
+        Ok(self.net.replace(read_key(who)?, card).to_string())
     }
 
     fn remove(&self, who: &str) -> PyResult<()> {
-        self.0.remove(read_key(who)?);
+        self.net.remove(read_key(who)?);
         Ok(())
     }
 
     /// Lists each contact's key and name, whether it is online, and its number of queued messages.
     fn people(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let people = net.people().await;
             let people = people.map_err(|why| raise("list the contacts", &why))?;
             let person = people.into_iter().map(|person| {
@@ -163,8 +166,8 @@ impl NetPeer {
         wait: (bool, Option<f64>),
         done: Done,
     ) -> PyResult<Call> {
-        let net = self.0.clone();
-        let executor = self.1.clone();
+        let net = self.net.clone();
+        let executor = self.executor.clone();
         let to = read_key(to)?;
         if to == net.key() {
             let why =
@@ -185,14 +188,18 @@ impl NetPeer {
             message = message.key(key);
         }
         let timeout = wait.1.map(|it| seconds(it, "wait for room")).transpose()?;
-        self.1.spawn_in_order(done, async move {
+        self.executor.spawn_in_order(done, async move {
             let sent = if wait.0 {
                 net.send_waiting(to, message, timeout).await
             } else {
                 net.send(to, message).await
             };
             match sent {
-                Ok(sent) => Ok(NetSent(sent, executor, net)),
+                Ok(sent) => Ok(NetSent {
+                    sent,
+                    executor,
+                    net,
+                }),
                 Err(why @ SendError::Unsent(Unsent::Full { .. })) => {
                     Err(OutboxFull::new_err(format!("cannot send it: {why}")))
                 }
@@ -203,7 +210,7 @@ impl NetPeer {
 
     /// Cancels a sent message.
     fn cancel(&self, sent: &NetSent) {
-        self.0.cancel(&sent.0);
+        self.net.cancel(&sent.sent);
     }
 
     /// Returns the request's id, and either the response or the outcome and reason of the failure.
@@ -214,7 +221,7 @@ impl NetPeer {
         options: (String, f64, bool, String, bool),
         done: Done,
     ) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let to = read_key(to)?;
         let (topic, timeout, is_repeatable, priority, is_private) = options;
         let mut request = Request::new(topic, read_payload(&payload.0, payload.1.as_deref())?)
@@ -226,7 +233,7 @@ impl NetPeer {
         if is_private {
             request = request.private();
         }
-        self.1.spawn_in_order(done, async move {
+        self.executor.spawn_in_order(done, async move {
             Ok(match net.request_with(to, request).await {
                 Ok(answer) => {
                     let payload = answer.payload();
@@ -247,11 +254,11 @@ impl NetPeer {
     }
 
     fn broadcast(&self, topic: String, payload: Encoded, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let payload = read_payload(&payload.0, payload.1.as_deref())?;
         let fits = payload.check_len(Payload::MAX_LEN);
         fits.map_err(|why| raise("broadcast", &why))?;
-        self.1.spawn_in_order(done, async move {
+        self.executor.spawn_in_order(done, async move {
             let reached = net.broadcast(topic, payload).await;
             reached.map_err(|why| raise("broadcast", &why))
         })
@@ -259,17 +266,17 @@ impl NetPeer {
 
     /// Returns the stream of the items that have no subscription.
     fn unrouted(&self) -> NetStream {
-        NetStream::unrouted(&self.0, &self.1)
+        NetStream::unrouted(&self.net, &self.executor)
     }
 
     /// Returns the streams of a topic's messages, requests and broadcasts.
     fn subscribe(&self, topic: &str) -> (NetStream, NetStream, NetStream) {
-        NetStream::of_topic(&self.0, topic, &self.1)
+        NetStream::of_topic(&self.net, topic, &self.executor)
     }
 
     fn metrics(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let metrics = net.metrics().await;
             metrics.map_err(|why| raise("count", &why))
         })
@@ -278,8 +285,8 @@ impl NetPeer {
     /// Waits until nothing is left to deliver, and returns the missed publications' count by
     /// reason.
     fn drain(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn_in_order(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn_in_order(done, async move {
             let drained = net.drain().await.map_err(|why| raise("drain", &why))?;
             Ok(drained.missed().clone())
         })
@@ -287,8 +294,8 @@ impl NetPeer {
 
     /// Works like `drain` without waiting. The result is `None` if something is left.
     fn try_drain(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn_in_order(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn_in_order(done, async move {
             let drained = net.try_drain().await.map_err(|why| raise("drain", &why))?;
             Ok(drained.map(|it| it.missed().clone()))
         })
@@ -296,9 +303,9 @@ impl NetPeer {
 
     /// Waits until the peer has stopped, and raises its failure.
     fn closed(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        let executor = self.1.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        let executor = self.executor.clone();
+        self.executor.spawn(done, async move {
             net.closed().await;
             failure::check(&net, &executor)
         })
@@ -307,41 +314,45 @@ impl NetPeer {
     /// Stops the peer, and waits until its file is free.
     fn close(&self, done: Done) -> PyResult<Call> {
         // After its first poll the call stops the peer, even if the caller is cancelled at once.
-        let mut closing = Box::pin(maybe_done(self.0.clone().close()));
+        let mut closing = Box::pin(maybe_done(self.net.clone().close()));
         closing.as_mut().now_or_never();
-        self.1.spawn(done, closing.map(Ok))
+        self.executor.spawn(done, closing.map(Ok))
     }
 }
 
 /// Stops the peer explicitly, because pending calls hold handles that would keep it alive.
 impl Drop for NetPeer {
     fn drop(&mut self) {
-        if matches!(self.1, Executor::Runtime) {
+        if matches!(self.executor, Executor::Runtime) {
             // A cancelled `close` stops the peer at once.
-            self.0.clone().close().now_or_never();
+            self.net.clone().close().now_or_never();
         }
     }
 }
 
 /// A message that was sent.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetSent(Sent, Executor, Net);
+pub(crate) struct NetSent {
+    sent: Sent,
+    executor: Executor,
+    net: Net,
+}
 
 #[pymethods]
 impl NetSent {
     fn id(&self) -> String {
-        self.0.id().to_string()
+        self.sent.id().to_string()
     }
 
     fn state(&self) -> &'static str {
-        self.0.state().name()
+        self.sent.state().name()
     }
 
     /// Waits until the message is on the receiver's disk.
     fn delivered(&self, done: Done) -> PyResult<Call> {
-        let mut sent = self.0.clone();
-        let net = self.2.clone();
-        self.1.spawn(done, async move {
+        let mut sent = self.sent.clone();
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let Err(why) = sent.delivered().await else {
                 return Ok(());
             };
@@ -353,9 +364,9 @@ impl NetSent {
 
     /// Returns why the receiver cannot be dialled, as a suffix for an error.
     fn dial_failures(&self, done: Done) -> PyResult<Call> {
-        let to = self.0.to();
-        let net = self.2.clone();
+        let to = self.sent.to();
+        let net = self.net.clone();
         let failures = async move { Ok(dial_failures(&net, to).await) };
-        self.1.spawn(done, failures)
+        self.executor.spawn(done, failures)
     }
 }

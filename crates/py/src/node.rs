@@ -26,7 +26,7 @@ use crate::subject::Wire;
 /// A notification from a node.
 enum Notification {
     /// A peer that runs the same protocol has connected.
-    Met(u32),
+    Connected(u32),
     Event(ClassEvent),
     /// A handler raised an exception.
     Raised,
@@ -174,7 +174,8 @@ async fn started(
         .await
         .map_err(|why| raise("start a node", &why))?;
     let met = notifications.clone();
-    let met = Box::new(move |peer: peerglass_core::Peer| drop(met.send(Notification::Met(peer.0))));
+    let met =
+        Box::new(move |peer: peerglass_core::Peer| drop(met.send(Notification::Connected(peer.0))));
     let listener = Box::new(move |_, told| drop(notifications.send(Notification::Event(told))));
     let codec = Arc::new(Wire::of(Arc::clone(class)));
     let wired = Wired::new(
@@ -201,7 +202,7 @@ async fn forward(
         }
         // The program's event loop may be closed, and there is no other listener.
         let _ = Python::attach(|py| match notification {
-            Notification::Met(peer) => tell.call1(py, ("met", Peer(peer))),
+            Notification::Connected(peer) => tell.call1(py, ("met", Peer(peer))),
             Notification::Event(told) => tell.call1(py, ("told", told.to_python(py)?)),
             Notification::Raised => Ok(py.None()),
         });

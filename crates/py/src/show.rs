@@ -81,7 +81,7 @@ impl Attributes {
         let mut count = 0;
         for (name, value) in attributes_of(object, &self.slots).take(MAX_ATTRIBUTES) {
             match self.list.get_mut(count) {
-                Some(old) if old.name == name && old.holds(&value) => {}
+                Some(old) if old.name == name && old.is_unchanged(&value) => {}
                 Some(old) => *old = Attribute::new(name, value),
                 None => self.list.push(Attribute::new(name, value)),
             }
@@ -120,7 +120,7 @@ impl Attribute {
     }
 
     /// Returns whether `value` is unchanged since `text` was computed from it.
-    fn holds(&self, value: &Bound<'_, PyAny>) -> bool {
+    fn is_unchanged(&self, value: &Bound<'_, PyAny>) -> bool {
         self.snapshot.as_ref().is_some_and(|old| old.matches(value))
     }
 }

@@ -79,12 +79,12 @@ impl Nodes {
     /// Returns, as a flag, a relay, bootstrap peer, port or UPnP from the settings file that a
     /// running daemon does not use. The receiver would look for the code there and not find it.
     fn setting_that_daemon_lacks(&self, files: &Files) -> Option<String> {
-        if self.remembered.is_empty() {
+        if self.settings_flags.is_empty() {
             return None;
         }
         let (status, ..) = files.status_of_all().ok()?;
         let flags = status["flags"].as_array()?;
-        let mut lacking = self.remembered.iter();
+        let mut lacking = self.settings_flags.iter();
         let lacking = lacking.find(|flag| flags.iter().all(|other| other != *flag));
         lacking.filter(|_| status["background"] == true).cloned()
     }

@@ -132,7 +132,7 @@ impl Engine<'_> {
     }
 
     /// Returns the timestamp for a line to a node, in microseconds; `None` in real time.
-    pub(super) fn stamp(&self) -> Option<u64> {
+    pub(super) fn timestamp_us(&self) -> Option<u64> {
         let now = self.now.as_nanos() / 1000;
         self.test.virtual_time.then_some(now)
     }
@@ -180,7 +180,7 @@ impl Engine<'_> {
         let at = Address::Node(node);
         let timer = What::Timer(named("wake"));
         state.cause = Some(self.records.add(self.now, at, cause, timer));
-        let now = self.stamp().unwrap_or_default();
+        let now = self.timestamp_us().unwrap_or_default();
         self.write_line(node, format!(r#"{{"now":{now},"wake":1}}"#))
     }
 

@@ -242,7 +242,13 @@ impl Engine<'_> {
 
     fn line(&self, envelope: &Envelope) -> String {
         let [src, dest] = [envelope.src, envelope.route[1]].map(|it| self.addresses.of(it));
-        encode(self.stamp(), envelope.id, &src, &dest, &envelope.body)
+        encode(
+            self.timestamp_us(),
+            envelope.id,
+            &src,
+            &dest,
+            &envelope.body,
+        )
     }
 
     fn log_message(&mut self, verb: &str, envelope: &Envelope) {

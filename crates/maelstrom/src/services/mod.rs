@@ -109,8 +109,8 @@ impl Services {
         let (fields, is_written) = replica.table.apply(&request);
         if is_written {
             replica.clock += 1;
-            let stamp = (replica.clock, index);
-            replica.stamps.insert(request.key.clone(), stamp);
+            let version = (replica.clock, index);
+            replica.versions.insert(request.key.clone(), version);
             replica.unmerged.insert(request.key);
         }
         fields
@@ -262,7 +262,7 @@ struct Replica {
     /// A Lamport clock.
     clock: u64,
     /// The clock and the replica of each key's last write.
-    stamps: BTreeMap<String, (u64, usize)>,
+    versions: BTreeMap<String, (u64, usize)>,
     /// The keys that were written since the other replica last merged this one's writes.
     unmerged: BTreeSet<String>,
 }
@@ -271,11 +271,11 @@ impl Replica {
     fn merge(&mut self, other: &mut Self) {
         self.clock = self.clock.max(other.clock);
         for key in std::mem::take(&mut other.unmerged) {
-            if let (Some(stamp), Some(value)) = (other.stamps.get(&key), other.table.get(&key))
-                && self.stamps.get(&key) < Some(stamp)
+            if let (Some(version), Some(value)) = (other.versions.get(&key), other.table.get(&key))
+                && self.versions.get(&key) < Some(version)
             {
                 self.table.put(&key, value);
-                self.stamps.insert(key, *stamp);
+                self.versions.insert(key, *version);
             }
         }
     }

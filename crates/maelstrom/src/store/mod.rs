@@ -193,7 +193,7 @@ pub(crate) struct CappedFile {
     path: PathBuf,
     file: BufWriter<File>,
     /// The number of bytes that may still be written; `None` once something was discarded.
-    room: Option<u64>,
+    remaining: Option<u64>,
     /// The first write error, if any, which `finish` returns.
     written: io::Result<()>,
 }
@@ -203,16 +203,16 @@ impl CappedFile {
         Ok(Self {
             file: BufWriter::new(File::create(&path).map_err(Error::writing(&path))?),
             path,
-            room: Some(limit),
+            remaining: Some(limit),
             written: Ok(()),
         })
     }
 
     pub(crate) fn write(&mut self, bytes: &[u8]) {
         const CUT: &[u8] = b"\n[the rest was discarded: this file is at its size limit]\n";
-        if let (Some(room), Ok(())) = (self.room, &self.written) {
-            self.room = room.checked_sub(bytes.len() as u64);
-            self.written = self.file.write_all(self.room.map_or(CUT, |_| bytes));
+        if let (Some(remaining), Ok(())) = (self.remaining, &self.written) {
+            self.remaining = remaining.checked_sub(bytes.len() as u64);
+            self.written = self.file.write_all(self.remaining.map_or(CUT, |_| bytes));
         }
     }
 
@@ -220,6 +220,6 @@ impl CappedFile {
     pub(crate) fn finish(mut self) -> Result<bool, Error> {
         let written = self.written.and_then(|()| self.file.flush());
         written.map_err(Error::writing(&self.path))?;
-        Ok(self.room.is_some())
+        Ok(self.remaining.is_some())
     }
 }

@@ -91,7 +91,7 @@ impl Request {
     }
 
     /// Returns a fault that the search injects into packets, and not into streams.
-    pub(super) fn fault_of_packets(&self, kinds: &[Surprise]) -> Option<&'static str> {
+    pub(super) fn packet_only_fault(&self, kinds: &[Surprise]) -> Option<&'static str> {
         let injects = |kind: Surprise| self.max_faults > 0 && kinds.contains(&kind);
         if injects(Surprise::Lost) {
             Some("loss")

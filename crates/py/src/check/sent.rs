@@ -28,7 +28,7 @@ impl ClassSystem {
             let is_large = wire_len(&data, size) >= self.stream_threshold;
             // Record that its size alone exempts the message from a fault that affects only
             // packets, such as loss.
-            if let Some(fault) = self.fault_of_packets.filter(|_| is_large) {
+            if let Some(fault) = self.packet_only_fault.filter(|_| is_large) {
                 (self.class.ledger).note_spared(ClassMessage::name_of(&data), fault);
             }
             is_large

@@ -28,13 +28,19 @@ type Fields = (String, String, u64, f64, String);
 
 /// The credits of a running peer.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetCredits(Net, Executor);
+struct NetCredits {
+    net: Net,
+    executor: Executor,
+}
 
 #[pymethods]
 impl NetCredits {
     #[new]
     fn new(peer: &NetPeer) -> Self {
-        Self(peer.0.clone(), peer.1.clone())
+        Self {
+            net: peer.net.clone(),
+            executor: peer.executor.clone(),
+        }
     }
 
     /// Sets an allowance. Each pair is a burst and a refill.
@@ -48,18 +54,18 @@ impl NetCredits {
         let per = seconds(per, "set the allowance's period")?;
         let allowance = Allowance::new(contacts.0).refill(contacts.1, per);
         let allowance = allowance.strangers(strangers.0, strangers.1);
-        self.0.set_allowance(resource, allowance);
+        self.net.set_allowance(resource, allowance);
         Ok(())
     }
 
     fn remove_allowance(&self, resource: String) {
-        self.0.remove_allowance(resource);
+        self.net.remove_allowance(resource);
     }
 
     fn balance(&self, who: &str, resource: String, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let who = read_key(who)?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let balance = net.balance(who, resource).await;
             balance.map_err(|why| raise("read the balance", &why))
         })
@@ -73,9 +79,9 @@ impl NetCredits {
         key: Option<String>,
         done: Done,
     ) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let who = read_key(who)?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let charged = match key {
                 Some(key) => net.charge_once(who, resource, amount, key).await,
                 None => net.charge(who, resource, amount).await,
@@ -92,18 +98,18 @@ impl NetCredits {
     }
 
     fn grant(&self, who: &str, resource: String, amount: u64, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let who = read_key(who)?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let granted = net.grant(who, resource, amount).await;
             granted.map_err(|why| raise("grant credit", &why))
         })
     }
 
     fn issue_ticket(&self, resource: String, amount: u64, life: f64, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let life = seconds(life, "set the ticket's expiry")?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let ticket = net.issue_ticket(resource, amount, life).await;
             Ok(ticket.map_err(refused)?.to_string())
         })
@@ -120,26 +126,26 @@ impl NetCredits {
     }
 
     fn check_ticket(&self, ticket: &str, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let ticket = parse(ticket)?;
         let checked = async move { net.check_ticket(&ticket).await.map_err(refused) };
-        self.1.spawn(done, checked)
+        self.executor.spawn(done, checked)
     }
 
     fn accept_ticket(&self, ticket: &str, holder: Option<&str>, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let ticket = parse(ticket)?;
         let holder = holder.map(read_key).transpose()?;
         let accepted = async move { net.accept_ticket(&ticket, holder).await.map_err(refused) };
-        self.1.spawn(done, accepted)
+        self.executor.spawn(done, accepted)
     }
 
     fn redeem_ticket(&self, ticket: &str, timeout: f64, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let ticket = parse(ticket)?;
         let timeout = seconds(timeout, "set the timeout")?;
         let redeemed = async move { net.redeem_ticket(&ticket, timeout).await.map_err(refused) };
-        self.1.spawn(done, redeemed)
+        self.executor.spawn(done, redeemed)
     }
 }
 

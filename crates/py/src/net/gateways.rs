@@ -55,20 +55,20 @@ impl NetGateways {
     }
 
     fn start(&self) {
-        self.0.get().0.become_gateway();
+        self.0.get().net.become_gateway();
     }
 
     fn stop(&self) {
-        self.0.get().0.stop_gateway();
+        self.0.get().net.stop_gateway();
     }
 
     fn join(&self, gateway: &str) -> PyResult<()> {
-        self.0.get().0.use_gateway(read_key(gateway)?);
+        self.0.get().net.use_gateway(read_key(gateway)?);
         Ok(())
     }
 
     fn leave(&self, gateway: &str) -> PyResult<()> {
-        self.0.get().0.leave_gateway(read_key(gateway)?);
+        self.0.get().net.leave_gateway(read_key(gateway)?);
         Ok(())
     }
 
@@ -86,8 +86,8 @@ impl NetGateways {
             .outbound(outbound.allow()?)
             .inbound(inbound.allow()?);
         let peer = self.0.get();
-        let net = peer.0.clone();
-        peer.1.spawn(done, async move {
+        let net = peer.net.clone();
+        peer.executor.spawn(done, async move {
             let outcome = net.federate(policy).await;
             outcome.map_err(|why| raise("become a gateway", &why))
         })
@@ -96,8 +96,8 @@ impl NetGateways {
     /// Returns the fields of `peerglass.net.Route` for each route.
     fn routes(&self, done: Done) -> PyResult<Call> {
         let peer = self.0.get();
-        let net = peer.0.clone();
-        peer.1.spawn(done, async move {
+        let net = peer.net.clone();
+        peer.executor.spawn(done, async move {
             let routes = net.routes().await;
             let routes = routes.map_err(|why| raise("list the routes", &why))?;
             let fields = |route: Route| {

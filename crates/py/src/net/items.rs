@@ -89,24 +89,40 @@ impl<T: Into<IncomingItem>> Source for Subscription<T> {
 
 /// A stream of items. Waiting and taking are separate calls, so a cancelled task loses no item.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetStream(Arc<dyn Source>, Executor, Net);
+pub(crate) struct NetStream {
+    source: Arc<dyn Source>,
+    executor: Executor,
+    net: Net,
+}
 
 impl NetStream {
     /// Returns the items that have no subscription.
     pub(super) fn unrouted(net: &Net, executor: &Executor) -> Self {
-        Self(Arc::new(net.clone()), executor.clone(), net.clone())
+        Self {
+            source: Arc::new(net.clone()),
+            executor: executor.clone(),
+            net: net.clone(),
+        }
     }
 
     /// Returns the messages, the requests and the broadcasts of a topic.
     pub(super) fn of_topic(net: &Net, topic: &str, executor: &Executor) -> (Self, Self, Self) {
         (
-            Self(Arc::new(net.messages(topic)), executor.clone(), net.clone()),
-            Self(Arc::new(net.requests(topic)), executor.clone(), net.clone()),
-            Self(
-                Arc::new(net.broadcasts(topic)),
-                executor.clone(),
-                net.clone(),
-            ),
+            Self {
+                source: Arc::new(net.messages(topic)),
+                executor: executor.clone(),
+                net: net.clone(),
+            },
+            Self {
+                source: Arc::new(net.requests(topic)),
+                executor: executor.clone(),
+                net: net.clone(),
+            },
+            Self {
+                source: Arc::new(net.broadcasts(topic)),
+                executor: executor.clone(),
+                net: net.clone(),
+            },
         )
     }
 }
@@ -115,10 +131,10 @@ impl NetStream {
 impl NetStream {
     /// Waits for an item. Returns false if the peer was closed, and raises if it has failed.
     fn readable(&self, done: Done) -> PyResult<Call> {
-        let source = Arc::clone(&self.0);
-        let executor = self.1.clone();
-        let net = self.2.clone();
-        self.1.spawn_in_order(done, async move {
+        let source = Arc::clone(&self.source);
+        let executor = self.executor.clone();
+        let net = self.net.clone();
+        self.executor.spawn_in_order(done, async move {
             if source.readable().await {
                 return Ok(true);
             }
@@ -128,7 +144,7 @@ impl NetStream {
 
     /// Returns the next item, if there is one.
     fn take(&self) -> Option<IncomingItem> {
-        self.0.take()
+        self.source.take()
     }
 }
 

@@ -111,21 +111,27 @@ fn open_net(
 
 /// The calls of a peer that concern addresses and transports.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetDialler(peerglass_net::Net, Executor);
+struct NetDialler {
+    net: peerglass_net::Net,
+    executor: Executor,
+}
 
 #[pymethods]
 impl NetDialler {
     #[new]
     fn new(peer: &NetPeer) -> Self {
-        Self(peer.0.clone(), peer.1.clone())
+        Self {
+            net: peer.net.clone(),
+            executor: peer.executor.clone(),
+        }
     }
 
     /// Returns `None` and the key, or the kind of the error and its message.
     fn dial(&self, to: String, timeout: Option<f64>, done: Done) -> PyResult<Call> {
         let timeout = timeout.map(|timeout| seconds(timeout, "set the timeout"));
-        let net = self.0.clone();
+        let net = self.net.clone();
         let timeout = timeout.transpose()?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let dialled = match timeout {
                 Some(timeout) => net.dial_within(&to, timeout).await,
                 None => net.dial(&to).await,
@@ -138,8 +144,8 @@ impl NetDialler {
     }
 
     fn forget(&self, address: String, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let was_pinned = net.forget(&address).await;
             was_pinned.map_err(|why| raise("forget the address", &why))
         })
@@ -147,8 +153,8 @@ impl NetDialler {
 
     /// Returns the name, state, problem and anonymity set of each transport.
     fn transports(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let all = net.transports().await;
             let all = all.map_err(|why| raise("list the transports", &why))?;
             let rows = all.into_iter().map(|status| {
@@ -164,8 +170,8 @@ impl NetDialler {
     }
 
     fn private_card(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn(done, async move {
             let card = net.private_card().await;
             let card = card.map_err(|why| raise("read the private card", &why))?;
             Ok(card.map(|card| card.to_string()))
@@ -173,14 +179,14 @@ impl NetDialler {
     }
 
     fn limit_contacts(&self, max: usize) {
-        self.0.limit_contacts(max);
+        self.net.limit_contacts(max);
     }
 
     /// Runs a discovery until the peer stops.
     fn discover(&self, discovery: &NetDiscovery, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let adapter = discovery.adapter();
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             match net.discover(adapter).await {
                 Err(why) if why.kind() != ErrorKind::Stopped => Err(raise("discover peers", &why)),
                 _ => Ok(()),

@@ -36,7 +36,7 @@ fn net_set_retry(peer: &NetPeer, policy: Option<(u32, f64, f64)>) -> PyResult<()
         let retry = Retry::new(attempts).delay(seconds(delay, "set the delay")?);
         PyResult::Ok(retry.max_delay(seconds(max_delay, "set the maximum delay")?))
     });
-    peer.0.set_retry(retry.transpose()?);
+    peer.net.set_retry(retry.transpose()?);
     Ok(())
 }
 
@@ -47,7 +47,7 @@ fn net_set_circuit_breaker(peer: &NetPeer, policy: Option<(u32, f64)>) -> PyResu
         let cooldown = seconds(cooldown, "set the cooldown")?;
         PyResult::Ok(CircuitBreaker::new(failures).cooldown(cooldown))
     });
-    peer.0.set_circuit_breaker(breaker.transpose()?);
+    peer.net.set_circuit_breaker(breaker.transpose()?);
     Ok(())
 }
 
@@ -74,18 +74,18 @@ impl NetService {
     }
 
     fn serve(&self, peer: &NetPeer, done: Done) -> PyResult<Call> {
-        let net = peer.0.clone();
-        let executor = peer.1.clone();
+        let net = peer.net.clone();
+        let executor = peer.executor.clone();
         let service = self.0.clone();
-        peer.1.spawn(done, async move {
+        peer.executor.spawn(done, async move {
             let server = net.serve_with(service).await;
             let server = server.map_err(|why| raise("serve", &why))?;
             let idle = server.idle().map(drop).boxed().shared();
-            Ok(NetServer(
-                server.health(),
-                Stream::new(server, net, executor),
+            Ok(NetServer {
+                health: server.health(),
+                calls: Stream::new(server, net, executor),
                 idle,
-            ))
+            })
         })
     }
 }
@@ -120,8 +120,12 @@ impl NetQuery {
     }
 
     fn find(&self, peer: &NetPeer) -> NetProviders {
-        let providers = peer.0.find_with(&self.0);
-        NetProviders(Stream::new(providers, peer.0.clone(), peer.1.clone()))
+        let providers = peer.net.find_with(&self.0);
+        NetProviders(Stream::new(
+            providers,
+            peer.net.clone(),
+            peer.executor.clone(),
+        ))
     }
 
     /// Returns the id, and the answer's body and content type or the fields of a `CallError`.
@@ -135,7 +139,7 @@ impl NetQuery {
         options: (f64, bool, String, bool),
         done: Done,
     ) -> PyResult<Call> {
-        let net = peer.0.clone();
+        let net = peer.net.clone();
         let argument = read_payload(body, content_type)?;
         let (timeout, is_repeatable, priority, is_private) = options;
         let query = self.0.clone().priority(read_priority(&priority)?);
@@ -146,7 +150,7 @@ impl NetQuery {
             query
         };
         let query = if is_private { query.private() } else { query };
-        peer.1.spawn(done, async move {
+        peer.executor.spawn(done, async move {
             let (id, result) = net.call_with_id(&query, argument).await;
             let id = id.map(|id| id.to_string());
             Ok(match result {
@@ -167,19 +171,23 @@ impl NetQuery {
 
 /// A running service: its health, its calls, and the wait for those that are running.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetServer(Health, Stream<Server>, Shared<BoxFuture<'static, ()>>);
+struct NetServer {
+    health: Health,
+    calls: Stream<Server>,
+    idle: Shared<BoxFuture<'static, ()>>,
+}
 
 #[pymethods]
 impl NetServer {
     fn set_healthy(&self, is_healthy: bool) {
-        self.0.set(is_healthy);
+        self.health.set(is_healthy);
     }
 
     /// Waits for a call, and leaves it for `take`, so that one which the application never reads
     /// can move to another provider. `None`: the service or the peer was closed.
     fn next(&self, done: Done) -> PyResult<Call> {
-        let server = Arc::clone(&self.1.source);
-        self.1.until_closed(done, async move {
+        let server = Arc::clone(&self.calls.source);
+        self.calls.until_closed(done, async move {
             let is_readable = server.lock().await.as_mut()?.readable().await;
             is_readable.then_some(true)
         })
@@ -187,7 +195,7 @@ impl NetServer {
 
     /// Returns the next call, if there is one.
     fn take(&self) -> Option<IncomingItem> {
-        let mut server = self.1.source.try_lock().ok()?;
+        let mut server = self.calls.source.try_lock().ok()?;
         server
             .as_mut()?
             .next()
@@ -197,22 +205,22 @@ impl NetServer {
 
     /// Returns whether `idle` has nothing to wait for.
     fn is_idle(&self) -> bool {
-        self.2.clone().now_or_never().is_some()
+        self.idle.clone().now_or_never().is_some()
     }
 
     /// Waits, after `close`, until no call runs or the peer has stopped. Raises its failure.
     fn idle(&self, done: Done) -> PyResult<Call> {
-        let net = self.1.net.clone();
-        let executor = self.1.executor.clone();
+        let net = self.calls.net.clone();
+        let executor = self.calls.executor.clone();
         let idle = self
-            .2
+            .idle
             .clone()
             .map(move |()| failure::check(&net, &executor));
-        self.1.executor.spawn(done, idle)
+        self.calls.executor.spawn(done, idle)
     }
 
     fn close(&self, done: Done) -> PyResult<Call> {
-        self.1.close(done)
+        self.calls.close(done)
     }
 }
 

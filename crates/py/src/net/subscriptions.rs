@@ -30,13 +30,19 @@ fn describe(why: TopicError) -> (String, &'static str, Option<String>) {
 
 /// The publish and subscribe calls of a running peer.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetTopics(Net, Executor);
+struct NetTopics {
+    net: Net,
+    executor: Executor,
+}
 
 #[pymethods]
 impl NetTopics {
     #[new]
     fn new(peer: &NetPeer) -> Self {
-        Self(peer.0.clone(), peer.1.clone())
+        Self {
+            net: peer.net.clone(),
+            executor: peer.executor.clone(),
+        }
     }
 
     fn subscribe(
@@ -46,7 +52,7 @@ impl NetTopics {
         durable: Option<&str>,
         prefetch: Option<u32>,
     ) -> NetSubscriber {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let mut options = Subscribe::new(pattern);
         if let Some(group) = queue {
             options = options.queue(group);
@@ -62,12 +68,17 @@ impl NetTopics {
         let opening = opening.map(|it| it.ok().transpose()).boxed().shared();
         // The first poll makes the request, so that it precedes the caller's next request.
         opening.clone().now_or_never();
-        NetSubscriber(opening, self.0.clone(), self.1.clone(), abort)
+        NetSubscriber {
+            opening,
+            net: self.net.clone(),
+            executor: self.executor.clone(),
+            abort,
+        }
     }
 
     fn unsubscribe(&self, durable: String, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn_in_order(done, async move {
+        let net = self.net.clone();
+        self.executor.spawn_in_order(done, async move {
             let existed = net.unsubscribe(durable).await;
             existed.map_err(|why| raise("unsubscribe", &why))
         })
@@ -82,9 +93,9 @@ impl NetTopics {
         wait: (bool, Option<f64>),
         done: Done,
     ) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let publication = publication(topic, &payload, options, wait)?;
-        self.1.spawn_in_order(done, async move {
+        self.executor.spawn_in_order(done, async move {
             Ok(match net.publish_with(publication).await {
                 Ok(copies) => (copies, None),
                 Err(why) => (0, Some(describe(why))),
@@ -101,7 +112,7 @@ impl NetTopics {
         wait: (bool, Option<f64>),
     ) -> PyResult<Option<usize>> {
         Ok(self
-            .0
+            .net
             .publish_now(&mut publication(topic, &payload, options, wait)?))
     }
 }
@@ -158,21 +169,26 @@ type Opening = Shared<BoxFuture<'static, Result<Option<Arc<Subscriber>>, TopicEr
 
 /// A subscription. `readable` and `take` are those of `NetStream`.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetSubscriber(Opening, Net, Executor, AbortHandle);
+struct NetSubscriber {
+    opening: Opening,
+    net: Net,
+    executor: Executor,
+    abort: AbortHandle,
+}
 
 #[pymethods]
 impl NetSubscriber {
     /// Waits until the subscription is open, and returns the failure if there is one.
     fn opened(&self, done: Done) -> PyResult<Call> {
-        let failure = self.0.clone().map(|it| Ok(it.err().map(describe)));
-        self.2.spawn(done, failure)
+        let failure = self.opening.clone().map(|it| Ok(it.err().map(describe)));
+        self.executor.spawn(done, failure)
     }
 
     fn readable(&self, done: Done) -> PyResult<Call> {
-        let opening = self.0.clone();
-        let net = self.1.clone();
-        let executor = self.2.clone();
-        self.2.spawn_in_order(done, async move {
+        let opening = self.opening.clone();
+        let net = self.net.clone();
+        let executor = self.executor.clone();
+        self.executor.spawn_in_order(done, async move {
             match opening.await {
                 Ok(Some(subscriber)) if subscriber.readable().await => Ok(true),
                 _ => failure::check(&net, &executor).map(|()| false),
@@ -181,14 +197,14 @@ impl NetSubscriber {
     }
 
     fn take(&self) -> Option<IncomingItem> {
-        let subscriber = self.0.peek()?.as_ref().ok()?.as_ref()?;
+        let subscriber = self.opening.peek()?.as_ref().ok()?.as_ref()?;
         subscriber.next().now_or_never()?.map(IncomingItem::from)
     }
 
     fn close(&self, done: Done) -> PyResult<Call> {
-        self.3.abort();
-        let opening = self.0.clone();
-        self.2.spawn_in_order(done, async move {
+        self.abort.abort();
+        let opening = self.opening.clone();
+        self.executor.spawn_in_order(done, async move {
             if let Ok(Some(subscriber)) = opening.await {
                 subscriber.close();
             }

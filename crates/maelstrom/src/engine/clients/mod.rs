@@ -53,8 +53,9 @@ pub(super) struct Clients {
     gap_rng: Rng,
     request_rng: Rng,
     worker_rng: Rng,
-    /// The number and the time of the planned request.
-    planned: (u64, Time),
+    /// The sequence number of the next scheduled request, and the time at which it is due.
+    planned_number: u64,
+    planned_at: Time,
     /// Whether that request is due and waits for a free worker.
     is_overdue: bool,
     /// Whether the planned request must be an update.
@@ -65,7 +66,8 @@ pub(super) struct Clients {
     /// The total by which the replies that the workload keeps exceed `ORDINARY_REPLY`.
     kept_bytes: usize,
     /// The number of workers that have not ended their final reads, and the time limit for those.
-    finishing: (usize, Time),
+    unfinished_workers: usize,
+    final_deadline: Time,
     /// Whether that limit kept a worker from a final read.
     is_cut_short: bool,
     /// The number of malformed replies, and the first.
@@ -111,13 +113,15 @@ impl Clients {
             gap_rng: RngStream::Gaps.rng(test, 0),
             request_rng: RngStream::Requests.rng(test, 0),
             worker_rng: RngStream::Workers.rng(test, 0),
-            planned: (0, Time::ZERO),
+            planned_number: 0,
+            planned_at: Time::ZERO,
             is_overdue: false,
             wants_update: false,
             operations: 0,
             entries: 0,
             kept_bytes: 0,
-            finishing: (0, Time::ZERO),
+            unfinished_workers: 0,
+            final_deadline: Time::ZERO,
             is_cut_short: false,
             malformed: None,
             unaddressed: None,
@@ -125,7 +129,9 @@ impl Clients {
     }
 
     pub(super) fn are_idle(&self) -> bool {
-        self.setups.is_empty() && self.free.len() == self.workers.len() && self.finishing.0 == 0
+        self.setups.is_empty()
+            && self.free.len() == self.workers.len()
+            && self.unfinished_workers == 0
     }
 
     /// Returns the position of a new entry in the history.
@@ -168,8 +174,10 @@ impl Engine<'_> {
     /// Schedules the next request. It replaces any request that is already scheduled.
     pub(super) fn plan_request(&mut self, at: Time) {
         if self.test.rate > 0.0 && self.clients.operations < MAX_OPERATIONS {
-            let number = self.clients.planned.0 + 1;
-            (self.clients.planned, self.clients.is_overdue) = ((number, at), false);
+            let number = self.clients.planned_number + 1;
+            self.clients.planned_number = number;
+            self.clients.planned_at = at;
+            self.clients.is_overdue = false;
             self.queue.push(at, Event::Request(number));
         }
     }
@@ -182,8 +190,8 @@ impl Engine<'_> {
 
     /// Generates the planned request with this number, unless a later plan has replaced it.
     pub(super) fn request_is_due(&mut self, number: u64) {
-        if number == self.clients.planned.0 {
-            self.generate(self.clients.planned.1);
+        if number == self.clients.planned_number {
+            self.generate(self.clients.planned_at);
         }
     }
 
@@ -211,7 +219,8 @@ impl Engine<'_> {
 
     pub(super) fn begin_final_reads(&mut self) {
         let count = self.clients.workers.len();
-        self.clients.finishing = (count, self.now + FINAL_LIMIT);
+        self.clients.unfinished_workers = count;
+        self.clients.final_deadline = self.now + FINAL_LIMIT;
         (0..count).for_each(|worker| self.final_read(worker));
     }
 
@@ -220,14 +229,14 @@ impl Engine<'_> {
         let round = clients.workers[worker].final_reads;
         clients.workers[worker].final_reads += 1;
         let request = clients.spec.final_request(worker, round);
-        let is_in_time = self.now < clients.finishing.1;
+        let is_in_time = self.now < clients.final_deadline;
         clients.is_cut_short |= request.is_some() && !is_in_time;
         match request.filter(|_| is_in_time) {
             Some(request) => {
                 clients.free.retain(|free| *free != worker);
                 self.invoke(worker, request);
             }
-            None => clients.finishing.0 -= 1,
+            None => clients.unfinished_workers -= 1,
         }
     }
 

@@ -19,21 +19,27 @@ pyo3::import_exception!(peerglass.net, DataRefused);
 
 /// The calls of a running peer that need no network.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(super) struct NetOffline(Net, Executor);
+pub(super) struct NetOffline {
+    net: Net,
+    executor: Executor,
+}
 
 #[pymethods]
 impl NetOffline {
     #[new]
     fn new(peer: &NetPeer) -> Self {
-        Self(peer.0.clone(), peer.1.clone())
+        Self {
+            net: peer.net.clone(),
+            executor: peer.executor.clone(),
+        }
     }
 
     /// Exports a bundle, and returns the fields of `Exported`.
     fn export(&self, to: &str, path: Option<PathBuf>, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        let executor = self.1.clone();
+        let net = self.net.clone();
+        let executor = self.executor.clone();
         let to = read_key(to)?;
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let it = net.export(to).await.map_err(bundle_refused)?;
             if let Some(path) = path {
                 let bytes = it.bytes.clone();
@@ -53,10 +59,10 @@ impl NetOffline {
 
     /// Imports the file at `path`, or else `bundle`. Returns the fields of `Imported`.
     fn import_(&self, bundle: &[u8], path: Option<PathBuf>, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        let executor = self.1.clone();
+        let net = self.net.clone();
+        let executor = self.executor.clone();
         let mut bundle = bundle.to_vec();
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             if let Some(path) = path {
                 bundle = on_file(&executor, move || bundles::read(path)).await?;
             }
@@ -69,27 +75,27 @@ impl NetOffline {
     }
 
     fn encrypt(&self, to: &str, data: &[u8], done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let to = read_key(to)?;
         let data = data.to_vec();
         let encrypted = async move { net.encrypt(to, data).await.map_err(data_refused) };
-        self.1.spawn(done, encrypted)
+        self.executor.spawn(done, encrypted)
     }
 
     fn decrypt(&self, ciphertext: &[u8], done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let ciphertext = ciphertext.to_vec();
-        self.1.spawn(done, async move {
+        self.executor.spawn(done, async move {
             let decrypted = net.decrypt(ciphertext).await.map_err(data_refused)?;
             Ok((decrypted.from.to_string(), decrypted.data))
         })
     }
 
     fn sign(&self, data: &[u8], done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let net = self.net.clone();
         let data = data.to_vec();
         let signed = async move { net.sign(data).await.map_err(data_refused) };
-        self.1.spawn(done, signed)
+        self.executor.spawn(done, signed)
     }
 
     #[staticmethod]
